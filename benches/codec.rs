@@ -31,7 +31,13 @@ fn batch() -> Batch {
 }
 
 fn header(api: ApiKey, version: i16) -> RequestHeader {
-    RequestHeader { api, version, correlation_id: 1, client_id: Some("bench".to_owned()), client_host: None }
+    RequestHeader {
+        api,
+        version,
+        correlation_id: 1,
+        client_id: Some("bench".to_owned()),
+        client_host: None,
+    }
 }
 
 /// A frame of Produce 11 with one batch a partition, without its length.
@@ -45,8 +51,12 @@ fn produce_frame(partitions: usize) -> Bytes {
     let topic = TopicProduceData::default()
         .with_name(TopicName(StrBytes::from_static_str("orders")))
         .with_partition_data((0..partitions).map(partition).collect());
-    let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![topic]);
-    let frame = codec::encode_request(&header(ApiKey::Produce, 11), &Request::Produce(request)).expect("encodes");
+    let request = ProduceRequest::default()
+        .with_acks(-1)
+        .with_timeout_ms(30_000)
+        .with_topic_data(vec![topic]);
+    let frame = codec::encode_request(&header(ApiKey::Produce, 11), &Request::Produce(request))
+        .expect("encodes");
     frame.to_bytes().slice(4..)
 }
 
@@ -58,7 +68,8 @@ fn fetch_reply(partitions: usize) -> ClientFetchResponse {
         ..FetchReplyPartition::from_error(i32::try_from(index).expect("few"), ErrorCode::None)
     };
     let partitions = (0..partitions).map(partition).collect();
-    let topic = FetchReplyTopic { name: String::new(), id: TopicId(uuid::Uuid::from_u128(7)), partitions };
+    let topic =
+        FetchReplyTopic { name: String::new(), id: TopicId(uuid::Uuid::from_u128(7)), partitions };
     ClientFetchResponse {
         error: ErrorCode::None,
         session_id: 3,

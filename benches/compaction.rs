@@ -44,7 +44,8 @@ impl Bench {
 }
 
 fn main() {
-    let megabytes = std::env::args().filter_map(|argument| argument.parse().ok()).next().unwrap_or(400);
+    let megabytes =
+        std::env::args().filter_map(|argument| argument.parse().ok()).next().unwrap_or(400);
     for codec in [Compression::None, Compression::Lz4, Compression::Zstd] {
         measure(codec, megabytes);
     }
@@ -52,9 +53,15 @@ fn main() {
 
 fn measure(codec: Compression, megabytes: usize) {
     let directory = tempfile::tempdir().expect("a directory");
-    let store = BrokerStore::open(directory.path(), StoreOptions::default(), noop_listener()).expect("opens");
-    let mut bench = Bench { store, rng: Prng::new(1), sequences: WriteAndEventSequences::default() };
-    let config = TopicConfig { segment_bytes: 16 * 1024 * 1024, cleanup_compact: true, ..TopicConfig::default() };
+    let store = BrokerStore::open(directory.path(), StoreOptions::default(), noop_listener())
+        .expect("opens");
+    let mut bench =
+        Bench { store, rng: Prng::new(1), sequences: WriteAndEventSequences::default() };
+    let config = TopicConfig {
+        segment_bytes: 16 * 1024 * 1024,
+        cleanup_compact: true,
+        ..TopicConfig::default()
+    };
     let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(9)), 0);
     let mut log = bench.step(|cx| PartitionLog::create(cx, LogId(1), partition, "bench"));
     let mut keys = Prng::new(7);
@@ -63,8 +70,9 @@ fn measure(codec: Compression, megabytes: usize) {
         for _ in 0..RECORDS_PER_BATCH {
             let key = keys.next_between(0, KEYS as u64 - 1).to_be_bytes();
             // Every other byte is random, so that enough of it is left when it is compressed.
-            let value: Vec<u8> =
-                (0..VALUE_BYTES).map(|at| if at % 2 == 0 { 0 } else { keys.next_between(0, 255) as u8 }).collect();
+            let value: Vec<u8> = (0..VALUE_BYTES)
+                .map(|at| if at % 2 == 0 { 0 } else { keys.next_between(0, 255) as u8 })
+                .collect();
             builder.push(1_704_067_200_000, Some(&key), Some(&value), &[]);
         }
         let batch = builder.build().expect("a batch");
@@ -76,7 +84,8 @@ fn measure(codec: Compression, megabytes: usize) {
     let start = Instant::now();
     let done = loop {
         let started = Instant::now();
-        let progress = bench.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
+        let progress =
+            bench.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
         slices.push(started.elapsed());
         match progress {
             CleaningStepResult::InProgress => {}

@@ -3,7 +3,11 @@
 //!
 //! `KAFKARIUM` may name another program than the one that is built. Its members are no more than the protocol: a connection and a thread each, no records.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "only the core has neither clock nor threads"
+)]
 
 #[path = "../tests/support/child_process.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
@@ -47,9 +51,10 @@ fn main() {
     let home = tempfile::tempdir().expect("a folder");
     let _server = serve(home.path());
     ctl(home.path(), &format!("topic create {TOPIC} --partitions {PARTITIONS}"));
-    for (name, run) in
-        [("classic", run_classic_member as fn(BenchMember)), ("consumer", run_consumer_member as fn(BenchMember))]
-    {
+    for (name, run) in [
+        ("classic", run_classic_member as fn(BenchMember)),
+        ("consumer", run_consumer_member as fn(BenchMember)),
+    ] {
         let mut took: Vec<Duration> =
             (0..RUNS).map(|number| time_to_stable(&format!("{name}-{number}"), run)).collect();
         took.sort_unstable();
@@ -65,7 +70,12 @@ fn main() {
 fn program(home: &Path) -> Command {
     let built = || env!("CARGO_BIN_EXE_kafkarium").into();
     let mut command = Command::new(std::env::var_os("KAFKARIUM").unwrap_or_else(built));
-    command.env_clear().env("HOME", home).env("XDG_RUNTIME_DIR", home).current_dir(home).stdin(Stdio::null());
+    command
+        .env_clear()
+        .env("HOME", home)
+        .env("XDG_RUNTIME_DIR", home)
+        .current_dir(home)
+        .stdin(Stdio::null());
     command
 }
 
@@ -80,7 +90,11 @@ fn serve(home: &Path) -> ChildProcess {
 
 fn ctl(home: &Path, line: &str) {
     let mut command = program(home);
-    let output = command.args(["ctl", "--socket=control"]).args(line.split(' ')).output().expect("it starts");
+    let output = command
+        .args(["ctl", "--socket=control"])
+        .args(line.split(' '))
+        .output()
+        .expect("it starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
@@ -131,7 +145,8 @@ fn time_to_stable(group: &str, run: fn(BenchMember)) -> Duration {
         })
         .collect();
     let started = Instant::now();
-    let members: Vec<_> = places.into_iter().map(|bench_member| thread::spawn(move || run(bench_member))).collect();
+    let members: Vec<_> =
+        places.into_iter().map(|bench_member| thread::spawn(move || run(bench_member))).collect();
     wait_until("the group has settled", || {
         let owned = owned.lock().expect("no member fails");
         owned.iter().all(|places| places.len() == PARTITIONS_PER_MEMBER)
@@ -149,7 +164,9 @@ fn coordinator(group: &str) -> u16 {
     let started = Instant::now();
     loop {
         let find = m::FindCoordinatorRequest::default().with_key(text(group));
-        let Response::FindCoordinator(found) = any.send(1, Request::FindCoordinator(find)) else { panic!("an answer") };
+        let Response::FindCoordinator(found) = any.send(1, Request::FindCoordinator(find)) else {
+            panic!("an answer")
+        };
         if found.error_code == 0 {
             return u16::try_from(found.port).expect("a port");
         }
@@ -169,8 +186,13 @@ impl Connection {
     }
 
     fn send(&mut self, version: i16, request: Request) -> Response {
-        let header =
-            RequestHeader { api: request.api(), version, correlation_id: 1, client_id: None, client_host: None };
+        let header = RequestHeader {
+            api: request.api(),
+            version,
+            correlation_id: 1,
+            client_id: None,
+            client_host: None,
+        };
         let frame = codec::encode_request(&header, &request).expect("encodes").to_bytes();
         self.0.write_all(&frame).expect("sent");
         let mut length = [0; 4];
@@ -203,20 +225,31 @@ fn run_consumer_member(mut bench_member: BenchMember) {
         epoch = heartbeat.member_epoch;
         let has_assignment = heartbeat.assignment.is_some();
         if let Some(assignment) = heartbeat.assignment {
-            bench_member
-                .set_owned(assignment.topic_partitions.iter().flat_map(|topic| topic.partitions.clone()).collect());
+            bench_member.set_owned(
+                assignment
+                    .topic_partitions
+                    .iter()
+                    .flat_map(|topic| topic.partitions.clone())
+                    .collect(),
+            );
             owned = Some(assignment);
         }
         if !has_assignment {
-            thread::sleep(Duration::from_millis(u64::try_from(heartbeat.heartbeat_interval_ms).expect("positive")));
+            thread::sleep(Duration::from_millis(
+                u64::try_from(heartbeat.heartbeat_interval_ms).expect("positive"),
+            ));
         }
     }
 }
 
-fn owned_partitions(assignment: &m::consumer_group_heartbeat_response::Assignment) -> Vec<TopicPartitions> {
+fn owned_partitions(
+    assignment: &m::consumer_group_heartbeat_response::Assignment,
+) -> Vec<TopicPartitions> {
     let topics = assignment.topic_partitions.iter();
     let topic = |topic: &m::consumer_group_heartbeat_response::TopicPartitions| {
-        TopicPartitions::default().with_topic_id(topic.topic_id).with_partitions(topic.partitions.clone())
+        TopicPartitions::default()
+            .with_topic_id(topic.topic_id)
+            .with_partitions(topic.partitions.clone())
     };
     topics.map(topic).collect()
 }
@@ -233,7 +266,9 @@ fn run_classic_member(mut bench_member: BenchMember) {
         }
         let given = joined.members.iter().enumerate().map(|(rank, member)| {
             let places = (rank..PARTITIONS).step_by(joined.members.len());
-            let places = places.map(|number| (TOPIC.to_owned(), i32::try_from(number).expect("few"))).collect();
+            let places = places
+                .map(|number| (TOPIC.to_owned(), i32::try_from(number).expect("few")))
+                .collect();
             SyncGroupRequestAssignment::default()
                 .with_member_id(member.member_id.clone())
                 .with_assignment(encode_assignment(&places))
@@ -243,7 +278,8 @@ fn run_classic_member(mut bench_member: BenchMember) {
             .with_member_id(text(&id))
             .with_generation_id(joined.generation_id)
             .with_assignments(given.collect());
-        let Response::SyncGroup(synced) = bench_member.connection.send(3, Request::SyncGroup(sync)) else {
+        let Response::SyncGroup(synced) = bench_member.connection.send(3, Request::SyncGroup(sync))
+        else {
             panic!("an answer")
         };
         if synced.error_code != 0 {
@@ -256,9 +292,11 @@ fn run_classic_member(mut bench_member: BenchMember) {
 }
 
 fn join(bench_member: &mut BenchMember, id: &str) -> m::JoinGroupResponse {
-    let subscription = ConsumerSubscription { topics: vec![TOPIC.to_owned()], owned: Vec::new(), generation: -1 };
-    let protocol =
-        JoinGroupRequestProtocol::default().with_name(text("range")).with_metadata(encode_subscription(&subscription));
+    let subscription =
+        ConsumerSubscription { topics: vec![TOPIC.to_owned()], owned: Vec::new(), generation: -1 };
+    let protocol = JoinGroupRequestProtocol::default()
+        .with_name(text("range"))
+        .with_metadata(encode_subscription(&subscription));
     let join = m::JoinGroupRequest::default()
         .with_group_id(m::GroupId(text(&bench_member.group)))
         .with_member_id(text(id))
@@ -266,7 +304,8 @@ fn join(bench_member: &mut BenchMember, id: &str) -> m::JoinGroupResponse {
         .with_rebalance_timeout_ms(30_000)
         .with_protocol_type(text("consumer"))
         .with_protocols(vec![protocol]);
-    let Response::JoinGroup(joined) = bench_member.connection.send(5, Request::JoinGroup(join)) else {
+    let Response::JoinGroup(joined) = bench_member.connection.send(5, Request::JoinGroup(join))
+    else {
         panic!("an answer")
     };
     joined
@@ -278,7 +317,9 @@ fn heartbeat_until_rebalance(bench_member: &mut BenchMember, id: &str, generatio
             .with_group_id(m::GroupId(text(&bench_member.group)))
             .with_member_id(text(id))
             .with_generation_id(generation);
-        let Response::Heartbeat(heartbeat) = bench_member.connection.send(3, Request::Heartbeat(beat)) else {
+        let Response::Heartbeat(heartbeat) =
+            bench_member.connection.send(3, Request::Heartbeat(beat))
+        else {
             panic!("an answer")
         };
         if heartbeat.error_code != 0 {

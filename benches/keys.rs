@@ -1,7 +1,11 @@
 //! How long it takes from a key to the picture it changes, in a terminal of 160 × 45, while the cluster takes 100 MB/s of a real client:
 //! the aim is under 33 ms, a frame.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark has threads and a clock")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "a benchmark has threads and a clock"
+)]
 
 #[path = "../tests/support/child_process.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
@@ -41,10 +45,15 @@ fn produce_load(servers: &str, is_over: &AtomicBool) -> f64 {
     while !is_over.load(Ordering::Relaxed) {
         slices += 1;
         for _ in 0..SLICE_BYTES / RECORD_BYTES {
-            refused += usize::from(producer.send(BaseRecord::<(), [u8]>::to("load").payload(&payload)).is_err());
+            refused += usize::from(
+                producer.send(BaseRecord::<(), [u8]>::to("load").payload(&payload)).is_err(),
+            );
         }
         producer.poll(Duration::ZERO);
-        std::thread::sleep((started + Duration::from_millis(10) * slices).saturating_duration_since(Instant::now()));
+        std::thread::sleep(
+            (started + Duration::from_millis(10) * slices)
+                .saturating_duration_since(Instant::now()),
+        );
     }
     producer.flush(Duration::from_secs(30)).expect("all is acknowledged");
     let sent = f64::from(slices) * SLICE_BYTES as f64 - (refused * RECORD_BYTES) as f64;
@@ -70,7 +79,12 @@ fn measure_presses(terminal: &mut PtyTerminal) -> Vec<Duration> {
 
 fn report(what: &str, times: &[Duration]) {
     let at = |share: usize| times[(times.len() - 1) * share / 100].as_secs_f64() * 1_000.0;
-    println!("{what}: {:.1} ms median, {:.1} ms of 95 in 100, {:.1} ms most", at(50), at(95), at(100));
+    println!(
+        "{what}: {:.1} ms median, {:.1} ms of 95 in 100, {:.1} ms most",
+        at(50),
+        at(95),
+        at(100)
+    );
 }
 
 fn start(home: &Path, ready: &Path) -> PtyTerminal {
@@ -86,11 +100,13 @@ fn main() {
     let home = tempfile::tempdir().expect("a folder");
     let ready = home.path().join("ready");
     let mut terminal = start(home.path(), &ready);
-    terminal.wait_until("a cluster", |terminal| terminal.text().contains("HEALTHY") && ready.exists());
+    terminal
+        .wait_until("a cluster", |terminal| terminal.text().contains("HEALTHY") && ready.exists());
     let servers = std::fs::read_to_string(&ready).expect("the ready file").trim().to_owned();
     report("idle", &measure_presses(&mut terminal));
 
-    let create = ["topics", "-b", &servers, "create", "load", "--partitions", "6", "--replicas", "3"];
+    let create =
+        ["topics", "-b", &servers, "create", "load", "--partitions", "6", "--replicas", "3"];
     let created = Command::new(PROGRAM).args(create).output().expect("it runs");
     assert!(created.status.success(), "{created:?}");
     let is_over = Arc::new(AtomicBool::new(false));

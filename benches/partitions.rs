@@ -4,7 +4,11 @@
 //!
 //! `KAFKARIUM` may name another program than the one that is built, `TMPDIR` the disk. Processor and memory are read from `/proc`.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "only the core has neither clock nor threads"
+)]
 
 #[path = "../tests/support/child_process.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
@@ -72,10 +76,12 @@ impl Measurement {
         let mut cluster = Cluster::new(home.path());
         cluster.start(true);
         cluster.ctl(&format!("topic create {PROBE_TOPIC} --partitions 3"));
-        let topics: Vec<String> = (0..partitions.div_ceil(TOPIC_PARTITIONS)).map(|n| format!("load-{n}")).collect();
+        let topics: Vec<String> =
+            (0..partitions.div_ceil(TOPIC_PARTITIONS)).map(|n| format!("load-{n}")).collect();
         for (number, topic) in topics.iter().enumerate() {
             let left = partitions - number * TOPIC_PARTITIONS;
-            cluster.ctl(&format!("topic create {topic} --partitions {}", left.min(TOPIC_PARTITIONS)));
+            cluster
+                .ctl(&format!("topic create {topic} --partitions {}", left.min(TOPIC_PARTITIONS)));
         }
         let all: Vec<&str> = topics.iter().map(String::as_str).chain([PROBE_TOPIC]).collect();
         wait_until("every partition has a record", || fill(&all).is_ok());
@@ -83,7 +89,8 @@ impl Measurement {
         let acknowledged = median_acknowledgement();
         let before = cluster.cpu_time();
         thread::sleep(IDLE_TIME);
-        let rest_percent = (cluster.cpu_time() - before).as_secs_f64() / IDLE_TIME.as_secs_f64() * 100.0;
+        let rest_percent =
+            (cluster.cpu_time() - before).as_secs_f64() / IDLE_TIME.as_secs_f64() * 100.0;
         let memory_mib = cluster.memory_mib();
         cluster.stop(Signal::TERM);
         let clean_start = cluster.start(false);
@@ -156,15 +163,30 @@ impl<'a> Cluster<'a> {
         let _ = std::fs::remove_file(&ready);
         let started = Instant::now();
         let mut command = self.program();
-        command.args(["serve", "--brokers=3", "--data=data", "--socket=control", "--ready-file=ready"]);
-        let mut process = ChildProcess::spawn(command.arg(format!("--port={FIRST_PORT}")).stdout(Stdio::piped()));
+        command.args([
+            "serve",
+            "--brokers=3",
+            "--data=data",
+            "--socket=control",
+            "--ready-file=ready",
+        ]);
+        let mut process =
+            ChildProcess::spawn(command.arg(format!("--port={FIRST_PORT}")).stdout(Stdio::piped()));
         let events = BufReader::new(process.stdout.take().expect("a pipe"));
         let controllers = Arc::clone(&self.controllers);
         thread::spawn(move || {
-            for line in events.lines().map_while(io::Result::ok).filter(|line| line.contains("\"quorum_role\"")) {
-                let event: serde_json::Value = serde_json::from_str(&line).expect("a JSON object a line");
+            for line in events
+                .lines()
+                .map_while(io::Result::ok)
+                .filter(|line| line.contains("\"quorum_role\""))
+            {
+                let event: serde_json::Value =
+                    serde_json::from_str(&line).expect("a JSON object a line");
                 if event["to"] == "leader" {
-                    controllers.lock().expect("whole").push(event["broker"].as_i64().expect("a broker"));
+                    controllers
+                        .lock()
+                        .expect("whole")
+                        .push(event["broker"].as_i64().expect("a broker"));
                 }
             }
         });
@@ -181,8 +203,12 @@ impl<'a> Cluster<'a> {
     }
 
     fn ctl(&self, line: &str) {
-        let output =
-            self.program().args(["ctl", "--socket=control"]).args(line.split(' ')).output().expect("it starts");
+        let output = self
+            .program()
+            .args(["ctl", "--socket=control"])
+            .args(line.split(' '))
+            .output()
+            .expect("it starts");
         assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
     }
 
@@ -194,8 +220,10 @@ impl<'a> Cluster<'a> {
     /// The time that the process has spent on a core.
     fn cpu_time(&self) -> Duration {
         let stat = self.read_proc("stat");
-        let fields: Vec<&str> = stat.rsplit(") ").next().expect("a name in brackets").split(' ').collect();
-        let ticks: u64 = [11, 12].iter().map(|at| fields[*at].parse::<u64>().expect("a number")).sum();
+        let fields: Vec<&str> =
+            stat.rsplit(") ").next().expect("a name in brackets").split(' ').collect();
+        let ticks: u64 =
+            [11, 12].iter().map(|at| fields[*at].parse::<u64>().expect("a number")).sum();
         // Linux counts in hundredths of a second.
         Duration::from_millis(ticks * 10)
     }
@@ -213,7 +241,8 @@ impl<'a> Cluster<'a> {
         let led_by_another = || {
             let found = metadata(&[PROBE_TOPIC]).ok()?;
             let mut led = found.topics.iter().flat_map(|topic| &topic.partitions);
-            let found = led.find(|one| one.leader_id.0 >= 0 && i64::from(one.leader_id.0) != controller)?;
+            let found =
+                led.find(|one| one.leader_id.0 >= 0 && i64::from(one.leader_id.0) != controller)?;
             Some((found.partition_index, found.leader_id.0))
         };
         wait_until("not only the controller leads", || led_by_another().is_some());
@@ -257,7 +286,11 @@ fn fill(topics: &[&str]) -> io::Result<()> {
     let found = metadata(topics)?;
     for (name, topic) in topics.iter().zip(&found.topics) {
         for partition in &topic.partitions {
-            led.entry(partition.leader_id.0).or_default().entry(name).or_default().push(partition.partition_index);
+            led.entry(partition.leader_id.0)
+                .or_default()
+                .entry(name)
+                .or_default()
+                .push(partition.partition_index);
         }
     }
     for (leader, topics) in led {
@@ -271,14 +304,18 @@ fn fill(topics: &[&str]) -> io::Result<()> {
 
 fn metadata(topics: &[&str]) -> io::Result<m::MetadataResponse> {
     let ports = FIRST_PORT..FIRST_PORT + 3;
-    let mut any = ports.into_iter().find_map(|port| Connection::new(port).ok()).ok_or(io::ErrorKind::NotConnected)?;
+    let mut any = ports
+        .into_iter()
+        .find_map(|port| Connection::new(port).ok())
+        .ok_or(io::ErrorKind::NotConnected)?;
     any.metadata(topics)
 }
 
 fn is_fully_replicated(topics: &[&str]) -> bool {
     metadata(topics).is_ok_and(|found| {
         let partitions = || found.topics.iter().flat_map(|topic| &topic.partitions);
-        partitions().count() > 0 && partitions().all(|one| one.leader_id.0 >= 0 && one.isr_nodes.len() == 3)
+        partitions().count() > 0
+            && partitions().all(|one| one.leader_id.0 >= 0 && one.isr_nodes.len() == 3)
     })
 }
 
@@ -308,14 +345,21 @@ impl Connection {
     fn to_leader(partition: i32) -> io::Result<Connection> {
         let found = metadata(&[PROBE_TOPIC])?;
         let partitions = found.topics.iter().flat_map(|topic| &topic.partitions);
-        let leader =
-            partitions.filter(|found| found.partition_index == partition).map(|found| found.leader_id.0).next();
+        let leader = partitions
+            .filter(|found| found.partition_index == partition)
+            .map(|found| found.leader_id.0)
+            .next();
         Connection::to_broker(leader.ok_or(io::ErrorKind::NotFound)?)
     }
 
     fn send(&mut self, version: i16, request: Request) -> io::Result<Response> {
-        let header =
-            RequestHeader { api: request.api(), version, correlation_id: 1, client_id: None, client_host: None };
+        let header = RequestHeader {
+            api: request.api(),
+            version,
+            correlation_id: 1,
+            client_id: None,
+            client_host: None,
+        };
         let frame = codec::encode_request(&header, &request).expect("encodes").to_bytes();
         self.0.write_all(&frame)?;
         let mut length = [0; 4];
@@ -326,8 +370,11 @@ impl Connection {
     }
 
     fn metadata(&mut self, topics: &[&str]) -> io::Result<m::MetadataResponse> {
-        let named = |topic: &&str| MetadataRequestTopic::default().with_name(Some(m::TopicName(text(topic))));
-        let request = m::MetadataRequest::default().with_topics(Some(topics.iter().map(named).collect()));
+        let named = |topic: &&str| {
+            MetadataRequestTopic::default().with_name(Some(m::TopicName(text(topic))))
+        };
+        let request =
+            m::MetadataRequest::default().with_topics(Some(topics.iter().map(named).collect()));
         match self.send(9, Request::Metadata(request))? {
             Response::Metadata(found) => Ok(found),
             other => panic!("metadata, and not {other:?}"),
@@ -343,12 +390,24 @@ impl Connection {
             .expect("a batch");
         let records = batch.to_bytes();
         let data = partitions.iter();
-        let data =
-            data.map(|index| PartitionProduceData::default().with_index(*index).with_records(Some(records.clone())));
-        let data = TopicProduceData::default().with_name(m::TopicName(text(topic))).with_partition_data(data.collect());
-        let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![data]);
-        let Response::Produce(response) = self.send(9, Request::Produce(request))? else { panic!("another answer") };
-        let codes = response.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code);
+        let data = data.map(|index| {
+            PartitionProduceData::default().with_index(*index).with_records(Some(records.clone()))
+        });
+        let data = TopicProduceData::default()
+            .with_name(m::TopicName(text(topic)))
+            .with_partition_data(data.collect());
+        let request = m::ProduceRequest::default()
+            .with_acks(-1)
+            .with_timeout_ms(30_000)
+            .with_topic_data(vec![data]);
+        let Response::Produce(response) = self.send(9, Request::Produce(request))? else {
+            panic!("another answer")
+        };
+        let codes = response
+            .responses
+            .iter()
+            .flat_map(|topic| &topic.partition_responses)
+            .map(|one| one.error_code);
         codes.filter(|code| *code != 0).map(kafka_error).map(Err).next().unwrap_or(Ok(()))
     }
 }

@@ -33,8 +33,12 @@ const ROUNDS: usize = 5;
 const NOW_MS: i64 = 1_704_067_200_000;
 
 fn main() {
-    let megabytes = std::env::args().filter_map(|argument| argument.parse().ok()).next().unwrap_or(400);
-    println!("{:<8} {:>8} {:>8} {:>12} {:>12} {:>7}", "codec", "records", "bytes", "without, µs", "with, µs", "more");
+    let megabytes =
+        std::env::args().filter_map(|argument| argument.parse().ok()).next().unwrap_or(400);
+    println!(
+        "{:<8} {:>8} {:>8} {:>12} {:>12} {:>7}",
+        "codec", "records", "bytes", "without, µs", "with, µs", "more"
+    );
     for (records, value_bytes) in [(16, 1_000), (160, 100), (1_000, 1_000)] {
         for compression in Compression::ALL {
             let batch = batch(compression, records, value_bytes);
@@ -68,15 +72,28 @@ fn batch(compression: Compression, records: usize, value_bytes: usize) -> Batch 
         while value.len() < value_bytes {
             let customer = random.next_below(100_000);
             let cents = random.next_below(1_000_000);
-            value.push_str(&format!(r#"{{"customer":{customer},"total":{cents},"currency":"EUR","state":"paid"}},"#));
+            value.push_str(&format!(
+                r#"{{"customer":{customer},"total":{cents},"currency":"EUR","state":"paid"}},"#
+            ));
         }
-        builder.push(NOW_MS, Some(number.to_string().as_bytes()), Some(&value.as_bytes()[..value_bytes]), &[]);
+        builder.push(
+            NOW_MS,
+            Some(number.to_string().as_bytes()),
+            Some(&value.as_bytes()[..value_bytes]),
+            &[],
+        );
     }
     builder.build().expect("a batch")
 }
 
 fn header() -> RequestHeader {
-    RequestHeader { api: ApiKey::Produce, version: 11, correlation_id: 1, client_id: None, client_host: None }
+    RequestHeader {
+        api: ApiKey::Produce,
+        version: 11,
+        correlation_id: 1,
+        client_id: None,
+        client_host: None,
+    }
 }
 
 fn frame(batch: &Batch) -> Bytes {
@@ -84,8 +101,14 @@ fn frame(batch: &Batch) -> Bytes {
     let topic = TopicProduceData::default()
         .with_name(TopicName(StrBytes::from_static_str("orders")))
         .with_partition_data(vec![data]);
-    let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![topic]);
-    codec::encode_request(&header(), &Request::Produce(request)).expect("encodes").to_bytes().slice(4..)
+    let request = ProduceRequest::default()
+        .with_acks(-1)
+        .with_timeout_ms(30_000)
+        .with_topic_data(vec![topic]);
+    codec::encode_request(&header(), &Request::Produce(request))
+        .expect("encodes")
+        .to_bytes()
+        .slice(4..)
 }
 
 /// Runs this many requests. Returns their CPU time in seconds.
@@ -107,16 +130,27 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     for number in 0..count {
         let now = Instant::from_millis(0);
         let wall = WallTime(NOW_MS);
-        let mut cx = Ctx::new(BrokerId(1), now, wall, None, &mut random, &mut store, &mut sequences, &mut out);
+        let mut cx = Ctx::new(
+            BrokerId(1),
+            now,
+            wall,
+            None,
+            &mut random,
+            &mut store,
+            &mut sequences,
+            &mut out,
+        );
         let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 0);
-        let log = log.get_or_insert_with(|| PartitionLog::create(&mut cx, LogId(1), partition, "orders"));
+        let log =
+            log.get_or_insert_with(|| PartitionLog::create(&mut cx, LogId(1), partition, "orders"));
         // A frame of its own, as the socket would bring it.
         let (_, request) = codec::decode_request(Bytes::copy_from_slice(frame)).expect("a request");
         let Request::Produce(request) = request else { panic!("another request") };
         let records = request.topic_data[0].partition_data[0].records.as_ref().expect("records");
         let batch = Batch::parse_single(records).expect("a batch");
         bytes += batch.size();
-        let appended = log.append_as_leader(&mut cx, vec![batch], 0, &config, validate).expect("taken");
+        let appended =
+            log.append_as_leader(&mut cx, vec![batch], 0, &config, validate).expect("taken");
         let response = PartitionProduceResponse::default().with_base_offset(appended.first_offset);
         let response = TopicProduceResponse::default().with_partition_responses(vec![response]);
         let response = Response::Produce(ProduceResponse::default().with_responses(vec![response]));
@@ -150,6 +184,10 @@ fn wait_for_note(notes: &Receiver<StorageThreadEvent>, persisted: &mut u64) {
 fn cpu_seconds() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").expect("Linux");
     let after_name = stat.rsplit(')').next().expect("a name in brackets");
-    let ticks = after_name.split_whitespace().skip(11).take(2).map(|ticks| ticks.parse::<f64>().expect("ticks"));
+    let ticks = after_name
+        .split_whitespace()
+        .skip(11)
+        .take(2)
+        .map(|ticks| ticks.parse::<f64>().expect("ticks"));
     ticks.sum::<f64>() / 100.0
 }

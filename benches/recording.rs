@@ -48,8 +48,13 @@ static ALLOCATOR: CountingAllocator = CountingAllocator;
 const FRAMES: u64 = 600_000 / FRAME_INTERVAL_MS;
 
 fn mean_and_max(times: &[Duration]) -> String {
-    let mean = times.iter().sum::<Duration>() / u32::try_from(times.len()).unwrap_or(u32::MAX).max(1);
-    format!("{:>8.1} µs mean, {:>9.1} µs most", micros(mean), micros(times.iter().max().copied().unwrap_or_default()))
+    let mean =
+        times.iter().sum::<Duration>() / u32::try_from(times.len()).unwrap_or(u32::MAX).max(1);
+    format!(
+        "{:>8.1} µs mean, {:>9.1} µs most",
+        micros(mean),
+        micros(times.iter().max().copied().unwrap_or_default())
+    )
 }
 
 fn micros(time: Duration) -> f64 {
@@ -57,7 +62,9 @@ fn micros(time: Duration) -> f64 {
 }
 
 fn main() {
-    for (brokers, partitions, busy) in [(5, 28, 28), (3, 64, 14), (5, 100, 100), (5, 600, 600), (9, 10_000, 500)] {
+    for (brokers, partitions, busy) in
+        [(5, 28, 28), (3, 64, 14), (5, 100, 100), (5, 600, 600), (9, 10_000, 500)]
+    {
         let before = HELD.load(Ordering::Relaxed);
         let mut feed = SnapshotFeed::new(brokers, partitions, busy);
         let mut recorder = ClusterStateRecorder::default();
@@ -74,9 +81,11 @@ fn main() {
         let mut sought = Vec::new();
         for step in 0..500 {
             let at_ms = from_ms + (now_ms - from_ms) * (step * 7 % 500) / 500;
-            let request = ViewRequest { at_ms: Some(at_ms), end_ms: Some(now_ms), ..ViewRequest::default() };
+            let request =
+                ViewRequest { at_ms: Some(at_ms), end_ms: Some(now_ms), ..ViewRequest::default() };
             let started = Instant::now();
-            let view = recorder.view_at(&mut feed.observer, &request, at_ms).expect("it is recorded");
+            let view =
+                recorder.view_at(&mut feed.observer, &request, at_ms).expect("it is recorded");
             sought.push(started.elapsed());
             assert!(view.rows.total == partitions);
         }

@@ -25,7 +25,12 @@ const RUNS: usize = 5;
 
 fn program(home: &Path, line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.env_clear().env("HOME", home).env("XDG_RUNTIME_DIR", home).current_dir(home).args(line.split(' '));
+    command
+        .env_clear()
+        .env("HOME", home)
+        .env("XDG_RUNTIME_DIR", home)
+        .current_dir(home)
+        .args(line.split(' '));
     command
 }
 
@@ -52,10 +57,16 @@ fn selected_offset(terminal: &PtyTerminal) -> Option<u64> {
 }
 
 /// The time from the keys that choose a start until a record in a range of offsets is selected.
-fn time_first_page(terminal: &mut PtyTerminal, keys: &str, offsets: std::ops::Range<u64>) -> Duration {
+fn time_first_page(
+    terminal: &mut PtyTerminal,
+    keys: &str,
+    offsets: std::ops::Range<u64>,
+) -> Duration {
     let started = Instant::now();
     terminal.keys(keys);
-    terminal.wait_until("a page", |terminal| selected_offset(terminal).is_some_and(|offset| offsets.contains(&offset)));
+    terminal.wait_until("a page", |terminal| {
+        selected_offset(terminal).is_some_and(|offset| offsets.contains(&offset))
+    });
     started.elapsed()
 }
 
@@ -68,7 +79,8 @@ fn memory_mib(pid: u32) -> u64 {
 fn main() {
     let folder = tempfile::tempdir().expect("a folder");
     let home = folder.path();
-    let mut serve = program(home, &format!("serve --brokers=3 --data=data --ready-file=ready --port={PORT}"));
+    let mut serve =
+        program(home, &format!("serve --brokers=3 --data=data --ready-file=ready --port={PORT}"));
     let _server = ChildProcess::spawn(serve.stdin(Stdio::null()).stdout(Stdio::null()));
     while !home.join("ready").exists() {
         std::thread::sleep(Duration::from_millis(20));
@@ -76,7 +88,8 @@ fn main() {
     time_command(home, &format!("topics create big --partitions {PARTITIONS}"));
     time_command(home, &format!("produce big --count {RECORDS} --size 100"));
 
-    let mut terminal = PtyTerminal::start(program(home, &format!("attach 127.0.0.1:{PORT}")), 160, 45);
+    let mut terminal =
+        PtyTerminal::start(program(home, &format!("attach 127.0.0.1:{PORT}")), 160, 45);
     terminal.wait_for_text("big-0");
     terminal.keys("5");
     terminal.wait_for_text("b records");
@@ -100,10 +113,14 @@ fn main() {
             && selected_offset(&terminal).expect("a record is selected") < goal
         {
             terminal.keys(&PAGE_DOWN.repeat(20));
-            terminal.wait_until("a page", |now| selected_offset(now).is_some() && selected_row(now) != before);
+            terminal.wait_until("a page", |now| {
+                selected_offset(now).is_some() && selected_row(now) != before
+            });
         }
         memory.push(memory_mib(terminal.pid()));
     }
     let seconds = started.elapsed().as_secs();
-    println!("memory after each quarter of {PAGED_RECORDS} records: {memory:?} MiB; paging took {seconds} s");
+    println!(
+        "memory after each quarter of {PAGED_RECORDS} records: {memory:?} MiB; paging took {seconds} s"
+    );
 }

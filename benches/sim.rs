@@ -18,7 +18,9 @@ fn main() {
 fn full_run() -> SimTimeline {
     let mut timeline = SimTimeline::new(SimRun::interactive(SEED, 3));
     let lines = ["topic create orders --partitions 6 --replicas 3", "produce orders --rate 100/s"];
-    lines.iter().for_each(|line| assert!(timeline.execute(parse_line(line).expect("a command")).is_success()));
+    lines.iter().for_each(|line| {
+        assert!(timeline.execute(parse_line(line).expect("a command")).is_success())
+    });
     timeline.run_to_time(Instant::from_millis(LENGTH_MS));
     assert!(timeline.first_violation().is_none(), "a run without faults breaks no rule");
     timeline

@@ -19,7 +19,8 @@ const GROUP_COMMIT_BYTES: usize = 256 * 1024;
 const MB: usize = 1_000_000;
 
 fn main() {
-    let megabytes = std::env::args().filter_map(|argument| argument.parse().ok()).next().unwrap_or(400);
+    let megabytes =
+        std::env::args().filter_map(|argument| argument.parse().ok()).next().unwrap_or(400);
     for durability in [Durability::Process, Durability::Memory] {
         for size in [1_024, 16_384, 500_000] {
             let (wall, cpu) = measure(durability, size, megabytes);
@@ -116,6 +117,10 @@ fn header() -> BatchHeader {
 fn cpu_seconds() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").expect("Linux");
     let after_name = stat.rsplit(')').next().expect("a name in brackets");
-    let ticks = after_name.split_whitespace().skip(11).take(2).map(|ticks| ticks.parse::<f64>().expect("ticks"));
+    let ticks = after_name
+        .split_whitespace()
+        .skip(11)
+        .take(2)
+        .map(|ticks| ticks.parse::<f64>().expect("ticks"));
     ticks.sum::<f64>() / 100.0
 }

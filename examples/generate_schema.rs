@@ -62,10 +62,14 @@ fn file_header(release: &str, role: &str) -> String {
 fn render_mod_rs(release: &str, role: &str, parts: &[SchemaFile]) -> String {
     let modules: String = parts.iter().map(|part| format!("mod {};\n", part.name())).collect();
     let begins = parts.iter().map(|part| part.first_key.to_string());
-    let begins: Vec<String> = [String::new()].into_iter().chain(begins.skip(1)).chain([String::new()]).collect();
+    let begins: Vec<String> =
+        [String::new()].into_iter().chain(begins.skip(1)).chain([String::new()]).collect();
     let keys = begins.windows(2).map(|ends| format!("{}..{}", ends[0], ends[1]));
-    let arms: String =
-        parts.iter().zip(keys).map(|(part, keys)| format!("{keys} => {}::of(key),\n", part.name())).collect();
+    let arms: String = parts
+        .iter()
+        .zip(keys)
+        .map(|(part, keys)| format!("{keys} => {}::of(key),\n", part.name()))
+        .collect();
     format!(
         "{}{modules}\nuse super::Schema;\n\n/// The shape of a key's {}.\npub(super) fn of(key: i16) -> Option<&'static Schema> {{\n\
          match key {{\n{arms}}}\n}}\n",
@@ -117,7 +121,9 @@ fn kafka_release(definitions: &Path) -> Result<String> {
 fn generate(definitions: &Path, role: &str) -> Result<Vec<SchemaFile>> {
     let mut parts: Vec<SchemaFile> = Vec::new();
     for api in ApiKey::ALL {
-        let is_full = |part: &SchemaFile| part.tables.lines().count() + part.arms.lines().count() >= LINES_PER_FILE;
+        let is_full = |part: &SchemaFile| {
+            part.tables.lines().count() + part.arms.lines().count() >= LINES_PER_FILE
+        };
         if parts.last().is_none_or(is_full) {
             parts.push(SchemaFile { first_key: api.key(), ..SchemaFile::default() });
         }
@@ -144,13 +150,14 @@ fn generate(definitions: &Path, role: &str) -> Result<Vec<SchemaFile>> {
 
 fn used_kinds(tables: &str) -> String {
     let all = [
-        "Array", "Bool", "Bytes", "Float64", "Int8", "Int16", "Int32", "Int64", "Records", "String", "Struct",
-        "Uint16", "Uint32", "Uuid",
+        "Array", "Bool", "Bytes", "Float64", "Int8", "Int16", "Int32", "Int64", "Records",
+        "String", "Struct", "Uint16", "Uint32", "Uuid",
     ];
     let is_word_end = |rest: &str| rest.starts_with([')', '(']);
     let is_used = |kind: &&str| {
         tables.match_indices(*kind).any(|(at, _)| {
-            matches!(tables[..at].chars().next_back(), Some(' ' | '&')) && is_word_end(&tables[at + kind.len()..])
+            matches!(tables[..at].chars().next_back(), Some(' ' | '&'))
+                && is_word_end(&tables[at + kind.len()..])
         })
     };
     all.into_iter().filter(is_used).collect::<Vec<_>>().join(", ")
@@ -158,7 +165,8 @@ fn used_kinds(tables: &str) -> String {
 
 /// Kafka's definitions are JSON with comments on lines of their own.
 fn parse(text: &str) -> Result<Value> {
-    let json: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let json: Vec<&str> =
+        text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     Ok(serde_json::from_str(&json.join("\n"))?)
 }
 
@@ -231,15 +239,19 @@ impl<'a> TableWriter<'a> {
     /// One field's line; none if no served version has it.
     fn field(&mut self, field: &'a Value) -> Result<Option<String>> {
         let name = string_field(field, "name")?;
-        let Some((since, until)) = parse_versions(string_field(field, "versions")?)? else { return Ok(None) };
+        let Some((since, until)) = parse_versions(string_field(field, "versions")?)? else {
+            return Ok(None);
+        };
         if since > self.last || until < self.first {
             return Ok(None);
         }
         if !field["flexibleVersions"].is_null() {
             return Err(format!("{name} has flexible versions of its own").into());
         }
-        let mut line =
-            format!("field(\"{name}\", {})", self.field_type(string_field(field, "type")?, &field["fields"])?);
+        let mut line = format!(
+            "field(\"{name}\", {})",
+            self.field_type(string_field(field, "type")?, &field["fields"])?
+        );
         if since > self.first {
             write!(line, ".from({since})")?;
         }
@@ -257,7 +269,8 @@ impl<'a> TableWriter<'a> {
             write!(line, ".null({from})")?;
         }
         if let Some(tag) = field["tag"].as_i64() {
-            let (from, to) = parse_versions(string_field(field, "taggedVersions")?)?.ok_or("a tag without versions")?;
+            let (from, to) = parse_versions(string_field(field, "taggedVersions")?)?
+                .ok_or("a tag without versions")?;
             if from > since.max(self.first) || to < until.min(self.last) {
                 return Err(format!("{name} is tagged in some versions only").into());
             }

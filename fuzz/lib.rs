@@ -9,11 +9,16 @@ use kafkarium_schemas::{Json, ParsedSchema, RawSchema, SchemaCompatibilityOption
 pub fn check_schema_and_record(kind: SchemaType, input: &[u8]) {
     let mut parts = input.splitn(2, |byte| *byte == 0);
     let schema = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
-    let mut raw = RawSchema { kind, schema, references: Vec::new(), metadata: None, rule_set: None };
+    let mut raw =
+        RawSchema { kind, schema, references: Vec::new(), metadata: None, rule_set: None };
     raw.fingerprint();
     let Ok(parsed) = ParsedSchema::parse(&mut raw, &[], false) else { return };
     let again = ParsedSchema::parse(&mut raw, &[], false).expect("the stored text is valid");
-    let options = SchemaCompatibilityOptions { reader: "the reader", writer: "the writer", is_lenient: false };
+    let options = SchemaCompatibilityOptions {
+        reader: "the reader",
+        writer: "the writer",
+        is_lenient: false,
+    };
     assert_eq!(again.incompatibilities(&parsed, options), []);
     let _ = parsed.sample(&raw.schema);
     if let Some(schema) = parsed.descriptor_base64() {

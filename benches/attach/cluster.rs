@@ -3,7 +3,9 @@
 //! Not here: records, and requests that change it.
 
 use bytes::BytesMut;
-use kafka_protocol::messages::consumer_group_describe_response::{self as consumer, Assignment, Member};
+use kafka_protocol::messages::consumer_group_describe_response::{
+    self as consumer, Assignment, Member,
+};
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -11,7 +13,9 @@ use kafka_protocol::messages::describe_log_dirs_response::{
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
-use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -111,7 +115,10 @@ pub(crate) async fn open(size: ClusterSize) -> io::Result<Arc<SyntheticCluster>>
     for _ in 0..size.brokers {
         listeners.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);
     }
-    let ports = listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect::<io::Result<_>>()?;
+    let ports = listeners
+        .iter()
+        .map(|listener| Ok(listener.local_addr()?.port()))
+        .collect::<io::Result<_>>()?;
     let cluster = Arc::new(SyntheticCluster::new(size, ports));
     for (listener, broker) in listeners.into_iter().zip(1..) {
         tokio::spawn(accept(Arc::clone(&cluster), broker, listener));
@@ -150,14 +157,21 @@ impl SyntheticCluster {
 
     /// A few of its brokers, as bootstrap servers.
     pub(crate) fn servers(&self) -> String {
-        self.ports.iter().take(3).map(|port| format!("127.0.0.1:{port}")).collect::<Vec<_>>().join(",")
+        self.ports
+            .iter()
+            .take(3)
+            .map(|port| format!("127.0.0.1:{port}"))
+            .collect::<Vec<_>>()
+            .join(",")
     }
 
     /// The brokers with a copy of a partition, its leader first.
     fn replicas(&self, topic: i32, partition: i32) -> Vec<i32> {
         let first = hash(topic * PARTITIONS + partition);
         let step = 1 + first / self.size.brokers % (self.size.brokers / REPLICAS).max(1);
-        (0..REPLICAS.min(self.size.brokers)).map(|copy| (first + copy * step) % self.size.brokers + 1).collect()
+        (0..REPLICAS.min(self.size.brokers))
+            .map(|copy| (first + copy * step) % self.size.brokers + 1)
+            .collect()
     }
 
     fn topic(&self, name: &str, number: i32) -> MetadataResponseTopic {
@@ -204,8 +218,9 @@ impl SyntheticCluster {
             while let Some(frame) = frames.next_frame(&mut buffer).map_err(io::Error::other)? {
                 let (header, request) = decode_request(frame).map_err(io::Error::other)?;
                 let response = self.handle(broker, header.version, &request);
-                let response =
-                    response.ok_or_else(|| io::Error::other(format!("{} is not served", header.api.name())))?;
+                let response = response.ok_or_else(|| {
+                    io::Error::other(format!("{} is not served", header.api.name()))
+                })?;
                 let frame = encode_response(&header, &response).map_err(io::Error::other)?;
                 self.requests_served.fetch_add(1, Ordering::Relaxed);
                 for piece in frame.chunks {
@@ -223,7 +238,9 @@ impl SyntheticCluster {
             Request::ApiVersions(_) => {
                 let finalized = FinalizedFeatures { epoch: -1, levels: Vec::new() };
                 let mut response = api_versions_response(version, &[], &finalized);
-                response.api_keys.retain(|api| SERVED.iter().any(|served| served.key() == api.api_key));
+                response
+                    .api_keys
+                    .retain(|api| SERVED.iter().any(|served| served.key() == api.api_key));
                 response.into()
             }
             Request::Metadata(request) => self.metadata(request).into(),
@@ -235,11 +252,13 @@ impl SyntheticCluster {
                 m::DescribeGroupsResponse::default().with_groups(groups).into()
             }
             Request::ConsumerGroupDescribe(request) => {
-                let groups = request.group_ids.iter().map(|name| self.consumer_group(name)).collect();
+                let groups =
+                    request.group_ids.iter().map(|name| self.consumer_group(name)).collect();
                 m::ConsumerGroupDescribeResponse::default().with_groups(groups).into()
             }
             Request::OffsetFetch(request) => {
-                let groups = request.groups.iter().map(|group| self.committed(&group.group_id)).collect();
+                let groups =
+                    request.groups.iter().map(|group| self.committed(&group.group_id)).collect();
                 m::OffsetFetchResponse::default().with_groups(groups).into()
             }
             Request::DescribeLogDirs(request) => self.log_dirs(broker, request).into(),
@@ -248,8 +267,12 @@ impl SyntheticCluster {
             Request::DescribeProducers(_) => m::DescribeProducersResponse::default().into(),
             Request::ListTransactions(_) => m::ListTransactionsResponse::default().into(),
             Request::DescribeTransactions(_) => m::DescribeTransactionsResponse::default().into(),
-            Request::DescribeTopicPartitions(_) => m::DescribeTopicPartitionsResponse::default().into(),
-            Request::ListPartitionReassignments(_) => m::ListPartitionReassignmentsResponse::default().into(),
+            Request::DescribeTopicPartitions(_) => {
+                m::DescribeTopicPartitionsResponse::default().into()
+            }
+            Request::ListPartitionReassignments(_) => {
+                m::ListPartitionReassignmentsResponse::default().into()
+            }
             _ => return None,
         })
     }
@@ -265,7 +288,8 @@ impl SyntheticCluster {
         let topics = match &request.topics {
             None => self.topics.clone(),
             Some(topics) => {
-                let is_requested = |name: &Option<m::TopicName>| topics.iter().any(|topic| topic.name == *name);
+                let is_requested =
+                    |name: &Option<m::TopicName>| topics.iter().any(|topic| topic.name == *name);
                 self.topics.iter().filter(|topic| is_requested(&topic.name)).cloned().collect()
             }
         };
@@ -279,14 +303,20 @@ impl SyntheticCluster {
     fn offsets(&self, request: &m::ListOffsetsRequest) -> m::ListOffsetsResponse {
         let topic = |topic: &m::list_offsets_request::ListOffsetsTopic| {
             let partition = |requested: &m::list_offsets_request::ListOffsetsPartition| {
-                let offset = if requested.timestamp == -2 { 0 } else { self.log_end(requested.partition_index) };
+                let offset = if requested.timestamp == -2 {
+                    0
+                } else {
+                    self.log_end(requested.partition_index)
+                };
                 ListOffsetsPartitionResponse::default()
                     .with_partition_index(requested.partition_index)
                     .with_offset(offset)
                     .with_leader_epoch(1)
             };
             let partitions = topic.partitions.iter().map(partition).collect();
-            ListOffsetsTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions)
+            ListOffsetsTopicResponse::default()
+                .with_name(topic.name.clone())
+                .with_partitions(partitions)
         };
         m::ListOffsetsResponse::default().with_topics(request.topics.iter().map(topic).collect())
     }
@@ -301,7 +331,8 @@ impl SyntheticCluster {
                 .with_host(text("127.0.0.1"))
                 .with_port(port)
         };
-        m::FindCoordinatorResponse::default().with_coordinators(request.coordinator_keys.iter().map(found).collect())
+        m::FindCoordinatorResponse::default()
+            .with_coordinators(request.coordinator_keys.iter().map(found).collect())
     }
 
     /// Every other group uses the protocol of KIP-848.
@@ -318,11 +349,16 @@ impl SyntheticCluster {
     }
 
     fn classic_group(&self, name: &GroupId) -> DescribedGroup {
-        let topic = self.topic_of_group(SyntheticCluster::group_number(name)).name.clone().unwrap_or_default();
+        let topic = self
+            .topic_of_group(SyntheticCluster::group_number(name))
+            .name
+            .clone()
+            .unwrap_or_default();
         let member = |number: i32| {
             let half = PARTITIONS_PER_GROUP / 2;
-            let assigned =
-                (number * half..(number + 1) * half).map(|partition| (topic.to_string(), partition)).collect();
+            let assigned = (number * half..(number + 1) * half)
+                .map(|partition| (topic.to_string(), partition))
+                .collect();
             DescribedGroupMember::default()
                 .with_member_id(text(format!("app-{number}")))
                 .with_client_id(text("app"))
@@ -365,8 +401,11 @@ impl SyntheticCluster {
     fn committed(&self, name: &GroupId) -> OffsetFetchResponseGroup {
         let topic = self.topic_of_group(SyntheticCluster::group_number(name));
         let partition = |partition: i32| {
-            let committed = OffsetFetchResponsePartitions::default().with_partition_index(partition);
-            committed.with_committed_offset(self.log_end(partition) - GROUP_LAG).with_committed_leader_epoch(1)
+            let committed =
+                OffsetFetchResponsePartitions::default().with_partition_index(partition);
+            committed
+                .with_committed_offset(self.log_end(partition) - GROUP_LAG)
+                .with_committed_leader_epoch(1)
         };
         let read = OffsetFetchResponseTopics::default()
             .with_name(topic.name.clone().unwrap_or_default())
@@ -375,25 +414,35 @@ impl SyntheticCluster {
         OffsetFetchResponseGroup::default().with_group_id(name.clone()).with_topics(vec![read])
     }
 
-    fn log_dirs(&self, broker: i32, request: &m::DescribeLogDirsRequest) -> m::DescribeLogDirsResponse {
+    fn log_dirs(
+        &self,
+        broker: i32,
+        request: &m::DescribeLogDirsRequest,
+    ) -> m::DescribeLogDirsResponse {
         let is_requested = |topic: &MetadataResponseTopic, partition: i32| match &request.topics {
             None => true,
             Some(requested) => requested.iter().any(|requested| {
-                Some(&requested.topic) == topic.name.as_ref() && requested.partitions.contains(&partition)
+                Some(&requested.topic) == topic.name.as_ref()
+                    && requested.partitions.contains(&partition)
             }),
         };
         let topic = |topic: &MetadataResponseTopic| {
-            let here = topic.partitions.iter().filter(|partition| partition.replica_nodes.contains(&BrokerId(broker)));
-            let here =
-                here.map(|partition| partition.partition_index).filter(|partition| is_requested(topic, *partition));
+            let here = topic
+                .partitions
+                .iter()
+                .filter(|partition| partition.replica_nodes.contains(&BrokerId(broker)));
+            let here = here
+                .map(|partition| partition.partition_index)
+                .filter(|partition| is_requested(topic, *partition));
             let size = |partition| {
                 let log = DescribeLogDirsPartition::default().with_partition_index(partition);
                 log.with_partition_size(self.log_end(partition) * RECORD_BYTES)
             };
             let partitions: Vec<_> = here.map(size).collect();
             let name = topic.name.clone().unwrap_or_default();
-            (!partitions.is_empty())
-                .then(|| DescribeLogDirsTopic::default().with_name(name).with_partitions(partitions))
+            (!partitions.is_empty()).then(|| {
+                DescribeLogDirsTopic::default().with_name(name).with_partitions(partitions)
+            })
         };
         let result = DescribeLogDirsResult::default()
             .with_log_dir(text("/data"))
@@ -419,8 +468,9 @@ impl SyntheticCluster {
             .with_high_watermark(end)
             .with_current_voters((1..=VOTERS).map(replica).collect())
             .with_observers((VOTERS + 1..=self.size.brokers).map(replica).collect());
-        let topic =
-            TopicData::default().with_topic_name(to_topic_name("__cluster_metadata")).with_partitions(vec![partition]);
+        let topic = TopicData::default()
+            .with_topic_name(to_topic_name("__cluster_metadata"))
+            .with_partitions(vec![partition]);
         m::DescribeQuorumResponse::default().with_topics(vec![topic])
     }
 }

@@ -4,7 +4,11 @@
 //!
 //! Aims: the first picture within 3 s, 20 requests a second at most for the whole cluster (those of three seconds may go out in one), a frame under 5 ms.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "only the core has neither clock nor threads"
+)]
 
 #[path = "../../tests/support/child_process.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
@@ -40,7 +44,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const FRAMES: usize = 200;
 
 fn main() {
-    let args: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+    let args: Vec<String> =
+        std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
     let numbers: Vec<i32> = args.iter().filter_map(|word| word.parse().ok()).collect();
     let size = match numbers[..] {
         [brokers, partitions, groups] => ClusterSize { brokers, partitions, groups },
@@ -51,7 +56,11 @@ fn main() {
 
 /// Runs the cluster until its standard input is closed. Replies to each line with the number of requests so far.
 fn serve(size: ClusterSize) {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("threads");
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()
+        .expect("threads");
     let cluster = runtime.block_on(cluster::open(size)).expect("ports");
     println!("{}", cluster.servers());
     eprintln!("kafkarium attach -b {}", cluster.servers());
@@ -73,7 +82,12 @@ impl ClusterProcess {
         let program = std::env::current_exe().expect("its own path");
         let numbers = [size.brokers, size.partitions, size.groups].map(|number| number.to_string());
         let mut command = Command::new(program);
-        command.arg("serve").args(numbers).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        command
+            .arg("serve")
+            .args(numbers)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null());
         let mut process = ChildProcess::spawn(&mut command);
         let stdin = process.stdin.take().expect("a pipe");
         let mut stdout = BufReader::new(process.stdout.take().expect("a pipe"));
@@ -125,7 +139,13 @@ impl BenchConsole {
             .map(|_| {
                 let started = Instant::now();
                 self.refresh();
-                draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+                draw_console(
+                    &self.model,
+                    &self.model.view,
+                    &self.model.theme,
+                    self.model.area,
+                    &mut buffer,
+                );
                 started.elapsed()
             })
             .collect();
@@ -139,7 +159,9 @@ fn has_partitions(view: &ClusterView) -> bool {
     let rows = &view.rows.rows;
     !rows.is_empty()
         && view.brokers.iter().all(|card| card.state == BrokerState::Running)
-        && rows.iter().all(|row| row.folded.partitions > 0 || row.replicas.iter().all(|copy| copy.log_end.is_some()))
+        && rows.iter().all(|row| {
+            row.folded.partitions > 0 || row.replicas.iter().all(|copy| copy.log_end.is_some())
+        })
 }
 
 /// Whether the members of every group in view are known, and the lag of the selected one.
@@ -170,7 +192,10 @@ fn measure(size: ClusterSize) {
     let watched = AttachedCluster::start_observing(options).expect("threads");
     let backend = AttachedBackend::new(&watched);
     let commands = commands::palette_commands(backend.command_docs()).into();
-    let mut console = BenchConsole { backend, model: Model::new(Theme::new(ThemeName::Dark), commands, TERMINAL) };
+    let mut console = BenchConsole {
+        backend,
+        model: Model::new(Theme::new(ThemeName::Dark), commands, TERMINAL),
+    };
     // A page full of partitions costs more than one of collapsed topics.
     console.model.cluster.sort = kafkarium_view::PartitionRowOrder::WorstFirst;
     let named = console.open(Screen::Cluster, |view| !view.rows.rows.is_empty());

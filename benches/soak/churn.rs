@@ -37,7 +37,14 @@ struct Endpoints {
 
 /// Runs the load, and returns the program's usage and the number of rounds.
 pub(crate) fn run(length: Duration) -> (UsageSamples, u64) {
-    let serve = ["serve", "--brokers=3", "--port=0", "--http=127.0.0.1:0", "--data=data", "--ready-file=ready"];
+    let serve = [
+        "serve",
+        "--brokers=3",
+        "--port=0",
+        "--http=127.0.0.1:0",
+        "--data=data",
+        "--ready-file=ready",
+    ];
     let mut server = MeasuredProcess::start(&[&serve[..], &SHORT_RETENTION].concat());
     let endpoints = wait_until_ready(&server);
     let rounds = AtomicU64::new(0);
@@ -58,8 +65,16 @@ fn wait_until_ready(server: &MeasuredProcess) -> Endpoints {
     loop {
         let text = std::fs::read_to_string(server.home().join("ready")).unwrap_or_default();
         if let [bootstrap, http_url] = text.lines().collect::<Vec<_>>()[..] {
-            let http = ureq::Agent::config_builder().proxy(None).timeout_global(Some(TIMEOUT)).build().into();
-            return Endpoints { bootstrap: bootstrap.to_owned(), http_url: http_url.to_owned(), http };
+            let http = ureq::Agent::config_builder()
+                .proxy(None)
+                .timeout_global(Some(TIMEOUT))
+                .build()
+                .into();
+            return Endpoints {
+                bootstrap: bootstrap.to_owned(),
+                http_url: http_url.to_owned(),
+                http,
+            };
         }
         assert!(started.elapsed() < TIMEOUT, "the cluster is not ready");
         thread::sleep(Duration::from_millis(20));
@@ -85,7 +100,8 @@ impl Endpoints {
     }
 
     fn run_command(&self, line: &str) {
-        let request = self.http.post(format!("{}/command", self.http_url)).content_type("application/json");
+        let request =
+            self.http.post(format!("{}/command", self.http_url)).content_type("application/json");
         let response = request.send(serde_json::json!({ "line": line }).to_string());
         response.unwrap_or_else(|error| panic!("{line}: {error}"));
     }
@@ -113,10 +129,15 @@ impl Endpoints {
         }
         let producer: BaseProducer = config.create().expect("a producer");
         if is_transactional {
-            producer.init_transactions(TIMEOUT).and_then(|()| producer.begin_transaction()).expect("a transaction");
+            producer
+                .init_transactions(TIMEOUT)
+                .and_then(|()| producer.begin_transaction())
+                .expect("a transaction");
         }
         for number in 0..RECORDS_PER_ROUND {
-            producer.send(BaseRecord::to(topic).key(&number.to_string()).payload(&[b'x'; 100])).expect("queued");
+            producer
+                .send(BaseRecord::to(topic).key(&number.to_string()).payload(&[b'x'; 100]))
+                .expect("queued");
         }
         producer.flush(TIMEOUT).expect("acknowledged");
         if is_transactional {
@@ -131,14 +152,17 @@ impl Endpoints {
             .set("auto.offset.reset", "earliest")
             .set("enable.auto.commit", "false");
         config.set("group.protocol", if round % 4 < 2 { "classic" } else { "consumer" });
-        let consumer: BaseConsumer = config.set("fetch.wait.max.ms", "50").create().expect("a consumer");
+        let consumer: BaseConsumer =
+            config.set("fetch.wait.max.ms", "50").create().expect("a consumer");
         consumer.subscribe(&[topic]).expect("subscribed");
         let started = Instant::now();
         let mut read = 0;
         while read < RECORDS_PER_ROUND {
             assert!(started.elapsed() < TIMEOUT, "{topic}: only {read} records were read");
             // An error is temporary: a broker does not know the new topic yet.
-            read += usize::from(consumer.poll(Duration::from_millis(100)).is_some_and(|record| record.is_ok()));
+            read += usize::from(
+                consumer.poll(Duration::from_millis(100)).is_some_and(|record| record.is_ok()),
+            );
         }
         consumer.commit_consumer_state(CommitMode::Sync).expect("committed");
     }

@@ -4,7 +4,11 @@
 //! `SOAK_SECONDS` (2700) is the length of each load except `handout`. Memory is level only after the recording's ten minutes.
 //! `KAFKARIUM` may name another program than the one that is built. The figures come from Linux's `/proc`.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "only the core has neither clock nor threads"
+)]
 
 #[path = "../../tests/support/child_process.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
@@ -29,8 +33,12 @@ const HANDOUT_STEPS: [u32; 2] = [10, 60];
 /// Runs a load for a time.
 type Load = fn(Duration) -> Vec<Figure>;
 
-const LOADS: [(&str, Load); 4] =
-    [("console", soak_console), ("sim", soak_simulator), ("handout", soak_handouts), ("churn", soak_churn)];
+const LOADS: [(&str, Load); 4] = [
+    ("console", soak_console),
+    ("sim", soak_simulator),
+    ("handout", soak_handouts),
+    ("churn", soak_churn),
+];
 
 /// A result of a load.
 struct Figure {
@@ -52,23 +60,30 @@ impl Figure {
 
     fn print(&self) {
         let verdict = if self.is_within_budget() { "ok" } else { "MISSED" };
-        let budget = self.budget.map(|budget| format!(" (budget {budget:.1}: {verdict})")).unwrap_or_default();
+        let budget = self
+            .budget
+            .map(|budget| format!(" (budget {budget:.1}: {verdict})"))
+            .unwrap_or_default();
         println!("  {}: {:.1} {}{budget}", self.name, self.value, self.unit);
     }
 }
 
 fn main() -> ExitCode {
     // Cargo adds `--bench`.
-    let wanted: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+    let wanted: Vec<String> =
+        std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
     if let Some(unknown) = wanted.iter().find(|word| LOADS.iter().all(|(name, _)| name != word)) {
         eprintln!("no such load: {unknown} ({})", LOADS.map(|(name, _)| name).join(", "));
         return ExitCode::from(2);
     }
-    let seconds = std::env::var("SOAK_SECONDS").map_or(2_700, |text| text.parse().expect("SOAK_SECONDS is a number"));
+    let seconds = std::env::var("SOAK_SECONDS")
+        .map_or(2_700, |text| text.parse().expect("SOAK_SECONDS is a number"));
     assert!(seconds >= 10, "SOAK_SECONDS is at least 10");
     println!("{}, {seconds} s for each load", process::program_path().display());
     let mut is_passed = true;
-    for (name, run) in LOADS.iter().filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|word| word == name)) {
+    for (name, run) in
+        LOADS.iter().filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|word| word == name))
+    {
         println!("{name}");
         let figures = run(Duration::from_secs(seconds));
         figures.iter().for_each(Figure::print);
@@ -83,7 +98,12 @@ fn level_memory_figures(usage: &UsageSamples) -> Vec<Figure> {
     vec![
         Figure::new("processor time", usage.cpu_percent(), "% of a core", None),
         Figure::new("peak memory", usage.peak_mb(), "MB", Some(MEMORY_MAX_MB)),
-        Figure::new("growth in the last third", growth, "MB a minute", Some(GROWTH_MAX_MB_PER_MINUTE)),
+        Figure::new(
+            "growth in the last third",
+            growth,
+            "MB a minute",
+            Some(GROWTH_MAX_MB_PER_MINUTE),
+        ),
     ]
 }
 
@@ -91,15 +111,27 @@ fn level_memory_figures(usage: &UsageSamples) -> Vec<Figure> {
 fn soak_console(length: Duration) -> Vec<Figure> {
     let usage = MeasuredProcess::in_terminal(&["up", "--port=0", "--data=data"]).sample_for(length);
     vec![
-        Figure::new("processor time", usage.cpu_percent(), "% of a core", Some(CONSOLE_CPU_MAX_PERCENT)),
+        Figure::new(
+            "processor time",
+            usage.cpu_percent(),
+            "% of a core",
+            Some(CONSOLE_CPU_MAX_PERCENT),
+        ),
         Figure::new("peak memory", usage.peak_mb(), "MB", None),
-        Figure::new("growth in the last third", usage.final_growth_mb_per_minute(), "MB a minute", None),
+        Figure::new(
+            "growth in the last third",
+            usage.final_growth_mb_per_minute(),
+            "MB a minute",
+            None,
+        ),
     ]
 }
 
 /// The same on a simulated cluster.
 fn soak_simulator(length: Duration) -> Vec<Figure> {
-    level_memory_figures(&MeasuredProcess::in_terminal(&["up", "--sim", "--seed=1"]).sample_for(length))
+    level_memory_figures(
+        &MeasuredProcess::in_terminal(&["up", "--sim", "--seed=1"]).sample_for(length),
+    )
 }
 
 /// Handouts of a lesson in which each step restarts a broker. Memory may grow in step with the pages.
@@ -107,14 +139,17 @@ fn soak_handouts(_: Duration) -> Vec<Figure> {
     let folder = tempfile::tempdir().expect("a folder");
     let peak_mb = |steps: u32| {
         let mut lesson =
-            "```kafkarium\ntopic create orders --partitions 3\nproduce orders --rate 20/s\n```\n".to_owned();
+            "```kafkarium\ntopic create orders --partitions 3\nproduce orders --rate 20/s\n```\n"
+                .to_owned();
         for step in 1..=steps {
             let commands = format!("kill {}\nrun 2s\nstart killed\nrun 2s", step % 3 + 1);
-            writeln!(lesson, "## Step {step}\n\nText.\n\n```kafkarium\n{commands}\n```").expect("a string grows");
+            writeln!(lesson, "## Step {step}\n\nText.\n\n```kafkarium\n{commands}\n```")
+                .expect("a string grows");
         }
         let path = folder.path().join("lesson.md");
         std::fs::write(&path, lesson).expect("written");
-        MeasuredProcess::start(&["handout", path.to_str().expect("a path of UTF-8")]).peak_mb_at_exit()
+        MeasuredProcess::start(&["handout", path.to_str().expect("a path of UTF-8")])
+            .peak_mb_at_exit()
     };
     let [few, many] = HANDOUT_STEPS;
     let [short_mb, long_mb] = HANDOUT_STEPS.map(peak_mb);
@@ -129,7 +164,8 @@ fn soak_handouts(_: Duration) -> Vec<Figure> {
 fn soak_churn(length: Duration) -> Vec<Figure> {
     let (usage, rounds) = churn::run(length);
     let rate = rounds as f64 * 60.0 / length.as_secs_f64();
-    let mut figures = vec![Figure::new("topics, groups and producers", rate, "of each a minute", None)];
+    let mut figures =
+        vec![Figure::new("topics, groups and producers", rate, "of each a minute", None)];
     figures.extend(level_memory_figures(&usage));
     figures
 }

@@ -19,7 +19,8 @@ const CURSOR_QUERY: &[u8] = b"\x1b[6n";
 
 /// The program that is measured.
 pub(crate) fn program_path() -> PathBuf {
-    let path = std::env::var_os("KAFKARIUM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into());
+    let path =
+        std::env::var_os("KAFKARIUM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into());
     std::path::absolute(path).expect("a working directory")
 }
 
@@ -33,7 +34,10 @@ impl MeasuredProcess {
     /// Starts the program without input, and discards its output.
     pub(crate) fn start(arguments: &[&str]) -> MeasuredProcess {
         let (mut command, home) = build_command(arguments);
-        MeasuredProcess { child: ChildProcess::spawn(command.stdin(Stdio::null()).stdout(Stdio::null())), home }
+        MeasuredProcess {
+            child: ChildProcess::spawn(command.stdin(Stdio::null()).stdout(Stdio::null())),
+            home,
+        }
     }
 
     /// Starts the program in a pseudo-terminal.
@@ -60,7 +64,11 @@ impl MeasuredProcess {
             thread::sleep(Duration::from_secs(1));
             assert_eq!(self.child.exit_status(), None, "the program has ended");
             let resident_mb = self.memory_mb("VmRSS:").expect("its memory");
-            samples.push(UsageSample { at_s: started.elapsed().as_secs_f64(), resident_mb, cpu_s: self.cpu_seconds() });
+            samples.push(UsageSample {
+                at_s: started.elapsed().as_secs_f64(),
+                resident_mb,
+                cpu_s: self.cpu_seconds(),
+            });
             if samples.len().is_multiple_of(60) {
                 println!("  minute {}: {resident_mb:.1} MB", samples.len() / 60);
             }
@@ -82,13 +90,15 @@ impl MeasuredProcess {
     }
 
     fn proc_file(&self, name: &str) -> String {
-        std::fs::read_to_string(format!("/proc/{}/{name}", self.child.id())).expect("the files of a process on Linux")
+        std::fs::read_to_string(format!("/proc/{}/{name}", self.child.id()))
+            .expect("the files of a process on Linux")
     }
 
     /// A line of `/proc/PID/status`; `None` once the process has ended.
     fn memory_mb(&self, field: &str) -> Option<f64> {
         let status = self.proc_file("status");
-        let kib = status.lines().find_map(|line| line.strip_prefix(field))?.split_whitespace().next()?;
+        let kib =
+            status.lines().find_map(|line| line.strip_prefix(field))?.split_whitespace().next()?;
         Some(kib.parse::<f64>().ok()? * 1_024.0 / 1e6)
     }
 
@@ -96,7 +106,13 @@ impl MeasuredProcess {
     fn cpu_seconds(&self) -> f64 {
         let stat = self.proc_file("stat");
         // `utime` and `stime` are the fields 14 and 15, and the program's name is field 2.
-        let times = stat.rsplit_once(')').expect("the program's name").1.split_whitespace().skip(11).take(2);
+        let times = stat
+            .rsplit_once(')')
+            .expect("the program's name")
+            .1
+            .split_whitespace()
+            .skip(11)
+            .take(2);
         times.map(|ticks| ticks.parse::<f64>().expect("a number")).sum::<f64>() / TICKS_PER_SECOND
     }
 }
@@ -105,7 +121,11 @@ fn build_command(arguments: &[&str]) -> (Command, TempDir) {
     println!("  kafkarium {}", arguments.join(" "));
     let home = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(program_path());
-    command.args(arguments).env_clear().env("HOME", home.path()).env("XDG_RUNTIME_DIR", home.path());
+    command
+        .args(arguments)
+        .env_clear()
+        .env("HOME", home.path())
+        .env("XDG_RUNTIME_DIR", home.path());
     command.current_dir(home.path());
     (command, home)
 }
@@ -114,7 +134,8 @@ fn build_command(arguments: &[&str]) -> (Command, TempDir) {
 fn drain_terminal(mut pty: Pty) {
     let mut bytes = [0; 16_384];
     while let Ok(count @ 1..) = pty.read(&mut bytes) {
-        let is_asked = bytes[..count].windows(CURSOR_QUERY.len()).any(|window| window == CURSOR_QUERY);
+        let is_asked =
+            bytes[..count].windows(CURSOR_QUERY.len()).any(|window| window == CURSOR_QUERY);
         if is_asked && pty.write_all(b"\x1b[1;2R").is_err() {
             return;
         }
@@ -150,7 +171,9 @@ impl UsageSamples {
     /// The slope of resident memory in the last third of the run, by least squares.
     pub(crate) fn final_growth_mb_per_minute(&self) -> f64 {
         let last = &self.samples[self.samples.len() * 2 / 3..];
-        let mean = |value: &dyn Fn(&UsageSample) -> f64| last.iter().map(value).sum::<f64>() / last.len() as f64;
+        let mean = |value: &dyn Fn(&UsageSample) -> f64| {
+            last.iter().map(value).sum::<f64>() / last.len() as f64
+        };
         let middle_s = mean(&|sample| sample.at_s);
         let covariance = mean(&|sample| (sample.at_s - middle_s) * sample.resident_mb);
         60.0 * covariance / mean(&|sample| (sample.at_s - middle_s).powi(2))

@@ -12,12 +12,13 @@ use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{
-    CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse, DescribeConfigsRequest,
+    CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse,
+    DescribeConfigsRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::acl::{
-    Acl, AclDecision, AclIndex, AclPrincipalAndHost, BrokerAuthConfig, Operation, PatternType, Permission,
-    ResourceType, WILDCARD,
+    Acl, AclDecision, AclIndex, AclPrincipalAndHost, BrokerAuthConfig, Operation, PatternType,
+    Permission, ResourceType, WILDCARD,
 };
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_client::DestinationBroker;
@@ -50,7 +51,8 @@ pub fn run(command: &AclCommand, transport: &mut dyn Transport) -> Reply {
             list(resource, principal.as_deref(), *operation, transport)
         }
         AclCommand::Explain { principal, operation, resource, host } => {
-            let query = AccessQuery { principal, operation: *operation, resource, host: host.as_deref() };
+            let query =
+                AccessQuery { principal, operation: *operation, resource, host: host.as_deref() };
             explain_access(query, transport)
         }
         AclCommand::Add(change) => add(change, transport),
@@ -102,13 +104,17 @@ impl AclListing {
     /// A line about the ACLs that cannot be shown.
     fn unknown_acls_note(&self) -> Option<String> {
         let which = format_counted_noun(self.unknown_count, "ACL");
-        (self.unknown_count > 0)
-            .then(|| format!("{which} of a kind that is newer than this program: kafka-acls.sh lists them"))
+        (self.unknown_count > 0).then(|| {
+            format!("{which} of a kind that is newer than this program: kafka-acls.sh lists them")
+        })
     }
 }
 
 /// The request for the ACLs that apply to a resource, or for all.
-pub fn build_describe_request(filter: &AclResourceFilter, principal: Option<&str>) -> DescribeAclsRequest {
+pub fn build_describe_request(
+    filter: &AclResourceFilter,
+    principal: Option<&str>,
+) -> DescribeAclsRequest {
     DescribeAclsRequest::default()
         .with_resource_type_filter(filter.kind.map_or(ANY, ResourceType::code))
         .with_resource_name_filter(filter.name.as_deref().map(str_bytes))
@@ -125,8 +131,12 @@ fn describe_acls(
     principal: Option<&str>,
     transport: &mut dyn Transport,
 ) -> Result<AclListing, AdminError> {
-    let response =
-        send_request!(transport, DestinationBroker::Any, DescribeAcls, build_describe_request(filter, principal))?;
+    let response = send_request!(
+        transport,
+        DestinationBroker::Any,
+        DescribeAcls,
+        build_describe_request(filter, principal)
+    )?;
     check_acl_error(response.error_code, response.error_message.as_ref())?;
     Ok(AclListing::from_response(&response))
 }
@@ -141,15 +151,21 @@ fn list(
     found.acls.retain(|acl| operation.is_none_or(|operation| acl.operation == operation));
     let row = |acl: &Acl| {
         let pattern = if acl.pattern == PatternType::Prefixed { "prefixed" } else { "literal" };
-        let filter = [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
+        let filter =
+            [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
         let grant = [acl.principal.as_str(), acl.permission.name(), acl.operation.name()];
         grant.into_iter().chain(filter).map(str::to_owned).collect()
     };
-    const HEADS: [&str; 7] = ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
+    const HEADS: [&str; 7] =
+        ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
     let rows: Vec<Vec<String>> = found.acls.iter().map(row).collect();
-    let mut output = if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
+    let mut output =
+        if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
     found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
-    Ok(Reply::success_with_data(output, found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect()))
+    Ok(Reply::success_with_data(
+        output,
+        found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect(),
+    ))
 }
 
 /// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
@@ -167,36 +183,52 @@ impl DescribedAuthorizerConfig {
             Ok(standing) => return standing,
             Err(error) => error,
         };
-        let decision_reason = match error.code.filter(|code| super::permissions::is_authorization_error(*code)) {
-            Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
-            None => format!("now: {}", error.reason),
-        };
+        let decision_reason =
+            match error.code.filter(|code| super::permissions::is_authorization_error(*code)) {
+                Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
+                None => format!("now: {}", error.reason),
+            };
         DescribedAuthorizerConfig {
-            unreported: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {decision_reason}")],
+            unreported: vec![format!(
+                "{SUPER_USERS} and {ALLOW_EVERYONE} are not known {decision_reason}"
+            )],
             ..DescribedAuthorizerConfig::default()
         }
     }
 
     fn fetch(transport: &mut dyn Transport) -> Result<DescribedAuthorizerConfig, AdminError> {
-        let brokers = match transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false))
+        let brokers = match transport
+            .send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false))
         {
             Ok(Response::Metadata(response)) => response.brokers,
             Ok(_) => Vec::new(),
             Err(decision_reason) => return Err(AdminError::no_response(decision_reason)),
         };
-        let broker = brokers.first().ok_or_else(|| AdminError::new("the cluster names no broker"))?.node_id;
+        let broker =
+            brokers.first().ok_or_else(|| AdminError::new("the cluster names no broker"))?.node_id;
         let resource = DescribeConfigsResource::default()
             .with_resource_type(super::configs::BROKER)
             .with_resource_name(str_bytes(&broker.0.to_string()))
             .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(str_bytes).to_vec()));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let response =
-            send_request!(transport, DestinationBroker::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
+        let response = send_request!(
+            transport,
+            DestinationBroker::Broker(BrokerId(broker.0)),
+            DescribeConfigs,
+            request
+        )?;
         let mut standing = DescribedAuthorizerConfig::default();
         for result in &response.results {
-            super::check_error("the settings of brokers", result.error_code, result.error_message.as_ref())?;
+            super::check_error(
+                "the settings of brokers",
+                result.error_code,
+                result.error_message.as_ref(),
+            )?;
             for config in &result.configs {
-                standing.apply_config(config.name.as_str(), config.value.as_ref().map(|value| value.as_str()));
+                standing.apply_config(
+                    config.name.as_str(),
+                    config.value.as_ref().map(|value| value.as_str()),
+                );
             }
         }
         Ok(standing)
@@ -232,8 +264,12 @@ fn decision_reason(decision: AclDecision<'_>, resource: &AclResource) -> String 
     match decision {
         AclDecision::SuperUser => "super.users names this user".to_owned(),
         AclDecision::Allowed(acl) | AclDecision::Denied(acl) => acl.to_string(),
-        AclDecision::NoMatchingAllow => format!("there are ACLs for {resource}, and none allows it"),
-        AclDecision::NoAclFound { allows: true } => format!("no ACL is about {resource}, and {ALLOW_EVERYONE} is true"),
+        AclDecision::NoMatchingAllow => {
+            format!("there are ACLs for {resource}, and none allows it")
+        }
+        AclDecision::NoAclFound { allows: true } => {
+            format!("no ACL is about {resource}, and {ALLOW_EVERYONE} is true")
+        }
         AclDecision::NoAclFound { allows: false } => format!("no ACL is about {resource}"),
     }
 }
@@ -252,22 +288,36 @@ fn format_verdict(decision: AclDecision<'_>) -> &'static str {
     if decision.is_allowed() { "may" } else { "may not" }
 }
 
-fn explain_access(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn explain_access(
+    query: AccessQuery<'_>,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
     let AccessQuery { principal, operation, resource, host } = query;
     let filter = AclResourceFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
     let found = describe_acls(&filter, None, transport)?;
-    let DescribedAuthorizerConfig { settings, mut unreported } = DescribedAuthorizerConfig::fetch_or_default(transport);
+    let DescribedAuthorizerConfig { settings, mut unreported } =
+        DescribedAuthorizerConfig::fetch_or_default(transport);
     unreported.extend(found.unknown_acls_note());
-    let hosts = found.acls.iter().map(|acl| acl.host.clone()).filter(|named| host.is_none() && named != WILDCARD);
+    let hosts = found
+        .acls
+        .iter()
+        .map(|acl| acl.host.clone())
+        .filter(|named| host.is_none() && named != WILDCARD);
     let hosts: BTreeSet<String> = hosts.collect();
     let acls: AclIndex = found.acls.into_iter().collect();
     let decide = |host| {
-        acls.authorize(&settings, AclPrincipalAndHost { principal, host }, operation, (resource.kind, &resource.name))
+        acls.authorize(
+            &settings,
+            AclPrincipalAndHost { principal, host },
+            operation,
+            (resource.kind, &resource.name),
+        )
     };
     let decision = decide(host.unwrap_or(UNKNOWN_HOST));
     // Without an address, each address in the ACLs gets its own result.
     let others = hosts.iter().map(|host| (host, decide(host)));
-    let others: Vec<_> = others.filter(|(_, other)| other.is_allowed() != decision.is_allowed()).collect();
+    let others: Vec<_> =
+        others.filter(|(_, other)| other.is_allowed() != decision.is_allowed()).collect();
     let from = host.map(|host| format!(" from {host}")).unwrap_or_default();
     let mut lines = vec![format!(
         "{principal} {} {operation} on {resource}{from}: {}.",
@@ -289,7 +339,8 @@ fn explain_access(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Resu
             deny: false,
         };
         lines.extend(
-            kafka_acls_command(&change, "add", transport).map(|line| format!("An administrator allows it:\n  {line}")),
+            kafka_acls_command(&change, "add", transport)
+                .map(|line| format!("An administrator allows it:\n  {line}")),
         );
     }
     let other = |(host, other): &(&String, AclDecision<'_>)| {
@@ -325,9 +376,16 @@ fn decision_json(query: AccessQuery<'_>, decision: AclDecision<'_>) -> Value {
 }
 
 /// The equivalent command of Kafka's own tool; `None`: it cannot reach the cluster.
-fn kafka_acls_command(change: &AclChangeArgs, verb: &str, transport: &dyn Transport) -> Option<String> {
+fn kafka_acls_command(
+    change: &AclChangeArgs,
+    verb: &str,
+    transport: &dyn Transport,
+) -> Option<String> {
     let server = transport.kafka_tool_options()?;
-    Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.format_kafka_acls_flags(verb)))
+    Some(format!(
+        "kafka-acls.sh --bootstrap-server {server} {}",
+        change.format_kafka_acls_flags(verb)
+    ))
 }
 
 /// The ACLs of a change that exist, and those that do not.
@@ -344,9 +402,15 @@ fn fetch_existing_and_missing(
 ///
 /// # Errors
 /// Why this is not known.
-pub fn preview_removal(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<String, String> {
-    let compared = with_retries(transport, |transport| fetch_existing_and_missing(change, transport));
-    compared.map(|(existing, _)| format_acls(&existing)).map_err(|error| error.into_message(transport))
+pub fn preview_removal(
+    change: &AclChangeArgs,
+    transport: &mut dyn Transport,
+) -> Result<String, String> {
+    let compared =
+        with_retries(transport, |transport| fetch_existing_and_missing(change, transport));
+    compared
+        .map(|(existing, _)| format_acls(&existing))
+        .map_err(|error| error.into_message(transport))
 }
 
 fn format_acls(acls: &[Acl]) -> String {
@@ -378,7 +442,8 @@ pub fn to_acl_creation(acl: &Acl) -> AclCreation {
 
 fn add(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let acls = change.acls();
-    let request = CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
+    let request =
+        CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
     let response = send_request!(transport, DestinationBroker::Any, CreateAcls, request)?;
     for result in &response.results {
         check_acl_error(result.error_code, result.error_message.as_ref())?;

@@ -4,10 +4,14 @@
 //!
 //! Not here: the settings and their valid values, which the brokers know.
 
-use super::{AdminError, Transport, check_error, format_counted_noun, send_request, str_bytes, with_retries};
+use super::{
+    AdminError, Transport, check_error, format_counted_noun, send_request, str_bytes, with_retries,
+};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table::find_config_def;
@@ -38,7 +42,9 @@ fn resolve_config_resource(entity: &ConfigResourceArg) -> (i8, String, Destinati
     match entity {
         ConfigResourceArg::Topic(name) => (TOPIC, name.clone(), DestinationBroker::Any),
         ConfigResourceArg::Group(name) => (GROUP, name.clone(), DestinationBroker::Any),
-        ConfigResourceArg::ClientMetrics(name) => (CLIENT_METRICS, name.clone(), DestinationBroker::Any),
+        ConfigResourceArg::ClientMetrics(name) => {
+            (CLIENT_METRICS, name.clone(), DestinationBroker::Any)
+        }
         ConfigResourceArg::Broker(selector) => (
             BROKER,
             selector.to_string(),
@@ -97,14 +103,19 @@ pub(super) fn describe(
     let mut data = Vec::new();
     for config in configs {
         // A cluster may report secrets: they stay hidden.
-        let value = config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
+        let value =
+            config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
         let shown = match &value {
             _ if config.is_sensitive => "(hidden)",
             Some(value) => value,
             None => "(none)",
         };
         let fixed = if config.read_only { ", fixed" } else { "" };
-        lines.push(format!("{} = {shown} ({}{fixed})", config.name, config_source_name(config.config_source)));
+        lines.push(format!(
+            "{} = {shown} ({}{fixed})",
+            config.name,
+            config_source_name(config.config_source)
+        ));
         data.push(json!({
             "name": config.name.to_string(),
             "value": value,
@@ -122,7 +133,8 @@ pub(super) fn describe(
 
 /// Whether a group has settings of its own. A cluster that refuses the request, as before Kafka 4.0, also refuses to change them.
 pub(super) fn has_group_overrides(group: &str, transport: &mut dyn Transport) -> bool {
-    let settings = fetch_settings(&ConfigResourceArg::Group(group.to_owned()), transport).unwrap_or_default();
+    let settings =
+        fetch_settings(&ConfigResourceArg::Group(group.to_owned()), transport).unwrap_or_default();
     settings.iter().any(|setting| setting.config_source == DYNAMIC_GROUP_CONFIG)
 }
 
@@ -140,10 +152,15 @@ pub(super) fn fetch_topic_overrides(
     let mut overrides = Vec::new();
     for result in &response.results {
         check_error(topic, result.error_code, result.error_message.as_ref())?;
-        let is_override =
-            result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
+        let is_override = result
+            .configs
+            .iter()
+            .filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
         overrides.extend(is_override.filter_map(|config| {
-            Some(KeyValueArg { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
+            Some(KeyValueArg {
+                key: config.name.to_string(),
+                value: config.value.as_ref()?.to_string(),
+            })
         }));
     }
     overrides.sort_by(|a, b| a.key.cmp(&b.key));
@@ -157,7 +174,8 @@ pub(super) fn alter(
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let outcome = alter_and_compare(entity, changed, deleted, transport)?;
-    let data = json!({"set": changed.len(), "deleted": deleted.len(), "changed": outcome.changed_count});
+    let data =
+        json!({"set": changed.len(), "deleted": deleted.len(), "changed": outcome.changed_count});
     Ok(Reply::success_with_data(format!("{entity}: {}.", outcome.text), data))
 }
 
@@ -188,8 +206,12 @@ pub(super) fn alter_and_compare(
     }
 
     // Before the retries, because an attempt without a response may have changed them. A user may lack the right to read them.
-    let before = fetch_settings(entity, transport).ok().map(|settings| EarlierSettings::new(entity, settings));
-    if let Some(reason) = before.as_ref().and_then(|before| deleted.iter().find_map(|key| before.refuse_unknown(key))) {
+    let before = fetch_settings(entity, transport)
+        .ok()
+        .map(|settings| EarlierSettings::new(entity, settings));
+    if let Some(reason) =
+        before.as_ref().and_then(|before| deleted.iter().find_map(|key| before.refuse_unknown(key)))
+    {
         return Err(AdminError::new(format!("{entity} has {reason}")));
     }
 
@@ -197,8 +219,10 @@ pub(super) fn alter_and_compare(
     with_retries(transport, |transport| alter_entity(entity, set, deleted, transport))?;
 
     let Some(before) = before else {
-        let text =
-            format!("{} applied; the earlier values are unknown", format_counted_noun(requested_count, "setting"));
+        let text = format!(
+            "{} applied; the earlier values are unknown",
+            format_counted_noun(requested_count, "setting")
+        );
         return Ok(AlterOutcome { changed_count: None, text });
     };
     let same = set.iter().filter(|setting| before.has_value(setting));
@@ -228,11 +252,16 @@ struct EarlierSettings {
 }
 
 impl EarlierSettings {
-    fn new(entity: &ConfigResourceArg, settings: Vec<DescribeConfigsResourceResult>) -> EarlierSettings {
+    fn new(
+        entity: &ConfigResourceArg,
+        settings: Vec<DescribeConfigsResourceResult>,
+    ) -> EarlierSettings {
         let (scope, own_source) = match entity {
             ConfigResourceArg::Topic(_) => (ConfigScope::Topic, DYNAMIC_TOPIC_CONFIG),
             ConfigResourceArg::Group(_) => (ConfigScope::Group, DYNAMIC_GROUP_CONFIG),
-            ConfigResourceArg::ClientMetrics(_) => (ConfigScope::ClientMetrics, DYNAMIC_CLIENT_METRICS_CONFIG),
+            ConfigResourceArg::ClientMetrics(_) => {
+                (ConfigScope::ClientMetrics, DYNAMIC_CLIENT_METRICS_CONFIG)
+            }
             ConfigResourceArg::Broker(_) => (ConfigScope::Broker, DYNAMIC_BROKER_CONFIG),
             ConfigResourceArg::Brokers => (ConfigScope::Broker, DYNAMIC_DEFAULT_BROKER_CONFIG),
         };
@@ -240,12 +269,17 @@ impl EarlierSettings {
     }
 
     fn find_own(&self, key: &str) -> Option<&DescribeConfigsResourceResult> {
-        self.settings.iter().find(|own| own.name.as_str() == key && own.config_source == self.own_source)
+        self.settings
+            .iter()
+            .find(|own| own.name.as_str() == key && own.config_source == self.own_source)
     }
 
     /// Whether the resource itself had this value. A secret counts as changed, because it cannot be read.
     fn has_value(&self, setting: &KeyValueArg) -> bool {
-        let value = self.find_own(&setting.key).filter(|own| !own.is_sensitive).and_then(|own| own.value.as_ref());
+        let value = self
+            .find_own(&setting.key)
+            .filter(|own| !own.is_sensitive)
+            .and_then(|own| own.value.as_ref());
         value.is_some_and(|value| is_same_value(value, &setting.value))
     }
 
@@ -253,11 +287,14 @@ impl EarlierSettings {
     fn refuse_unknown(&self, key: &str) -> Option<String> {
         let names = || self.settings.iter().map(|setting| setting.name.as_str());
         // The default of all brokers lists only the settings that are set.
-        let is_known = names().any(|name| name == key) || find_config_def(self.scope, key).is_some();
+        let is_known =
+            names().any(|name| name == key) || find_config_def(self.scope, key).is_some();
         if is_known || key.starts_with("listener.name.") {
             return None;
         }
-        let hint = nearest_name(key, names()).map(|name| format!(": did you mean {name}?")).unwrap_or_default();
+        let hint = nearest_name(key, names())
+            .map(|name| format!(": did you mean {name}?"))
+            .unwrap_or_default();
         Some(format!("no setting {key}{hint}"))
     }
 }
@@ -281,29 +318,44 @@ pub(super) fn alter_entity(
 }
 
 /// Changes settings with one request: of one entity, or of several topics.
-pub(super) fn alter_entities(changes: &[EntityConfigChange], transport: &mut dyn Transport) -> Result<(), AdminError> {
+pub(super) fn alter_entities(
+    changes: &[EntityConfigChange],
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
     let Some((first, ..)) = changes.first() else { return Ok(()) };
     let (.., to) = resolve_config_resource(first);
     let wire = |(entity, changed, deleted): &EntityConfigChange| {
         let (kind, name, _) = resolve_config_resource(entity);
         let set_ops = changed.iter().map(|setting| {
-            let config = AlterableConfig::default().with_name(str_bytes(&setting.key)).with_config_operation(SET);
+            let config = AlterableConfig::default()
+                .with_name(str_bytes(&setting.key))
+                .with_config_operation(SET);
             config.with_value(Some(str_bytes(&setting.value)))
         });
         let delete = deleted.iter().map(|key| {
-            AlterableConfig::default().with_name(str_bytes(key)).with_config_operation(DELETE).with_value(None)
+            AlterableConfig::default()
+                .with_name(str_bytes(key))
+                .with_config_operation(DELETE)
+                .with_value(None)
         });
-        let resource = AlterConfigsResource::default().with_resource_type(kind).with_resource_name(str_bytes(&name));
+        let resource = AlterConfigsResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(str_bytes(&name));
         resource.with_configs(set_ops.chain(delete).collect())
     };
-    let request = IncrementalAlterConfigsRequest::default().with_resources(changes.iter().map(wire).collect());
+    let request = IncrementalAlterConfigsRequest::default()
+        .with_resources(changes.iter().map(wire).collect());
     let response = send_request!(transport, to, IncrementalAlterConfigs, request)?;
     for result in &response.responses {
         let entity = changes.iter().map(|(entity, ..)| entity).find(|entity| {
             let (kind, name, _) = resolve_config_resource(entity);
             kind == result.resource_type && name == result.resource_name.as_str()
         });
-        check_error(&entity.unwrap_or(first).to_string(), result.error_code, result.error_message.as_ref())?;
+        check_error(
+            &entity.unwrap_or(first).to_string(),
+            result.error_code,
+            result.error_message.as_ref(),
+        )?;
     }
     Ok(())
 }

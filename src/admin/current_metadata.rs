@@ -26,7 +26,10 @@ pub struct CurrentMetadata {
 ///
 /// # Errors
 /// If no broker answers.
-pub fn fetch_current_metadata(topic: &str, transport: &mut dyn Transport) -> Result<CurrentMetadata, AdminError> {
+pub fn fetch_current_metadata(
+    topic: &str,
+    transport: &mut dyn Transport,
+) -> Result<CurrentMetadata, AdminError> {
     let first = fetch_metadata(Some(topic), transport)?;
     if first.brokers.len() < 2 {
         return Ok(CurrentMetadata { response: first, source: None });
@@ -35,8 +38,11 @@ pub fn fetch_current_metadata(topic: &str, transport: &mut dyn Transport) -> Res
     // The successor of a leader is one of the replicas.
     let partitions = || first.topics.iter().flat_map(|topic| &topic.partitions);
     let mut brokers: Vec<_> = first.brokers.iter().map(|broker| broker.node_id).collect();
-    brokers.sort_by_cached_key(|id| (!partitions().any(|partition| partition.replica_nodes.contains(id)), *id));
-    let brokers: Vec<BrokerId> = brokers.into_iter().take(COMPARED_BROKERS_MAX).map(from_wire_broker_id).collect();
+    brokers.sort_by_cached_key(|id| {
+        (!partitions().any(|partition| partition.replica_nodes.contains(id)), *id)
+    });
+    let brokers: Vec<BrokerId> =
+        brokers.into_iter().take(COMPARED_BROKERS_MAX).map(from_wire_broker_id).collect();
 
     let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), false);
     let mut responses = Vec::new();
@@ -48,16 +54,23 @@ pub fn fetch_current_metadata(topic: &str, transport: &mut dyn Transport) -> Res
     Ok(choose_metadata(first, responses))
 }
 
-fn choose_metadata(first: MetadataResponse, responses: Vec<(BrokerId, MetadataResponse)>) -> CurrentMetadata {
+fn choose_metadata(
+    first: MetadataResponse,
+    responses: Vec<(BrokerId, MetadataResponse)>,
+) -> CurrentMetadata {
     let rank = |(broker, response): &&(BrokerId, MetadataResponse)| {
         let is_current = !responses.iter().any(|(_, other)| is_behind(response, other));
-        let listed_by = responses.iter().filter(|(_, other)| find_broker(other, *broker).is_some()).count();
+        let listed_by =
+            responses.iter().filter(|(_, other)| find_broker(other, *broker).is_some()).count();
         (is_current, listed_by, response.topics == first.topics)
     };
 
     match responses.iter().max_by_key(rank) {
         Some((broker, best)) if best.topics != first.topics && !is_behind(best, &first) => {
-            CurrentMetadata { source: find_broker(&first, *broker).cloned(), response: best.clone() }
+            CurrentMetadata {
+                source: find_broker(&first, *broker).cloned(),
+                response: best.clone(),
+            }
         }
         _ => CurrentMetadata { response: first, source: None },
     }
@@ -69,21 +82,24 @@ fn find_broker(response: &MetadataResponse, id: BrokerId) -> Option<&MetadataRes
 
 /// Whether `other` has a higher leader epoch for some partition of the same topic.
 fn is_behind(response: &MetadataResponse, other: &MetadataResponse) -> bool {
-    let (Some(topic), Some(other)) = (response.topics.first(), other.topics.first()) else { return false };
+    let (Some(topic), Some(other)) = (response.topics.first(), other.topics.first()) else {
+        return false;
+    };
     let epochs: BTreeMap<i32, i32> =
         other.partitions.iter().map(|one| (one.partition_index, one.leader_epoch)).collect();
 
     topic.topic_id == other.topic_id
-        && topic
-            .partitions
-            .iter()
-            .any(|one| epochs.get(&one.partition_index).is_some_and(|epoch| *epoch > one.leader_epoch))
+        && topic.partitions.iter().any(|one| {
+            epochs.get(&one.partition_index).is_some_and(|epoch| *epoch > one.leader_epoch)
+        })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+    use kafka_protocol::messages::metadata_response::{
+        MetadataResponsePartition, MetadataResponseTopic,
+    };
 
     /// The metadata of a broker that lists these brokers as alive and in sync. The first one leads.
     fn metadata(leader_epoch: i32, alive: &[i32]) -> MetadataResponse {
@@ -92,22 +108,33 @@ mod tests {
             .with_leader_id(ids[0])
             .with_leader_epoch(leader_epoch)
             .with_isr_nodes(ids.clone());
-        let brokers = ids.iter().map(|id| MetadataResponseBroker::default().with_node_id(*id)).collect();
+        let brokers =
+            ids.iter().map(|id| MetadataResponseBroker::default().with_node_id(*id)).collect();
         let topic = MetadataResponseTopic::default().with_partitions(vec![partition]);
         MetadataResponse::default().with_brokers(brokers).with_topics(vec![topic])
     }
 
     /// The other source that is chosen if broker 1 answers first, and brokers 2 and 3 agree.
     fn source(of_first: &MetadataResponse, of_others: &MetadataResponse) -> Option<i32> {
-        let responses =
-            [of_first, of_others, of_others].into_iter().zip(1..).map(|(one, id)| (BrokerId(id), one.clone()));
+        let responses = [of_first, of_others, of_others]
+            .into_iter()
+            .zip(1..)
+            .map(|(one, id)| (BrokerId(id), one.clone()));
         choose_metadata(of_first.clone(), responses.collect()).source.map(|broker| broker.node_id.0)
     }
 
     #[test]
     fn a_broker_that_is_cut_off_is_not_trusted() {
-        assert_eq!(source(&metadata(0, &[1, 2, 3]), &metadata(1, &[2, 3])), Some(3), "a replaced leader");
-        assert_eq!(source(&metadata(0, &[2, 1, 3]), &metadata(0, &[2, 3])), Some(3), "a follower with an old ISR");
+        assert_eq!(
+            source(&metadata(0, &[1, 2, 3]), &metadata(1, &[2, 3])),
+            Some(3),
+            "a replaced leader"
+        );
+        assert_eq!(
+            source(&metadata(0, &[2, 1, 3]), &metadata(0, &[2, 3])),
+            Some(3),
+            "a follower with an old ISR"
+        );
     }
 
     #[test]

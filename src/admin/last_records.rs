@@ -29,14 +29,17 @@ pub(crate) fn find_start_offset(
             LastRecordsSearchStep::Found(offset) => return Ok(offset),
             LastRecordsSearchStep::Fetch(offset) => offset,
         };
-        let part = FetchPartition::default().with_partition(partition.partition).with_fetch_offset(offset);
+        let part =
+            FetchPartition::default().with_partition(partition.partition).with_fetch_offset(offset);
         let topic = FetchTopic::default().with_topic(to_topic_name(&partition.topic));
         let request = FetchRequest::default()
             .with_replica_id(WireBrokerId(-1))
             .with_max_bytes(FETCH_BYTES)
             .with_isolation_level(1)
             .with_session_epoch(-1)
-            .with_topics(vec![topic.with_partitions(vec![part.with_partition_max_bytes(FETCH_BYTES)])]);
+            .with_topics(vec![
+                topic.with_partitions(vec![part.with_partition_max_bytes(FETCH_BYTES)]),
+            ]);
         let response = transport
             .send(DestinationBroker::Broker(leader), Request::Fetch(request))
             .map_err(AdminError::no_response)?;
@@ -46,10 +49,14 @@ pub(crate) fn find_start_offset(
             }
             _ => None,
         };
-        let part =
-            part.ok_or_else(|| AdminError::new_retriable(format!("the leader of {partition} returns no records")))?;
+        let part = part.ok_or_else(|| {
+            AdminError::new_retriable(format!("the leader of {partition} returns no records"))
+        })?;
         if !part.error.is_none() {
-            return Err(AdminError::from_code_and_reason(part.error, format!("{partition}: {}", part.error)));
+            return Err(AdminError::from_code_and_reason(
+                part.error,
+                format!("{partition}: {}", part.error),
+            ));
         }
         search.on_fetched(part, true);
     }

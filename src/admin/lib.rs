@@ -36,8 +36,8 @@ use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
 use kafkarium_command::{
-    BrokerCommand, Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand,
-    TopicCommand, UserLoginFaultCommand,
+    BrokerCommand, Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply,
+    ScramUserCommand, TopicCommand, UserLoginFaultCommand,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -47,16 +47,28 @@ use std::time::Duration;
 /// Sends requests to a cluster and returns the responses.
 pub trait Transport {
     /// Sends a request and waits for the response. An error describes the connection.
-    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError>;
+    fn send(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError>;
 
     /// The same for a response that the command can do without: it does not wait for a broker that is down.
-    fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send_best_effort(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         self.send(to, request)
     }
 
     /// Sends a request that only reads to several brokers, and returns the responses that arrive soon. A transport that cannot do that
     /// returns none.
-    fn send_to_each(&mut self, _brokers: &[BrokerId], _request: &Request) -> Vec<(BrokerId, Response)> {
+    fn send_to_each(
+        &mut self,
+        _brokers: &[BrokerId],
+        _request: &Request,
+    ) -> Vec<(BrokerId, Response)> {
         Vec::new()
     }
 
@@ -117,18 +129,26 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Config(ConfigCommand::Describe { entity, all }) => {
             with_retries(transport, |transport| configs::describe(entity, *all, transport))
         }
-        Command::Config(ConfigCommand::Alter { entity, set, delete }) => configs::alter(entity, set, delete, transport),
-        Command::Reassign(ReassignCommand::List) => with_retries(transport, reassignment::list_ongoing_reassignments),
+        Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
+            configs::alter(entity, set, delete, transport)
+        }
+        Command::Reassign(ReassignCommand::List) => {
+            with_retries(transport, reassignment::list_ongoing_reassignments)
+        }
         Command::Elect(ElectCommand::Align) => {
             return Some(Reply::unavailable(
                 "only a simulated world's timers can be set: `kafkarium up --sim` has one",
             ));
         }
         Command::Elect(ElectCommand::Preferred { partitions }) => {
-            with_retries(transport, |transport| partitions::elect_leaders(partitions, partitions::PREFERRED, transport))
+            with_retries(transport, |transport| {
+                partitions::elect_leaders(partitions, partitions::PREFERRED, transport)
+            })
         }
         Command::Elect(ElectCommand::Unclean { partitions }) => {
-            with_retries(transport, |transport| partitions::elect_leaders(partitions, partitions::UNCLEAN, transport))
+            with_retries(transport, |transport| {
+                partitions::elect_leaders(partitions, partitions::UNCLEAN, transport)
+            })
         }
         Command::Broker(BrokerCommand::Describe { id }) => {
             with_retries(transport, |transport| brokers::describe(*id, transport))
@@ -137,7 +157,9 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Group(command) => return Some(groups::run(command, transport)),
         Command::Transaction(command) => return Some(transactions::run(command, transport)),
         Command::Acl(command) => return Some(acls::run(command, transport)),
-        Command::User(UserLoginFaultCommand::Scram(command)) => return Some(transport.run_scram_command(command)),
+        Command::User(UserLoginFaultCommand::Scram(command)) => {
+            return Some(transport.run_scram_command(command));
+        }
         Command::Quota(command) => return Some(quotas::run(command, transport)),
         _ => return None,
     };
@@ -153,7 +175,10 @@ pub fn find_topic_difference(
     transport: &mut dyn Transport,
 ) -> Result<Option<String>, AdminError> {
     let differences = find_topic_differences(create, transport)?;
-    Ok(differences.iter().find(|one| !matches!(one, TopicDifference::FurtherSetting(_))).map(ToString::to_string))
+    Ok(differences
+        .iter()
+        .find(|one| !matches!(one, TopicDifference::FurtherSetting(_)))
+        .map(ToString::to_string))
 }
 
 /// All differences of an existing topic from a `topic create`, also the settings that the command does not name.
@@ -167,16 +192,25 @@ pub fn find_topic_differences(
     with_retries(transport, |transport| topics::find_differences(create, transport))
 }
 
-fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn run_topic_command(
+    command: &TopicCommand,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
     match command {
-        TopicCommand::List { internal } => with_retries(transport, |transport| topics::list(*internal, transport)),
-        TopicCommand::Describe { name } => with_retries(transport, |transport| topics::describe(name, transport)),
+        TopicCommand::List { internal } => {
+            with_retries(transport, |transport| topics::list(*internal, transport))
+        }
+        TopicCommand::Describe { name } => {
+            with_retries(transport, |transport| topics::describe(name, transport))
+        }
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {
             let created = with_retries(transport, |transport| {
                 topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport)
             });
             match created {
-                Err(error) if *if_not_exists && error.code == Some(ErrorCode::TopicAlreadyExists) => {
+                Err(error)
+                    if *if_not_exists && error.code == Some(ErrorCode::TopicAlreadyExists) =>
+                {
                     Ok(Reply::success_with_data(
                         format!("{name} exists already, and stays as it is."),
                         serde_json::json!({"name": name, "existed": true}),
@@ -185,12 +219,16 @@ fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> R
                 result => result,
             }
         }
-        TopicCommand::Alter { name, partitions, config } => topics::alter(name, *partitions, config, transport),
-        TopicCommand::Replicate { .. } => Err(AdminError::new("replicas are moved, not set")),
-        TopicCommand::Delete { name } => with_retries(transport, |transport| topics::delete(name, transport)),
-        TopicCommand::DeleteRecords { partition, before } => {
-            with_retries(transport, |transport| partitions::delete_records(partition, *before, transport))
+        TopicCommand::Alter { name, partitions, config } => {
+            topics::alter(name, *partitions, config, transport)
         }
+        TopicCommand::Replicate { .. } => Err(AdminError::new("replicas are moved, not set")),
+        TopicCommand::Delete { name } => {
+            with_retries(transport, |transport| topics::delete(name, transport))
+        }
+        TopicCommand::DeleteRecords { partition, before } => with_retries(transport, |transport| {
+            partitions::delete_records(partition, *before, transport)
+        }),
     }
 }
 
@@ -229,15 +267,25 @@ impl AdminError {
 
     /// Whether a later attempt may succeed, because a broker is failing over or cannot be reached.
     pub fn is_temporary(&self) -> bool {
-        use ClientRequestErrorKind::{Authentication, OtherCluster, ReadOnly, UnsupportedApi, UnsupportedField};
-        let is_final =
-            |kind| matches!(kind, Authentication | OtherCluster | ReadOnly | UnsupportedApi | UnsupportedField);
+        use ClientRequestErrorKind::{
+            Authentication, OtherCluster, ReadOnly, UnsupportedApi, UnsupportedField,
+        };
+        let is_final = |kind| {
+            matches!(
+                kind,
+                Authentication | OtherCluster | ReadOnly | UnsupportedApi | UnsupportedField
+            )
+        };
         self.is_retriable || self.no_response.is_some_and(|kind| !is_final(kind))
     }
 
     /// The reply of the command that failed.
     fn into_reply(self, transport: &dyn Transport) -> Reply {
-        Reply::Failed { error_code: self.code, reason: self.into_message(transport), exit_code: Reply::FAILED }
+        Reply::Failed {
+            error_code: self.code,
+            reason: self.into_message(transport),
+            exit_code: Reply::FAILED,
+        }
     }
 
     /// The message for the user. For a missing right, it names the right and how to get it.
@@ -265,8 +313,12 @@ impl AdminError {
                 | ErrorCode::NotCoordinator
         );
         // For a missing right the broker's message only repeats the error code.
-        let detail = if permissions::is_authorization_error(error) { String::new() } else { detail };
-        AdminError { is_retriable, ..AdminError::from_code_and_reason(error, format!("{what}: {error}{detail}")) }
+        let detail =
+            if permissions::is_authorization_error(error) { String::new() } else { detail };
+        AdminError {
+            is_retriable,
+            ..AdminError::from_code_and_reason(error, format!("{what}: {error}{detail}"))
+        }
     }
 }
 
@@ -288,7 +340,8 @@ fn with_retries<T>(
                 transport.on_retry(&error)
             }
             Err(error)
-                if (error.is_retriable || error.no_response.is_some()) && transport.wait_past_timeout(&error) => {}
+                if (error.is_retriable || error.no_response.is_some())
+                    && transport.wait_past_timeout(&error) => {}
             outcome => return outcome,
         }
     }
@@ -299,7 +352,11 @@ macro_rules! send_request {
     ($transport:expr, $to:expr, $kind:ident, $request:expr) => {
         match $transport.send($to, kafkarium_protocol::codec::Request::$kind($request)) {
             Ok(kafkarium_protocol::codec::Response::$kind(response)) => Ok(response),
-            Ok(_) => Err(super::AdminError::new(concat!("the answer to ", stringify!($kind), " is of another kind"))),
+            Ok(_) => Err(super::AdminError::new(concat!(
+                "the answer to ",
+                stringify!($kind),
+                " is of another kind"
+            ))),
             Err(reason) => Err(super::AdminError::no_response(reason)),
         }
     };
@@ -307,9 +364,14 @@ macro_rules! send_request {
 use send_request;
 
 /// Metadata of one topic, or of all.
-fn fetch_metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<MetadataResponse, AdminError> {
+fn fetch_metadata(
+    topic: Option<&str>,
+    transport: &mut dyn Transport,
+) -> Result<MetadataResponse, AdminError> {
     let names = topic.map(|name| vec![name.to_owned()]);
-    match transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(names.as_deref(), false)) {
+    match transport
+        .send(DestinationBroker::Any, ClientMetadataCache::build_request(names.as_deref(), false))
+    {
         Ok(Response::Metadata(response)) => Ok(response),
         Ok(_) => Err(AdminError::new("the answer to Metadata is of another kind")),
         Err(reason) => Err(AdminError::no_response(reason)),

@@ -2,7 +2,10 @@
 //!
 //! Invariant: a name counts as unused only if the cluster says so. A denial or a missing response is an error.
 
-use super::{AdminError, Transport, check_error, configs, groups, send_request, topics, transactions, with_retries};
+use super::{
+    AdminError, Transport, check_error, configs, groups, send_request, topics, transactions,
+    with_retries,
+};
 use kafka_protocol::messages::ListGroupsRequest;
 use kafkarium_client::DestinationBroker;
 use kafkarium_protocol::error::ErrorCode;
@@ -41,7 +44,10 @@ pub fn group_exists(name: &str, transport: &mut dyn Transport) -> Result<bool, A
 ///
 /// # Errors
 /// If its coordinator does not say.
-pub fn topics_of_group(name: &str, transport: &mut dyn Transport) -> Result<BTreeSet<String>, AdminError> {
+pub fn topics_of_group(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<BTreeSet<String>, AdminError> {
     let offsets = with_retries(transport, |transport| {
         let coordinator = groups::find_coordinator(name, transport)?;
         groups::fetch_committed(name, coordinator, transport)
@@ -58,7 +64,10 @@ pub fn topics_of_group(name: &str, transport: &mut dyn Transport) -> Result<BTre
 ///
 /// # Errors
 /// If its coordinator does not say, as before Kafka 3.0.
-pub fn transactional_id_exists(name: &str, transport: &mut dyn Transport) -> Result<bool, AdminError> {
+pub fn transactional_id_exists(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<bool, AdminError> {
     let found = with_retries(transport, |transport| {
         let coordinator = transactions::find_coordinator(name, transport)?;
         transactions::describe_transaction(name, coordinator, transport)
@@ -66,7 +75,10 @@ pub fn transactional_id_exists(name: &str, transport: &mut dyn Transport) -> Res
     exists_unless(ErrorCode::TransactionalIdNotFound, found)
 }
 
-fn exists_unless<T>(not_found: ErrorCode, described: Result<T, AdminError>) -> Result<bool, AdminError> {
+fn exists_unless<T>(
+    not_found: ErrorCode,
+    described: Result<T, AdminError>,
+) -> Result<bool, AdminError> {
     match described {
         Ok(_) => Ok(true),
         Err(error) if error.code == Some(not_found) => Ok(false),

@@ -4,14 +4,22 @@
 //!
 //! Not here: the placement of replicas and its output (`reassignment`).
 
-use super::{AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request, to_wire_broker_id};
+use super::{
+    AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request,
+    to_wire_broker_id,
+};
 use kafka_protocol::messages::MetadataRequest;
-use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
-use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
+use kafka_protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsTopic,
+};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::list_partition_reassignments_response::OngoingTopicReassignment;
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest,
+    ListPartitionReassignmentsRequest,
 };
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
@@ -53,7 +61,10 @@ pub(super) fn rejection_summary(rejected: &RejectedMoves) -> Option<String> {
     let reason = rejected.values().next()?;
     Some(match rejected.len() {
         1 => format!("Refused: {reason}."),
-        number => format!("{} are refused, one of them: {reason}.", format_counted_noun(number, "partition")),
+        number => format!(
+            "{} are refused, one of them: {reason}.",
+            format_counted_noun(number, "partition")
+        ),
     })
 }
 
@@ -69,14 +80,17 @@ pub(super) fn alter_reassignments(
     let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
     for (partition, to) in moves {
         let replicas = to.map(|to| to.iter().copied().map(to_wire_broker_id).collect());
-        let part = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(replicas);
+        let part = ReassignablePartition::default()
+            .with_partition_index(partition.partition)
+            .with_replicas(replicas);
         topics.entry(&partition.topic).or_default().push(part);
     }
-    let topics = topics
-        .into_iter()
-        .map(|(name, parts)| ReassignableTopic::default().with_name(to_topic_name(name)).with_partitions(parts));
-    let request =
-        AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
+    let topics = topics.into_iter().map(|(name, parts)| {
+        ReassignableTopic::default().with_name(to_topic_name(name)).with_partitions(parts)
+    });
+    let request = AlterPartitionReassignmentsRequest::default()
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_topics(topics.collect());
     let response = send_to_controller(
         transport,
         |transport, to| send_request!(transport, to, AlterPartitionReassignments, request.clone()),
@@ -87,8 +101,11 @@ pub(super) fn alter_reassignments(
     let mut first = None;
     for topic in &response.responses {
         for part in &topic.partitions {
-            let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            if let Err(error) = check_error(&partition.to_string(), part.error_code, part.error_message.as_ref()) {
+            let partition =
+                PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
+            if let Err(error) =
+                check_error(&partition.to_string(), part.error_code, part.error_message.as_ref())
+            {
                 rejected.insert(partition, error.reason.clone());
                 first.get_or_insert(error);
             }
@@ -106,9 +123,11 @@ pub(super) fn start_or_cancel_moves(
     to: Option<&Vec<BrokerId>>,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let moves: Vec<_> = partitions.iter().map(|partition| (partition, to.map(Vec::as_slice))).collect();
+    let moves: Vec<_> =
+        partitions.iter().map(|partition| (partition, to.map(Vec::as_slice))).collect();
     let rejected = alter_reassignments(&moves, transport)?;
-    let started: Vec<PartitionArg> = partitions.iter().filter(|one| !rejected.contains_key(one)).cloned().collect();
+    let started: Vec<PartitionArg> =
+        partitions.iter().filter(|one| !rejected.contains_key(one)).cloned().collect();
     let message = match to {
         Some(to) => format!("{}: moving to {}.", join_names(&started), join_ids(to)),
         None => format!("{}: called off.", join_names(&started)),
@@ -117,12 +136,18 @@ pub(super) fn start_or_cancel_moves(
         return Ok(Reply::failed(format!("{message} {rejection_summary}")));
     }
     let to = to.map(|to| to.iter().map(|id| id.0).collect::<Vec<_>>());
-    Ok(Reply::success_with_data(message, json!({"partitions": partition_names(partitions), "to": to})))
+    Ok(Reply::success_with_data(
+        message,
+        json!({"partitions": partition_names(partitions), "to": to}),
+    ))
 }
 
 /// The moves in progress.
-pub(super) fn list_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingTopicReassignment>, AdminError> {
-    let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
+pub(super) fn list_reassignments(
+    transport: &mut dyn Transport,
+) -> Result<Vec<OngoingTopicReassignment>, AdminError> {
+    let request =
+        ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
     let response = send_to_controller(
         transport,
         |transport, to| send_request!(transport, to, ListPartitionReassignments, request.clone()),
@@ -145,18 +170,22 @@ fn send_to_controller<T>(
     }
 
     let request = MetadataRequest::default().with_topics(Some(Vec::new()));
-    let controller = send_request!(transport, DestinationBroker::Any, Metadata, request)?.controller_id;
+    let controller =
+        send_request!(transport, DestinationBroker::Any, Metadata, request)?.controller_id;
     if controller.0 < 0 {
         return Ok(response);
     }
 
     // The metadata names a controller that has failed until its session ends.
-    let redirected = send(transport, DestinationBroker::Broker(super::from_wire_broker_id(controller)));
+    let redirected =
+        send(transport, DestinationBroker::Broker(super::from_wire_broker_id(controller)));
     redirected.map_err(|error| AdminError { is_retriable: true, ..error })
 }
 
 /// The partitions that move.
-pub(super) fn fetch_moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSet<PartitionArg>, AdminError> {
+pub(super) fn fetch_moving_partitions(
+    transport: &mut dyn Transport,
+) -> Result<BTreeSet<PartitionArg>, AdminError> {
     let topics = list_reassignments(transport)?.into_iter();
     let named = topics.flat_map(|topic| {
         let name = topic.name.0.to_string();
@@ -177,11 +206,13 @@ pub(super) fn elect_leaders(
     let mut elected = Vec::new();
     let unchanged = loop {
         // This comes first: if the fencing came between the election and this check, neither would notice it.
-        let waiting = if kind == UNCLEAN { find_silent_leaders(partitions, transport)? } else { Vec::new() };
+        let waiting =
+            if kind == UNCLEAN { find_silent_leaders(partitions, transport)? } else { Vec::new() };
         let elected_before = elected.len();
         let unchanged = request_elections(partitions, kind, &mut elected, transport)?;
 
-        let Some((name, leader)) = waiting.into_iter().find(|(name, _)| !elected.contains(name)) else {
+        let Some((name, leader)) = waiting.into_iter().find(|(name, _)| !elected.contains(name))
+        else {
             break unchanged.saturating_sub(elected_before);
         };
         if !transport.wait_before_retry(FENCING_POLL_INTERVAL) {
@@ -209,7 +240,9 @@ fn find_silent_leaders(
 
     let mut answers = BTreeMap::new();
     let mut silent = Vec::new();
-    for (partition, leader) in leaders.into_iter().filter(|(partition, _)| partitions.contains(partition)) {
+    for (partition, leader) in
+        leaders.into_iter().filter(|(partition, _)| partitions.contains(partition))
+    {
         let has_answered = *answers.entry(leader).or_insert_with(|| {
             let request = ClientMetadataCache::build_request(Some(&[]), false);
             transport.send_best_effort(DestinationBroker::Broker(leader), request).is_ok()
@@ -226,9 +259,9 @@ fn request_elections(
     elected: &mut Vec<String>,
     transport: &mut dyn Transport,
 ) -> Result<usize, AdminError> {
-    let topics = group_by_topic(partitions)
-        .into_iter()
-        .map(|(name, numbers)| TopicPartitions::default().with_topic(to_topic_name(name)).with_partitions(numbers));
+    let topics = group_by_topic(partitions).into_iter().map(|(name, numbers)| {
+        TopicPartitions::default().with_topic(to_topic_name(name)).with_partitions(numbers)
+    });
     let topics: Vec<_> = topics.collect();
     let request = ElectLeadersRequest::default()
         .with_election_type(kind)
@@ -239,7 +272,11 @@ fn request_elections(
         |transport, to| send_request!(transport, to, ElectLeaders, request.clone()),
         |response| {
             // With ZooKeeper, each partition has the error.
-            let first = response.replica_election_results.iter().flat_map(|topic| &topic.partition_result).next();
+            let first = response
+                .replica_election_results
+                .iter()
+                .flat_map(|topic| &topic.partition_result)
+                .next();
             first.map_or(response.error_code, |partition| partition.error_code)
         },
     )?;
@@ -269,15 +306,26 @@ pub(super) fn delete_records(
     let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
     let leader = match found {
         Some(part) if part.leader_id.0 >= 0 => BrokerId(part.leader_id.0),
-        Some(_) => return Err(AdminError::from_code(&partition.to_string(), ErrorCode::LeaderNotAvailable, None)),
+        Some(_) => {
+            return Err(AdminError::from_code(
+                &partition.to_string(),
+                ErrorCode::LeaderNotAvailable,
+                None,
+            ));
+        }
         None => return Err(AdminError::new(format!("there is no partition {partition}"))),
     };
     // −1 is the high watermark.
-    let part =
-        DeleteRecordsPartition::default().with_partition_index(partition.partition).with_offset(before.unwrap_or(-1));
-    let topic = DeleteRecordsTopic::default().with_name(to_topic_name(&partition.topic)).with_partitions(vec![part]);
-    let request = DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = send_request!(transport, DestinationBroker::Broker(leader), DeleteRecords, request)?;
+    let part = DeleteRecordsPartition::default()
+        .with_partition_index(partition.partition)
+        .with_offset(before.unwrap_or(-1));
+    let topic = DeleteRecordsTopic::default()
+        .with_name(to_topic_name(&partition.topic))
+        .with_partitions(vec![part]);
+    let request =
+        DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let response =
+        send_request!(transport, DestinationBroker::Broker(leader), DeleteRecords, request)?;
     let mut start = -1;
     for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
         check_error(&partition.to_string(), part.error_code, None)?;

@@ -45,7 +45,9 @@ impl RequiredAclResource {
             RequiredAclResource::Topic(name) => format!("--topic {}", shell_quote(name)),
             RequiredAclResource::Group(name) => format!("--group {}", shell_quote(name)),
             RequiredAclResource::Cluster => "--cluster".to_owned(),
-            RequiredAclResource::TransactionalId(name) => format!("--transactional-id {}", shell_quote(name)),
+            RequiredAclResource::TransactionalId(name) => {
+                format!("--transactional-id {}", shell_quote(name))
+            }
         }
     }
 
@@ -64,7 +66,9 @@ impl RequiredAclResource {
             RequiredAclResource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
             RequiredAclResource::Group(_) => ErrorCode::GroupAuthorizationFailed,
             RequiredAclResource::Cluster => ErrorCode::ClusterAuthorizationFailed,
-            RequiredAclResource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
+            RequiredAclResource::TransactionalId(_) => {
+                ErrorCode::TransactionalIdAuthorizationFailed
+            }
         }
     }
 }
@@ -129,8 +133,10 @@ pub(crate) fn required_acls(request: &Request) -> Vec<RequiredAcl> {
     let group = |operation: &'static str, name: &str| {
         vec![RequiredAcl::new(operation, RequiredAclResource::Group(name.to_owned()))]
     };
-    let describe_groups = |ids: &[GroupId]| ids.iter().flat_map(|name| group("Describe", name)).collect();
-    let cluster = |operation: &'static str| vec![RequiredAcl::new(operation, RequiredAclResource::Cluster)];
+    let describe_groups =
+        |ids: &[GroupId]| ids.iter().flat_map(|name| group("Describe", name)).collect();
+    let cluster =
+        |operation: &'static str| vec![RequiredAcl::new(operation, RequiredAclResource::Cluster)];
     let id = |operation: &'static str, name: &str| {
         RequiredAcl::new(operation, RequiredAclResource::TransactionalId(name.to_owned()))
     };
@@ -140,21 +146,37 @@ pub(crate) fn required_acls(request: &Request) -> Vec<RequiredAcl> {
             names.map(|name| topic("Describe")(&name.0)).collect()
         }
         // A right on the topic or on the cluster is enough: ask for the narrower one.
-        Request::CreateTopics(body) => body.topics.iter().map(|entry| topic("Create")(&entry.name.0)).collect(),
+        Request::CreateTopics(body) => {
+            body.topics.iter().map(|entry| topic("Create")(&entry.name.0)).collect()
+        }
         Request::DeleteTopics(body) => {
             let names = body.topics.iter().filter_map(|entry| entry.name.as_ref());
             names.map(|name| topic("Delete")(&name.0)).collect()
         }
-        Request::DeleteRecords(body) => body.topics.iter().map(|entry| topic("Delete")(&entry.name.0)).collect(),
-        Request::CreatePartitions(body) => body.topics.iter().map(|entry| topic("Alter")(&entry.name.0)).collect(),
-        Request::ListOffsets(body) => body.topics.iter().map(|entry| topic("Describe")(&entry.name.0)).collect(),
-        Request::DescribeProducers(body) => body.topics.iter().map(|entry| topic("Read")(&entry.name.0)).collect(),
+        Request::DeleteRecords(body) => {
+            body.topics.iter().map(|entry| topic("Delete")(&entry.name.0)).collect()
+        }
+        Request::CreatePartitions(body) => {
+            body.topics.iter().map(|entry| topic("Alter")(&entry.name.0)).collect()
+        }
+        Request::ListOffsets(body) => {
+            body.topics.iter().map(|entry| topic("Describe")(&entry.name.0)).collect()
+        }
+        Request::DescribeProducers(body) => {
+            body.topics.iter().map(|entry| topic("Read")(&entry.name.0)).collect()
+        }
         Request::DescribeConfigs(body) => {
-            let resources = body.resources.iter().map(|one| config_acl_resource(one.resource_type, &one.resource_name));
+            let resources = body
+                .resources
+                .iter()
+                .map(|one| config_acl_resource(one.resource_type, &one.resource_name));
             resources.map(|resource| RequiredAcl::new("DescribeConfigs", resource)).collect()
         }
         Request::IncrementalAlterConfigs(body) => {
-            let resources = body.resources.iter().map(|one| config_acl_resource(one.resource_type, &one.resource_name));
+            let resources = body
+                .resources
+                .iter()
+                .map(|one| config_acl_resource(one.resource_type, &one.resource_name));
             resources.map(|resource| RequiredAcl::new("AlterConfigs", resource)).collect()
         }
         Request::DescribeGroups(body) => describe_groups(&body.groups),
@@ -163,12 +185,20 @@ pub(crate) fn required_acls(request: &Request) -> Vec<RequiredAcl> {
         Request::DescribeShareGroupOffsets(body) => {
             body.groups.iter().flat_map(|body| group("Describe", &body.group_id)).collect()
         }
-        Request::StreamsGroupDescribe(body) => body.group_ids.iter().flat_map(|name| group("Describe", name)).collect(),
-        Request::DeleteGroups(body) => body.groups_names.iter().flat_map(|name| group("Delete", name)).collect(),
+        Request::StreamsGroupDescribe(body) => {
+            body.group_ids.iter().flat_map(|name| group("Describe", name)).collect()
+        }
+        Request::DeleteGroups(body) => {
+            body.groups_names.iter().flat_map(|name| group("Delete", name)).collect()
+        }
         Request::OffsetFetch(body) => {
             let topics = body.groups.iter().flat_map(|group| group.topics.iter().flatten());
             let topics = topics.map(|entry| topic("Describe")(&entry.name.0));
-            body.groups.iter().flat_map(|body| group("Describe", &body.group_id)).chain(topics).collect()
+            body.groups
+                .iter()
+                .flat_map(|body| group("Describe", &body.group_id))
+                .chain(topics)
+                .collect()
         }
         Request::OffsetCommit(body) => {
             let topics = body.topics.iter().map(|entry| topic("Read")(&entry.name.0));
@@ -188,7 +218,9 @@ pub(crate) fn required_acls(request: &Request) -> Vec<RequiredAcl> {
             Some(name) => vec![id("Write", name)],
             None => cluster("IdempotentWrite"),
         },
-        Request::DescribeTransactions(body) => body.transactional_ids.iter().map(|name| id("Describe", name)).collect(),
+        Request::DescribeTransactions(body) => {
+            body.transactional_ids.iter().map(|name| id("Describe", name)).collect()
+        }
         other => required_cluster_operation(other).map(cluster).unwrap_or_default(),
     }
 }
@@ -225,9 +257,12 @@ fn config_acl_resource(kind: i8, name: &str) -> RequiredAclResource {
 
 /// The missing right behind an error. If a request needs several, it is the one whose resource `message` name.
 pub fn denied_acl(request: &Request, error: ErrorCode, message: &str) -> Option<RequiredAcl> {
-    let candidates = required_acls(request).into_iter().filter(|right| right.resource.authorization_error() == error);
-    let named =
-        |right: &RequiredAcl| if message.contains(right.resource.name()) { right.resource.name().len() } else { 0 };
+    let candidates = required_acls(request)
+        .into_iter()
+        .filter(|right| right.resource.authorization_error() == error);
+    let named = |right: &RequiredAcl| {
+        if message.contains(right.resource.name()) { right.resource.name().len() } else { 0 }
+    };
     let mut best: Option<RequiredAcl> = None;
     for right in candidates {
         if best.as_ref().is_none_or(|best| named(&right) > named(best)) {
@@ -238,21 +273,32 @@ pub fn denied_acl(request: &Request, error: ErrorCode, message: &str) -> Option<
 }
 
 /// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.
-pub fn find_missing_acl(rights: Vec<RequiredAcl>, transport: &mut dyn Transport) -> Option<RequiredAcl> {
+pub fn find_missing_acl(
+    rights: Vec<RequiredAcl>,
+    transport: &mut dyn Transport,
+) -> Option<RequiredAcl> {
     let names: Vec<String> = rights.iter().map(|right| right.resource.name().to_owned()).collect();
-    let Request::Metadata(request) = ClientMetadataCache::build_request(Some(&names), false) else { return None };
+    let Request::Metadata(request) = ClientMetadataCache::build_request(Some(&names), false) else {
+        return None;
+    };
     let request = Request::Metadata(request.with_include_topic_authorized_operations(true));
-    let Ok(Response::Metadata(response)) = transport.send(DestinationBroker::Any, request) else { return None };
+    let Ok(Response::Metadata(response)) = transport.send(DestinationBroker::Any, request) else {
+        return None;
+    };
     let may = |right: &RequiredAcl| {
         let is_it = |name: &str| name == right.resource.name();
-        let topic = response.topics.iter().find(|topic| topic.name.as_ref().is_some_and(|name| is_it(&name.0)))?;
+        let topic = response
+            .topics
+            .iter()
+            .find(|topic| topic.name.as_ref().is_some_and(|name| is_it(&name.0)))?;
         let bit = match right.operation {
             "Read" => 3,
             "Write" => 4,
             _ => return None,
         };
         // Without the right to describe a topic, the cluster reports nothing about it.
-        let is_hidden = ErrorCode::from_code(topic.error_code) == ErrorCode::TopicAuthorizationFailed;
+        let is_hidden =
+            ErrorCode::from_code(topic.error_code) == ErrorCode::TopicAuthorizationFailed;
         let operations = topic.topic_authorized_operations;
         if operations == OPERATIONS_OMITTED && !is_hidden {
             None

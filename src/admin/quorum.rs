@@ -26,16 +26,26 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
     let part = part.ok_or_else(|| AdminError::new("the quorum is not described"))?;
     check_error("quorum", part.error_code, part.error_message.as_ref())?;
     let leader = part.leader_id;
-    let leader_end =
-        part.current_voters.iter().find(|voter| voter.replica_id == leader).map(|voter| voter.log_end_offset);
-    let behind = |replica: &ReplicaState| leader_end.map(|end| (end - replica.log_end_offset).max(0));
+    let leader_end = part
+        .current_voters
+        .iter()
+        .find(|voter| voter.replica_id == leader)
+        .map(|voter| voter.log_end_offset);
+    let behind =
+        |replica: &ReplicaState| leader_end.map(|end| (end - replica.log_end_offset).max(0));
     let row = |replica: &ReplicaState, role: &str| {
         let role = if replica.replica_id == leader { "leader" } else { role };
         let behind = behind(replica).map_or_else(|| "–".to_owned(), |behind| behind.to_string());
-        vec![replica.replica_id.0.to_string(), role.to_owned(), replica.log_end_offset.to_string(), behind]
+        vec![
+            replica.replica_id.0.to_string(),
+            role.to_owned(),
+            replica.log_end_offset.to_string(),
+            behind,
+        ]
     };
     let voters = part.current_voters.iter().map(|replica| row(replica, "voter"));
-    let rows: Vec<_> = voters.chain(part.observers.iter().map(|replica| row(replica, "observer"))).collect();
+    let rows: Vec<_> =
+        voters.chain(part.observers.iter().map(|replica| row(replica, "observer"))).collect();
     let text = format!(
         "leader {} · epoch {} · high watermark {}\n{}",
         leader.0,

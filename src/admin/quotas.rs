@@ -24,9 +24,11 @@ pub(crate) fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Repl
             let quota = |setting: &KeyValueArg| (setting.key.clone(), setting.value.parse().ok());
             alter_quotas(target, &describe_quotas.iter().map(quota).collect::<Vec<_>>(), transport)
         }
-        QuotaCommand::Remove { whose: target, keys } => {
-            alter_quotas(target, &keys.iter().map(|key| (key.clone(), None)).collect::<Vec<_>>(), transport)
-        }
+        QuotaCommand::Remove { whose: target, keys } => alter_quotas(
+            target,
+            &keys.iter().map(|key| (key.clone(), None)).collect::<Vec<_>>(),
+            transport,
+        ),
     });
     outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
@@ -54,10 +56,14 @@ fn describe_quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, Admi
 
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let known = describe_quotas(transport)?;
-    let row = |one: &QuotaJson| vec![to_quota_target(one).to_string(), one.key.clone(), one.value.to_string()];
+    let row = |one: &QuotaJson| {
+        vec![to_quota_target(one).to_string(), one.key.clone(), one.value.to_string()]
+    };
     let text = match known.as_slice() {
         [] => "no quotas".to_owned(),
-        known => format_table(&["WHOSE", "QUOTA", "VALUE"], &known.iter().map(row).collect::<Vec<_>>()),
+        known => {
+            format_table(&["WHOSE", "QUOTA", "VALUE"], &known.iter().map(row).collect::<Vec<_>>())
+        }
     };
     Ok(Reply::success_with_data(text, json!(known)))
 }
@@ -73,7 +79,10 @@ fn alter_quotas(
         EntityData::default().with_entity_type(str_bytes(kind)).with_entity_name(name)
     };
     let op = |(key, value): &(String, Option<f64>)| {
-        OpData::default().with_key(str_bytes(key)).with_value(value.unwrap_or_default()).with_remove(value.is_none())
+        OpData::default()
+            .with_key(str_bytes(key))
+            .with_value(value.unwrap_or_default())
+            .with_remove(value.is_none())
     };
     let entry = EntryData::default().with_entity(target.entity_parts().map(part).collect());
     let entry = entry.with_ops(values.iter().map(op).collect());

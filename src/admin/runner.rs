@@ -7,7 +7,8 @@
 use super::{Transport, run};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
+    OutgoingClientRequest,
 };
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -41,11 +42,21 @@ struct AdminReplayTransport<'a> {
 }
 
 impl Transport for AdminReplayTransport<'_> {
-    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         match self.steps.next() {
             Some(CompletedAdminCommandStep::Response(response)) => return Ok((**response).clone()),
-            Some(CompletedAdminCommandStep::Waited) => panic!("the same responses lead to the same requests"),
-            None => _ = self.next_action.get_or_insert(NextAdminCommandStep::Send(to, Box::new(request))),
+            Some(CompletedAdminCommandStep::Waited) => {
+                panic!("the same responses lead to the same requests")
+            }
+            None => {
+                _ = self
+                    .next_action
+                    .get_or_insert(NextAdminCommandStep::Send(to, Box::new(request)))
+            }
         }
         Err(ClientRequestError::connection_failed("the request is not sent yet"))
     }
@@ -76,7 +87,8 @@ impl ReplayableAdminOperation for Command {
     type Outcome = Reply;
 
     fn execute(&self, transport: &mut dyn Transport) -> Reply {
-        run(self, transport).unwrap_or_else(|| Reply::unavailable(format!("`{self}` is not for a cluster")))
+        run(self, transport)
+            .unwrap_or_else(|| Reply::unavailable(format!("`{self}` is not for a cluster")))
     }
 
     fn failure_outcome(&self, reason: String) -> Reply {
@@ -140,7 +152,8 @@ impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
             return output;
         }
         let has_time = now_ms < self.deadline_ms;
-        let mut replay = AdminReplayTransport { steps: self.steps.iter(), next_action: None, has_time };
+        let mut replay =
+            AdminReplayTransport { steps: self.steps.iter(), next_action: None, has_time };
         let reply = self.operation.execute(&mut replay);
         match replay.next_action {
             None => self.reply = Some(reply),
@@ -158,7 +171,8 @@ impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
                 });
             }
             Some(NextAdminCommandStep::Pause(pause)) => {
-                let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
+                let pause_ms =
+                    u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
                 self.steps.push(CompletedAdminCommandStep::Waited);
                 self.not_before_ms = now_ms + pause_ms;
                 output.wake_at(self.not_before_ms);

@@ -3,13 +3,23 @@
 use super::runner::NonBlockingAdminClient;
 use super::*;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
-use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::delete_records_response::{
+    DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
+};
+use kafka_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
+};
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
-use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
+use kafka_protocol::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponsePartition, MetadataResponseTopic,
+};
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
 use kafka_protocol::messages::{BrokerId, *};
 use kafkarium_client::{Client, ClientRequestError, ClientRequestResult};
 use kafkarium_command::parse_line;
@@ -24,9 +34,15 @@ struct ScriptedTransport {
 }
 
 impl Transport for ScriptedTransport {
-    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         self.requests.push((to, request));
-        self.responses.pop_front().ok_or_else(|| ClientRequestError::connection_failed("nobody answers"))
+        self.responses
+            .pop_front()
+            .ok_or_else(|| ClientRequestError::connection_failed("nobody answers"))
     }
 
     fn wait_before_retry(&mut self, _: Duration) -> bool {
@@ -36,7 +52,8 @@ impl Transport for ScriptedTransport {
 }
 
 fn run_script(line: &str, responses: Vec<Response>) -> (Reply, ScriptedTransport) {
-    let mut script = ScriptedTransport { responses: responses.into(), requests: Vec::new(), waits: 0 };
+    let mut script =
+        ScriptedTransport { responses: responses.into(), requests: Vec::new(), waits: 0 };
     let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
     let reply = run(&command, &mut script).expect("a command for any cluster");
     (reply, script)
@@ -74,7 +91,8 @@ fn orders_metadata(second_leader: i32) -> Response {
 }
 
 fn unknown_topic_metadata() -> Response {
-    let topic = MetadataResponseTopic::default().with_error_code(ErrorCode::UnknownTopicOrPartition.code());
+    let topic =
+        MetadataResponseTopic::default().with_error_code(ErrorCode::UnknownTopicOrPartition.code());
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
 
@@ -87,8 +105,9 @@ fn offsets(found: &[(i32, i64)]) -> Response {
 }
 
 fn create_topics_response(error: ErrorCode, message: Option<&str>) -> Response {
-    let result =
-        CreatableTopicResult::default().with_error_code(error.code()).with_error_message(message.map(str_bytes));
+    let result = CreatableTopicResult::default()
+        .with_error_code(error.code())
+        .with_error_message(message.map(str_bytes));
     Response::CreateTopics(CreateTopicsResponse::default().with_topics(vec![result]))
 }
 
@@ -99,20 +118,33 @@ fn a_topic_is_described_with_the_offsets_its_leaders_report() {
     let (text, data) = expect_done(reply);
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines[0].starts_with("orders · 2 partitions · 3 replicas"), "{text}");
-    assert_eq!(lines[1], "orders-0 · leader 1 · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets 5 to 120");
-    assert_eq!(lines[2], "orders-1 · leader none · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets – to –");
+    assert_eq!(
+        lines[1],
+        "orders-0 · leader 1 · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets 5 to 120"
+    );
+    assert_eq!(
+        lines[2],
+        "orders-1 · leader none · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets – to –"
+    );
     assert_eq!(data["partitions"][1]["leader"], Value::Null);
     assert_eq!(data["partitions"][0]["high_watermark"], 120);
-    assert_eq!(script.requests[1].0, DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(1)));
+    assert_eq!(
+        script.requests[1].0,
+        DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(1))
+    );
 }
 
 #[test]
 fn a_partition_is_described_where_no_topic_has_that_name() {
-    let responses = vec![unknown_topic_metadata(), orders_metadata(2), offsets(&[(1, 0)]), offsets(&[(1, 7)])];
+    let responses =
+        vec![unknown_topic_metadata(), orders_metadata(2), offsets(&[(1, 0)]), offsets(&[(1, 7)])];
     let (text, _) = expect_done(run_script("topic describe orders-1", responses).0);
     assert_eq!(text, "orders-1 · leader 2 · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets 0 to 7");
     let responses = vec![unknown_topic_metadata(), orders_metadata(2)];
-    assert_eq!(expect_failure(run_script("topic describe orders-9", responses).0), "there is no partition orders-9");
+    assert_eq!(
+        expect_failure(run_script("topic describe orders-9", responses).0),
+        "there is no partition orders-9"
+    );
     assert_eq!(
         expect_failure(run_script("topic describe nothing", vec![unknown_topic_metadata()]).0),
         "there is no topic nothing"
@@ -131,14 +163,19 @@ fn a_topic_is_created_once_every_partition_has_a_leader() {
     let (reply, script) = run_script(line, responses);
     assert_eq!(expect_done(reply).0, "orders is created: 2 partitions, 3 replicas.");
     assert_eq!((script.waits, script.requests.len()), (2, 4));
-    let Request::CreateTopics(request) = &script.requests[0].1 else { panic!("something else was asked") };
+    let Request::CreateTopics(request) = &script.requests[0].1 else {
+        panic!("something else was asked")
+    };
     let topic = &request.topics[0];
     assert_eq!((topic.num_partitions, topic.replication_factor, topic.configs.len()), (2, 3, 1));
 }
 
 #[test]
 fn errors_carry_kafkas_name_and_the_brokers_message() {
-    let responses = vec![create_topics_response(ErrorCode::TopicAlreadyExists, Some("Topic 'orders' already exists."))];
+    let responses = vec![create_topics_response(
+        ErrorCode::TopicAlreadyExists,
+        Some("Topic 'orders' already exists."),
+    )];
     let failed = expect_failure(run_script("topic create orders", responses).0);
     assert_eq!(failed, "orders: TOPIC_ALREADY_EXISTS: Topic 'orders' already exists.");
     assert_eq!(expect_failure(run_script("topic list", vec![]).0), "nobody answers");
@@ -147,8 +184,12 @@ fn errors_carry_kafkas_name_and_the_brokers_message() {
 #[test]
 fn retriable_errors_are_retried_until_the_timeout() {
     let not_controller = || create_topics_response(ErrorCode::NotController, None);
-    let responses =
-        vec![not_controller(), not_controller(), create_topics_response(ErrorCode::None, None), orders_metadata(2)];
+    let responses = vec![
+        not_controller(),
+        not_controller(),
+        create_topics_response(ErrorCode::None, None),
+        orders_metadata(2),
+    ];
     let (reply, script) = run_script("topic create orders", responses);
     assert!(reply.is_success() && script.waits == 2);
     let (reply, _) = run_script("topic create orders", (0..9).map(|_| not_controller()).collect());
@@ -159,7 +200,9 @@ fn retriable_errors_are_retried_until_the_timeout() {
 fn a_manual_assignment_is_sent_in_its_order() {
     let responses = vec![create_topics_response(ErrorCode::None, None), orders_metadata(2)];
     let (_, script) = run_script("topic create orders --assignment 3:1,2:3", responses);
-    let Request::CreateTopics(request) = &script.requests[0].1 else { panic!("something else was asked") };
+    let Request::CreateTopics(request) = &script.requests[0].1 else {
+        panic!("something else was asked")
+    };
     let manual: Vec<Vec<i32>> = request.topics[0]
         .assignments
         .iter()
@@ -177,12 +220,29 @@ fn settings_of_a_broker_are_requested_from_that_broker() {
             .with_value(Some(str_bytes("1")))
             .with_config_source(source)
     };
-    let result = DescribeConfigsResult::default().with_configs(vec![config("b", 4), config("a", 2), config("c", 5)]);
-    let response = || Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(vec![result.clone()]));
+    let result = DescribeConfigsResult::default().with_configs(vec![
+        config("b", 4),
+        config("a", 2),
+        config("c", 5),
+    ]);
+    let response = || {
+        Response::DescribeConfigs(
+            DescribeConfigsResponse::default().with_results(vec![result.clone()]),
+        )
+    };
     let (reply, script) = run_script("config describe broker 2", vec![response()]);
     assert_eq!(expect_done(reply).0, "a = 1 (broker)\nb = 1 (start-up)");
-    assert_eq!(script.requests[0].0, DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(2)));
-    assert_eq!(expect_done(run_script("config describe broker 2 --all", vec![response()]).0).0.lines().count(), 3);
+    assert_eq!(
+        script.requests[0].0,
+        DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(2))
+    );
+    assert_eq!(
+        expect_done(run_script("config describe broker 2 --all", vec![response()]).0)
+            .0
+            .lines()
+            .count(),
+        3
+    );
 }
 
 #[test]
@@ -193,13 +253,26 @@ fn a_change_of_settings_counts_only_those_that_had_another_value() {
     };
     let alter = |line: &str, error: ErrorCode| {
         let configs = vec![config("retention.ms", 1), config("segment.ms", 5)];
-        let result = DescribeConfigsResult::default().with_error_code(error.code()).with_configs(configs);
-        let before = Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(vec![result]));
-        run_script(line, vec![before, Response::IncrementalAlterConfigs(IncrementalAlterConfigsResponse::default())]).0
+        let result =
+            DescribeConfigsResult::default().with_error_code(error.code()).with_configs(configs);
+        let before = Response::DescribeConfigs(
+            DescribeConfigsResponse::default().with_results(vec![result]),
+        );
+        run_script(
+            line,
+            vec![
+                before,
+                Response::IncrementalAlterConfigs(IncrementalAlterConfigsResponse::default()),
+            ],
+        )
+        .0
     };
     for (line, expected) in [
         ("config alter topic t --set retention.ms=2,segment.ms=1", "topic t: 2 settings changed."),
-        ("config alter topic t --set retention.ms=1", "topic t: no change (retention.ms had this value)."),
+        (
+            "config alter topic t --set retention.ms=1",
+            "topic t: no change (retention.ms had this value).",
+        ),
         (
             "config alter topic t --delete retention.ms,segment.ms",
             "topic t: 1 setting changed (segment.ms was not set).",
@@ -209,51 +282,69 @@ fn a_change_of_settings_counts_only_those_that_had_another_value() {
         assert_eq!(expect_done(alter(line, ErrorCode::None)).0, expected);
     }
 
-    let misspelt = expect_failure(alter("config alter topic t --delete retention.mss", ErrorCode::None));
+    let misspelt =
+        expect_failure(alter("config alter topic t --delete retention.mss", ErrorCode::None));
     assert_eq!(misspelt, "topic t has no setting retention.mss: did you mean retention.ms?");
-    let (text, data) =
-        expect_done(alter("config alter topic t --set retention.ms=1", ErrorCode::TopicAuthorizationFailed));
+    let (text, data) = expect_done(alter(
+        "config alter topic t --set retention.ms=1",
+        ErrorCode::TopicAuthorizationFailed,
+    ));
     assert!(text.contains("unknown") && data["changed"].is_null(), "{text}");
 }
 
 #[test]
 fn an_election_that_was_not_needed_is_no_error() {
-    let part = |id, error: ErrorCode| PartitionResult::default().with_partition_id(id).with_error_code(error.code());
+    let part = |id, error: ErrorCode| {
+        PartitionResult::default().with_partition_id(id).with_error_code(error.code())
+    };
     let results = ReplicaElectionResult::default()
         .with_topic(TopicName(str_bytes("orders")))
-        .with_partition_result(vec![part(0, ErrorCode::ElectionNotNeeded), part(1, ErrorCode::None)]);
+        .with_partition_result(vec![
+            part(0, ErrorCode::ElectionNotNeeded),
+            part(1, ErrorCode::None),
+        ]);
     let response = ElectLeadersResponse::default().with_replica_election_results(vec![results]);
     let (reply, script) = run_script("elect preferred", vec![Response::ElectLeaders(response)]);
     assert_eq!(
         expect_done(reply),
         ("orders-1: new leader.".to_owned(), json!({"elected": ["orders-1"], "unchanged": 1}))
     );
-    let Request::ElectLeaders(request) = &script.requests[0].1 else { panic!("something else was asked") };
+    let Request::ElectLeaders(request) = &script.requests[0].1 else {
+        panic!("something else was asked")
+    };
     assert_eq!(request.topic_partitions, None, "all partitions");
 }
 
 #[test]
 fn records_are_deleted_at_the_leader() {
-    let part = DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
+    let part =
+        DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
-    let response = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
-    let (reply, script) = run_script("topic delete-records orders-1 --before 40", vec![orders_metadata(2), response]);
+    let response =
+        Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
+    let (reply, script) =
+        run_script("topic delete-records orders-1 --before 40", vec![orders_metadata(2), response]);
     assert_eq!(expect_done(reply).0, "orders-1 begins at offset 40 now.");
-    assert_eq!(script.requests[1].0, DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(2)));
+    assert_eq!(
+        script.requests[1].0,
+        DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(2))
+    );
 }
 
 #[test]
 fn the_quorum_is_printed_as_a_table() {
-    let state = |id, end| ReplicaState::default().with_replica_id(BrokerId(id)).with_log_end_offset(end);
+    let state =
+        |id, end| ReplicaState::default().with_replica_id(BrokerId(id)).with_log_end_offset(end);
     let part = PartitionData::default()
         .with_leader_id(BrokerId(2))
         .with_leader_epoch(4)
         .with_high_watermark(90)
         .with_current_voters(vec![state(1, 88), state(2, 91)])
         .with_observers(vec![state(4, 91)]);
-    let response =
-        DescribeQuorumResponse::default().with_topics(vec![TopicData::default().with_partitions(vec![part])]);
-    let (text, data) = expect_done(run_script("quorum describe", vec![Response::DescribeQuorum(response)]).0);
+    let response = DescribeQuorumResponse::default()
+        .with_topics(vec![TopicData::default().with_partitions(vec![part])]);
+    let (text, data) =
+        expect_done(run_script("quorum describe", vec![Response::DescribeQuorum(response)]).0);
     let expected = "leader 2 · epoch 4 · high watermark 90\n\
                     BROKER  ROLE      LOG END  BEHIND\n\
                     1       voter     88       3\n\
@@ -265,7 +356,8 @@ fn the_quorum_is_printed_as_a_table() {
 
 #[test]
 fn other_commands_are_not_for_any_cluster() {
-    let mut script = ScriptedTransport { responses: VecDeque::new(), requests: Vec::new(), waits: 0 };
+    let mut script =
+        ScriptedTransport { responses: VecDeque::new(), requests: Vec::new(), waits: 0 };
     for line in ["kill 2", "pause", "produce orders", "heal"] {
         assert_eq!(run(&parse_line(line).expect("a command"), &mut script), None, "{line}");
     }
@@ -285,9 +377,15 @@ fn members_without_partitions_are_listed_too() {
     };
     let responses = |kind: &str| {
         vec![
-            Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(vec![coordinator.clone()])),
-            Response::DescribeGroups(DescribeGroupsResponse::default().with_groups(vec![group(kind)])),
-            Response::OffsetFetch(OffsetFetchResponse::default().with_groups(vec![Default::default()])),
+            Response::FindCoordinator(
+                FindCoordinatorResponse::default().with_coordinators(vec![coordinator.clone()]),
+            ),
+            Response::DescribeGroups(
+                DescribeGroupsResponse::default().with_groups(vec![group(kind)]),
+            ),
+            Response::OffsetFetch(
+                OffsetFetchResponse::default().with_groups(vec![Default::default()]),
+            ),
         ]
     };
     let (text, _) = expect_done(run_script("group describe sinks", responses("connect")).0);
@@ -298,9 +396,11 @@ fn members_without_partitions_are_listed_too() {
 
 #[test]
 fn a_polled_command_has_the_same_requests_and_output() {
-    let part = DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
+    let part =
+        DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
-    let deleted = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
+    let deleted =
+        Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
     let respond = |response| ClientRequestResult::Response(Box::new(response));
     let leader = |id| DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(id));
     let mut runner = NonBlockingAdminClient::new(
@@ -312,7 +412,10 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let mut ends = vec![
         (DestinationBroker::Any, respond(orders_metadata(-1))),
         (DestinationBroker::Any, respond(orders_metadata(2))),
-        (leader(2), ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset"))),
+        (
+            leader(2),
+            ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset")),
+        ),
         // Another may lead now: all requests are repeated.
         (DestinationBroker::Any, respond(orders_metadata(3))),
         (leader(3), respond(deleted)),
@@ -327,23 +430,36 @@ fn a_polled_command_has_the_same_requests_and_output() {
             runner.on_result(now_ms, call.id, reply);
         }
     }
-    assert_eq!(expect_done(runner.reply.clone().expect("it is done")).0, "orders-1 begins at offset 40 now.");
+    assert_eq!(
+        expect_done(runner.reply.clone().expect("it is done")).0,
+        "orders-1 begins at offset 40 now."
+    );
     assert_eq!((ends.next(), runner.next_request_id()), (None, 13));
 }
 
 #[test]
 fn a_polled_command_ends_at_its_deadline() {
-    let mut runner =
-        NonBlockingAdminClient::new(parse_line("topic delete-records orders-1").expect("a command"), 0, 5_000);
+    let mut runner = NonBlockingAdminClient::new(
+        parse_line("topic delete-records orders-1").expect("a command"),
+        0,
+        5_000,
+    );
     let mut now_ms = 0;
     while runner.reply.is_none() {
         let output = runner.poll(now_ms);
         now_ms = output.wake_at_ms.unwrap_or(now_ms);
         output.requests.into_iter().for_each(|call| {
-            runner.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(orders_metadata(-1))))
+            runner.on_result(
+                now_ms,
+                call.id,
+                ClientRequestResult::Response(Box::new(orders_metadata(-1))),
+            )
         });
     }
-    assert_eq!(expect_failure(runner.reply.expect("it has ended")), "orders-1: LEADER_NOT_AVAILABLE");
+    assert_eq!(
+        expect_failure(runner.reply.expect("it has ended")),
+        "orders-1: LEADER_NOT_AVAILABLE"
+    );
     assert!((5_000..5_200).contains(&now_ms));
 }
 
@@ -351,21 +467,30 @@ fn a_polled_command_ends_at_its_deadline() {
 fn a_member_repeats_its_commit_with_the_generation_after_a_rebalance() {
     let commit = |errors: &[ErrorCode]| {
         let responses = errors.iter().flat_map(|error| {
-            let coordinator = find_coordinator_response::Coordinator::default().with_node_id(BrokerId(1));
+            let coordinator =
+                find_coordinator_response::Coordinator::default().with_node_id(BrokerId(1));
             let partition = OffsetCommitResponsePartition::default().with_error_code(error.code());
             let topic = OffsetCommitResponseTopic::default().with_partitions(vec![partition]);
             [
-                Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(vec![coordinator])),
+                Response::FindCoordinator(
+                    FindCoordinatorResponse::default().with_coordinators(vec![coordinator]),
+                ),
                 Response::OffsetCommit(OffsetCommitResponse::default().with_topics(vec![topic])),
             ]
         });
-        let mut script = ScriptedTransport { responses: responses.collect(), requests: Vec::new(), waits: 0 };
+        let mut script =
+            ScriptedTransport { responses: responses.collect(), requests: Vec::new(), waits: 0 };
         let generation = std::cell::Cell::new(0);
         let membership = || {
             generation.set(generation.get() + 1);
-            groups::topic_lock::MemberIdAndGeneration { member_id: "a".to_owned(), generation: generation.get() }
+            groups::topic_lock::MemberIdAndGeneration {
+                member_id: "a".to_owned(),
+                generation: generation.get(),
+            }
         };
-        let offsets = [(kafkarium_client::metadata::TopicPartition::new("orders", 0), (0, String::new()))].into();
+        let offsets =
+            [(kafkarium_client::metadata::TopicPartition::new("orders", 0), (0, String::new()))]
+                .into();
         let result = groups::offsets::commit_as_member("copy", &offsets, membership, &mut script);
         let generations = script.requests.iter().filter_map(|(_, request)| match request {
             Request::OffsetCommit(request) => Some(request.generation_id_or_member_epoch),
@@ -375,5 +500,9 @@ fn a_member_repeats_its_commit_with_the_generation_after_a_rebalance() {
     };
     let rebalance = [ErrorCode::RebalanceInProgress, ErrorCode::IllegalGeneration, ErrorCode::None];
     assert_eq!(commit(&rebalance), (true, vec![1, 2, 3]));
-    assert_eq!(commit(&[ErrorCode::UnknownMemberId, ErrorCode::None]), (false, vec![1]), "a removed member stops");
+    assert_eq!(
+        commit(&[ErrorCode::UnknownMemberId, ErrorCode::None]),
+        (false, vec![1]),
+        "a removed member stops"
+    );
 }

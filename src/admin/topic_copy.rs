@@ -9,16 +9,16 @@
 use super::permissions::is_authorization_error;
 use super::topics::{self, EARLIEST, LATEST};
 use super::{
-    AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes,
-    with_retries,
+    AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_broker_id,
+    send_request, str_bytes, with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{
-    CreateTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest, InitProducerIdRequest, ListOffsetsRequest,
-    ProducerId, TransactionalId,
+    CreateTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest, InitProducerIdRequest,
+    ListOffsetsRequest, ProducerId, TransactionalId,
 };
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
@@ -106,11 +106,17 @@ pub fn describe_cluster(transport: &mut dyn Transport) -> Result<TopicCopyCluste
 fn to_cluster_info(response: m::MetadataResponse) -> TopicCopyClusterInfo {
     let topic = |topic: m::metadata_response::MetadataResponseTopic| {
         let leader = |id: m::BrokerId| (id.0 >= 0).then_some(id.0);
-        let leaders = topic.partitions.iter().map(|part| (part.partition_index, leader(part.leader_id)));
+        let leaders =
+            topic.partitions.iter().map(|part| (part.partition_index, leader(part.leader_id)));
         let found = TopicInfo {
             id: topic.topic_id,
             is_internal: topic.is_internal,
-            replication_factor: topic.partitions.iter().map(|part| part.replica_nodes.len()).max().unwrap_or(0),
+            replication_factor: topic
+                .partitions
+                .iter()
+                .map(|part| part.replica_nodes.len())
+                .max()
+                .unwrap_or(0),
             leaders: leaders.collect(),
         };
         Some((topic.name?.0.to_string(), found))
@@ -160,7 +166,9 @@ fn fetch_configs(
 ) -> Result<BTreeMap<String, TopicConfigs>, String> {
     let mut found = BTreeMap::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {
-        found.extend(retry_or_explain(transport, |transport| fetch_config_chunk(names, skips_denied, transport))?);
+        found.extend(retry_or_explain(transport, |transport| {
+            fetch_config_chunk(names, skips_denied, transport)
+        })?);
     }
     Ok(found)
 }
@@ -171,10 +179,13 @@ fn fetch_config_chunk(
     transport: &mut dyn Transport,
 ) -> Result<Vec<(String, TopicConfigs)>, AdminError> {
     let resource = |name: &String| {
-        let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(str_bytes(name));
+        let resource = DescribeConfigsResource::default()
+            .with_resource_type(TOPIC)
+            .with_resource_name(str_bytes(name));
         resource.with_configuration_keys(None)
     };
-    let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+    let request =
+        DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
     let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
     let mut found = Vec::new();
     for result in response.results {
@@ -184,11 +195,17 @@ fn fetch_config_chunk(
         }
         check_error(&name, result.error_code, result.error_message.as_ref())?;
         let value = |config: &m::describe_configs_response::DescribeConfigsResourceResult| {
-            Some(KeyValueArg { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
+            Some(KeyValueArg {
+                key: config.name.to_string(),
+                value: config.value.as_ref()?.to_string(),
+            })
         };
-        let own =
-            result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
-        let largest = result.configs.iter().find(|config| config.name.as_str() == "max.message.bytes");
+        let own = result
+            .configs
+            .iter()
+            .filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
+        let largest =
+            result.configs.iter().find(|config| config.name.as_str() == "max.message.bytes");
         let largest = largest.and_then(|config| config.value.as_ref()?.parse().ok());
         found.push((
             name,
@@ -243,16 +260,28 @@ pub fn last_records_start_offsets(
         let mut offsets = try_list_offsets(&topics, OffsetSpec::LastStable, transport)?;
         let mut metadata = ClientMetadataCache::default();
         let request = ClientMetadataCache::build_request(Some(names), false);
-        metadata.update(&transport.send(DestinationBroker::Any, request).map_err(AdminError::no_response)?);
+        metadata.update(
+            &transport.send(DestinationBroker::Any, request).map_err(AdminError::no_response)?,
+        );
         for (at, offset) in &mut offsets {
-            let leader = metadata.leader(at).ok_or_else(|| AdminError::new_retriable(format!("{at} has no leader")))?;
-            *offset = crate::last_records::find_start_offset((at, leader), starts[at]..*offset, count, transport)?;
+            let leader = metadata
+                .leader(at)
+                .ok_or_else(|| AdminError::new_retriable(format!("{at} has no leader")))?;
+            *offset = crate::last_records::find_start_offset(
+                (at, leader),
+                starts[at]..*offset,
+                count,
+                transport,
+            )?;
         }
         Ok(offsets)
     })
 }
 
-fn describe_topics(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicInfo>, AdminError> {
+fn describe_topics(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<String, TopicInfo>, AdminError> {
     let mut topics = to_cluster_info(fetch_metadata(None, transport)?).topics;
     topics.retain(|name, _| names.contains(name));
     match names.iter().find(|name| !topics.contains_key(*name)) {
@@ -279,13 +308,22 @@ fn try_list_offsets(
     for (name, topic) in topics {
         for (part, leader) in &topic.leaders {
             let without = || AdminError::new_retriable(format!("{name}-{part} has no leader"));
-            let wanted = ListOffsetsPartition::default().with_partition_index(*part).with_timestamp(timestamp);
-            by_leader.entry(leader.ok_or_else(without)?).or_default().entry(name).or_default().push(wanted);
+            let wanted = ListOffsetsPartition::default()
+                .with_partition_index(*part)
+                .with_timestamp(timestamp);
+            by_leader
+                .entry(leader.ok_or_else(without)?)
+                .or_default()
+                .entry(name)
+                .or_default()
+                .push(wanted);
         }
     }
     let mut found = BTreeMap::new();
     for (leader, wanted) in by_leader {
-        let topic = |(name, parts)| ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(parts);
+        let topic = |(name, parts)| {
+            ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(parts)
+        };
         let request = ListOffsetsRequest::default()
             .with_replica_id(m::BrokerId(-1))
             .with_isolation_level(i8::from(is_committed))
@@ -320,18 +358,22 @@ pub fn create_topic(
 ) -> Result<Vec<KeyValueArg>, String> {
     let is_copied = |setting: &KeyValueArg| match setting.key.as_str() {
         // No more replicas can be in sync than exist.
-        "min.insync.replicas" => setting.value.parse::<i16>().is_ok_and(|minimal| minimal <= replicas),
+        "min.insync.replicas" => {
+            setting.value.parse::<i16>().is_ok_and(|minimal| minimal <= replicas)
+        }
         key => !EXCLUDED_CONFIGS.contains(&key),
     };
     let (mut wanted, mut left_out): (Vec<KeyValueArg>, Vec<KeyValueArg>) =
         settings.iter().cloned().partition(is_copied);
-    let error = retry_or_explain(transport, |transport| validate_topic_creation(name, &wanted, transport))?;
+    let error =
+        retry_or_explain(transport, |transport| validate_topic_creation(name, &wanted, transport))?;
     if error == ErrorCode::InvalidConfig {
         for setting in std::mem::take(&mut wanted) {
             let error = retry_or_explain(transport, |transport| {
                 validate_topic_creation(name, std::slice::from_ref(&setting), transport)
             })?;
-            (if error == ErrorCode::InvalidConfig { &mut left_out } else { &mut wanted }).push(setting);
+            (if error == ErrorCode::InvalidConfig { &mut left_out } else { &mut wanted })
+                .push(setting);
         }
     }
     match retry_or_explain(transport, |transport| {
@@ -349,17 +391,24 @@ fn validate_topic_creation(
     transport: &mut dyn Transport,
 ) -> Result<ErrorCode, AdminError> {
     let config = |setting: &KeyValueArg| {
-        CreatableTopicConfig::default().with_name(str_bytes(&setting.key)).with_value(Some(str_bytes(&setting.value)))
+        CreatableTopicConfig::default()
+            .with_name(str_bytes(&setting.key))
+            .with_value(Some(str_bytes(&setting.value)))
     };
     let topic = CreatableTopic::default()
         .with_name(to_topic_name(name))
         .with_num_partitions(1)
         .with_replication_factor(1)
         .with_configs(settings.iter().map(config).collect());
-    let request =
-        CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_validate_only(true).with_topics(vec![topic]);
+    let request = CreateTopicsRequest::default()
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_validate_only(true)
+        .with_topics(vec![topic]);
     let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
-    let error = response.topics.first().map_or(ErrorCode::None, |topic| ErrorCode::from_code(topic.error_code));
+    let error = response
+        .topics
+        .first()
+        .map_or(ErrorCode::None, |topic| ErrorCode::from_code(topic.error_code));
     match AdminError::from_code(name, error, None) {
         failure if failure.is_retriable => Err(failure),
         _ => Ok(error),
@@ -382,7 +431,9 @@ pub fn fence_producers<'a>(
         match with_retries(transport, |transport| fence_producer(name, timeout_ms, transport)) {
             Ok(ErrorCode::None) => _ = usable.get_or_insert(*name),
             Ok(error) => {
-                _ = denied.get_or_insert_with(|| AdminError::from_code(name, error, None).into_message(transport))
+                _ = denied.get_or_insert_with(|| {
+                    AdminError::from_code(name, error, None).into_message(transport)
+                })
             }
             Err(failure) => return Err(failure.into_message(transport)),
         }
@@ -419,9 +470,9 @@ fn fence_producer(
         request
     )?;
     match ErrorCode::from_code(response.error_code) {
-        ErrorCode::ConcurrentTransactions => {
-            Err(AdminError::new_retriable(format!("{transactional_id}: its open transaction is being aborted")))
-        }
+        ErrorCode::ConcurrentTransactions => Err(AdminError::new_retriable(format!(
+            "{transactional_id}: its open transaction is being aborted"
+        ))),
         ErrorCode::TransactionalIdAuthorizationFailed => Ok(denied),
         _ => check_error(transactional_id, response.error_code, None).map(|()| ErrorCode::None),
     }

@@ -34,12 +34,16 @@ impl TopicDifference {
         };
         match self {
             TopicDifference::Partitions { found, wanted } if wanted < found => {
-                format!("partitions cannot be removed; `kafkarium topics delete {topic}` deletes it with its records")
+                format!(
+                    "partitions cannot be removed; `kafkarium topics delete {topic}` deletes it with its records"
+                )
             }
             TopicDifference::Partitions { wanted, .. } => {
                 format!("`kafkarium topics alter {topic} --partitions {wanted}`")
             }
-            TopicDifference::Replicas { wanted, .. } => format!("`kafkarium topics replicate {topic} {wanted}`"),
+            TopicDifference::Replicas { wanted, .. } => {
+                format!("`kafkarium topics replicate {topic} {wanted}`")
+            }
             TopicDifference::Setting { wanted, .. } => {
                 format!("`kafkarium {}`", alter(vec![wanted.clone()], Vec::new()))
             }

@@ -7,8 +7,9 @@
 
 use super::current_metadata::fetch_current_metadata;
 use super::{
-    AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, Transport, check_error, fetch_metadata, format_broker_ids,
-    format_counted_noun, send_request, str_bytes, to_wire_broker_id, with_retries,
+    AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, Transport, check_error, fetch_metadata,
+    format_broker_ids, format_counted_noun, send_request, str_bytes, to_wire_broker_id,
+    with_retries,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -18,10 +19,12 @@ use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponsePartition, MetadataResponseTopic,
+};
 use kafka_protocol::messages::{
-    BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest,
-    DescribeTopicPartitionsRequest, ListOffsetsRequest, MetadataResponse,
+    BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse,
+    DeleteTopicsRequest, DescribeTopicPartitionsRequest, ListOffsetsRequest, MetadataResponse,
 };
 use kafkarium_base::format::format_table;
 use kafkarium_client::DestinationBroker;
@@ -45,7 +48,11 @@ pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Repl
     let rows: Vec<Vec<String>> = topics
         .iter()
         .map(|topic| {
-            vec![topic_name_of(topic), topic.partitions.len().to_string(), replication_factor(topic).to_string()]
+            vec![
+                topic_name_of(topic),
+                topic.partitions.len().to_string(),
+                replication_factor(topic).to_string(),
+            ]
         })
         .collect();
     let data = topics.iter().map(|topic| {
@@ -90,7 +97,11 @@ pub(super) fn fetch_current_topic(
 }
 
 fn only_topic(name: &str, response: MetadataResponse) -> Result<MetadataResponseTopic, AdminError> {
-    let topic = response.topics.into_iter().next().ok_or_else(|| AdminError::new(format!("{name}: no answer")))?;
+    let topic = response
+        .topics
+        .into_iter()
+        .next()
+        .ok_or_else(|| AdminError::new(format!("{name}: no answer")))?;
     match ErrorCode::from_code(topic.error_code) {
         // The topic exists; a partition without a leader reports this itself.
         ErrorCode::None | ErrorCode::LeaderNotAvailable => Ok(topic),
@@ -110,8 +121,13 @@ pub(super) fn fetch_topic_or_partition(
     match (fetch_current_topic(name, transport), name.parse::<PartitionArg>()) {
         (Ok(topic), _) => Ok((topic, None)),
         // Without a response, a topic of that name may exist.
-        (Err(error), Ok(PartitionArg { topic, partition })) if error.code.is_some() && !error.is_retriable => {
-            Ok((select_partition(fetch_current_topic(&topic, transport)?, partition)?, Some(partition)))
+        (Err(error), Ok(PartitionArg { topic, partition }))
+            if error.code.is_some() && !error.is_retriable =>
+        {
+            Ok((
+                select_partition(fetch_current_topic(&topic, transport)?, partition)?,
+                Some(partition),
+            ))
         }
         (Err(error), _) => Err(error),
     }
@@ -124,7 +140,10 @@ pub(super) fn select_partition(
 ) -> Result<MetadataResponseTopic, AdminError> {
     topic.partitions.retain(|partition| partition.partition_index == number);
     if topic.partitions.is_empty() {
-        return Err(AdminError::new(format!("there is no partition {}-{number}", topic_name_of(&topic))));
+        return Err(AdminError::new(format!(
+            "there is no partition {}-{number}",
+            topic_name_of(&topic)
+        )));
     }
     Ok(topic)
 }
@@ -150,7 +169,9 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let number = partition.partition_index;
         let start = starts.get(&number).copied();
         let end = ends.get(&number).copied();
-        let shown = |offset: Option<i64>| offset.map_or_else(|| "–".to_owned(), |offset| offset.to_string());
+        let shown = |offset: Option<i64>| {
+            offset.map_or_else(|| "–".to_owned(), |offset| offset.to_string())
+        };
         let elr = eligible.get(&number);
 
         lines.push(format!(
@@ -175,8 +196,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
             "high_watermark": end,
         }));
     }
-    let mut data =
-        json!({"name": name, "id": topic.topic_id.to_string(), "internal": topic.is_internal, "partitions": data});
+    let mut data = json!({"name": name, "id": topic.topic_id.to_string(), "internal": topic.is_internal, "partitions": data});
     if only.is_none() {
         // Without the right to read settings, the rest is still shown.
         let own = super::configs::fetch_topic_overrides(&name, transport).ok();
@@ -186,7 +206,9 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
             Some(own) => own.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
         };
         lines.push(format!("settings: {output}"));
-        let map = |own: Vec<KeyValueArg>| own.into_iter().map(|setting| (setting.key, Value::String(setting.value)));
+        let map = |own: Vec<KeyValueArg>| {
+            own.into_iter().map(|setting| (setting.key, Value::String(setting.value)))
+        };
         data["settings"] = own.map_or(Value::Null, |own| Value::Object(map(own).collect()));
     }
     Ok(Reply::success_with_data(lines.join("\n"), data))
@@ -204,7 +226,8 @@ fn map_partition_metadata<T>(
     let mut found = BTreeMap::new();
     for topic in &response.topics {
         for part in &topic.partitions {
-            let partition = PartitionArg { topic: topic_name_of(topic), partition: part.partition_index };
+            let partition =
+                PartitionArg { topic: topic_name_of(topic), partition: part.partition_index };
             found.extend(extract(part).map(|output| (partition, output)));
         }
     }
@@ -216,7 +239,9 @@ pub(super) fn fetch_replicas(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
-    map_partition_metadata(names, transport, |part| Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect()))
+    map_partition_metadata(names, transport, |part| {
+        Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect())
+    })
 }
 
 /// The leader of each partition of these topics.
@@ -224,7 +249,9 @@ pub(super) fn fetch_leaders(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
-    map_partition_metadata(names, transport, |part| leader_as_list(part).first().map(|id| BrokerId(id.0)))
+    map_partition_metadata(names, transport, |part| {
+        leader_as_list(part).first().map(|id| BrokerId(id.0))
+    })
 }
 
 fn leader_as_list(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
@@ -252,21 +279,31 @@ pub(super) fn list_offsets(
 ) -> BTreeMap<i32, i64> {
     let mut by_leader: BTreeMap<i32, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
-        let wanted =
-            ListOffsetsPartition::default().with_partition_index(partition.partition_index).with_timestamp(timestamp);
+        let wanted = ListOffsetsPartition::default()
+            .with_partition_index(partition.partition_index)
+            .with_timestamp(timestamp);
         by_leader.entry(partition.leader_id.0).or_default().push(wanted);
     }
     let mut found = BTreeMap::new();
     for (leader_as_list, partitions) in by_leader {
-        let topic =
-            ListOffsetsTopic::default().with_name(to_topic_name(&topic_name_of(topic))).with_partitions(partitions);
-        let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1)).with_topics(vec![topic]);
+        let topic = ListOffsetsTopic::default()
+            .with_name(to_topic_name(&topic_name_of(topic)))
+            .with_partitions(partitions);
+        let request = ListOffsetsRequest::default()
+            .with_replica_id(WireBrokerId(-1))
+            .with_topics(vec![topic]);
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
-        let result = transport
-            .send_best_effort(DestinationBroker::Broker(BrokerId(leader_as_list)), Request::ListOffsets(request));
+        let result = transport.send_best_effort(
+            DestinationBroker::Broker(BrokerId(leader_as_list)),
+            Request::ListOffsets(request),
+        );
         let Ok(Response::ListOffsets(response)) = result else { continue };
         let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
-        found.extend(partitions.filter(|part| part.error_code == 0).map(|part| (part.partition_index, part.offset)));
+        found.extend(
+            partitions
+                .filter(|part| part.error_code == 0)
+                .map(|part| (part.partition_index, part.offset)),
+        );
     }
     found
 }
@@ -280,29 +317,40 @@ pub(super) fn find_differences(
     };
     let topic = fetch_topic_metadata(name, transport)?;
     let assigned = assignment.as_ref().map(|assignment| &assignment.0);
-    let partitions = partitions.and_then(|count| usize::try_from(count).ok()).or(assigned.map(Vec::len));
-    let replicas = replicas.and_then(|count| usize::try_from(count).ok()).or_else(|| assigned?.first().map(Vec::len));
+    let partitions =
+        partitions.and_then(|count| usize::try_from(count).ok()).or(assigned.map(Vec::len));
+    let replicas = replicas
+        .and_then(|count| usize::try_from(count).ok())
+        .or_else(|| assigned?.first().map(Vec::len));
 
     let mut differences = Vec::new();
     let found = topic.partitions.len();
     differences.extend(
-        partitions.filter(|wanted| *wanted != found).map(|wanted| TopicDifference::Partitions { found, wanted }),
+        partitions
+            .filter(|wanted| *wanted != found)
+            .map(|wanted| TopicDifference::Partitions { found, wanted }),
     );
     let found = replication_factor(&topic);
-    differences
-        .extend(replicas.filter(|wanted| *wanted != found).map(|wanted| TopicDifference::Replicas { found, wanted }));
+    differences.extend(
+        replicas
+            .filter(|wanted| *wanted != found)
+            .map(|wanted| TopicDifference::Replicas { found, wanted }),
+    );
 
     let mut overrides = super::configs::fetch_topic_overrides(name, transport)?;
     for wanted in config {
         let found = overrides.iter().find(|own| own.key == wanted.key).map(|own| own.value.clone());
-        if !found.as_ref().is_some_and(|found| super::configs::is_same_value(found, &wanted.value)) {
+        if !found.as_ref().is_some_and(|found| super::configs::is_same_value(found, &wanted.value))
+        {
             differences.push(TopicDifference::Setting { found, wanted: wanted.clone() });
         }
     }
 
     // A reassignment sets the throttles, and removes them at its end.
-    overrides
-        .retain(|own| config.iter().all(|wanted| wanted.key != own.key) && !own.key.ends_with(".throttled.replicas"));
+    overrides.retain(|own| {
+        config.iter().all(|wanted| wanted.key != own.key)
+            && !own.key.ends_with(".throttled.replicas")
+    });
     differences.extend(overrides.into_iter().map(TopicDifference::FurtherSetting));
     Ok(differences)
 }
@@ -315,12 +363,18 @@ pub(super) fn create(
     config: &[KeyValueArg],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let manual = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(|(brokers, index)| {
-        let brokers = brokers.iter().copied().map(to_wire_broker_id).collect();
-        CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(brokers)
-    });
+    let manual = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(
+        |(brokers, index)| {
+            let brokers = brokers.iter().copied().map(to_wire_broker_id).collect();
+            CreatableReplicaAssignment::default()
+                .with_partition_index(index)
+                .with_broker_ids(brokers)
+        },
+    );
     let config = config.iter().map(|setting| {
-        CreatableTopicConfig::default().with_name(str_bytes(&setting.key)).with_value(Some(str_bytes(&setting.value)))
+        CreatableTopicConfig::default()
+            .with_name(str_bytes(&setting.key))
+            .with_value(Some(str_bytes(&setting.value)))
     });
     let topic = CreatableTopic::default()
         .with_name(to_topic_name(name))
@@ -328,19 +382,25 @@ pub(super) fn create(
         .with_replication_factor(replicas.unwrap_or(-1))
         .with_assignments(manual.collect())
         .with_configs(config.collect());
-    let request = CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let request =
+        CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
     for topic in &response.topics {
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }
-    let has_leaders =
-        |topic: &MetadataResponseTopic| topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0);
+    let has_leaders = |topic: &MetadataResponseTopic| {
+        topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0)
+    };
     let topic = loop {
         match fetch_topic_metadata(name, transport) {
             Ok(topic) if has_leaders(&topic) && !topic.partitions.is_empty() => break topic,
             // It exists: any error now only means that not every broker knows it yet.
             _ if transport.wait_before_retry(RETRY_BACKOFF) => {}
-            _ => return Err(AdminError::new(format!("{name} is created, but not every partition has a leader yet"))),
+            _ => {
+                return Err(AdminError::new(format!(
+                    "{name} is created, but not every partition has a leader yet"
+                )));
+            }
         }
     };
     let partitions = topic.partitions.len();
@@ -383,12 +443,22 @@ fn create_partitions(
     validate_only: bool,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    let topic =
-        CreatePartitionsTopic::default().with_name(to_topic_name(name)).with_count(wanted).with_assignments(None);
-    let request = CreatePartitionsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response =
-        send_request!(transport, DestinationBroker::Any, CreatePartitions, request.with_validate_only(validate_only))?;
-    response.results.iter().try_for_each(|topic| check_error(name, topic.error_code, topic.error_message.as_ref()))
+    let topic = CreatePartitionsTopic::default()
+        .with_name(to_topic_name(name))
+        .with_count(wanted)
+        .with_assignments(None);
+    let request =
+        CreatePartitionsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let response = send_request!(
+        transport,
+        DestinationBroker::Any,
+        CreatePartitions,
+        request.with_validate_only(validate_only)
+    )?;
+    response
+        .results
+        .iter()
+        .try_for_each(|topic| check_error(name, topic.error_code, topic.error_message.as_ref()))
 }
 
 pub(super) fn alter(
@@ -404,8 +474,12 @@ pub(super) fn alter(
             // If the partitions are invalid, the settings do not change either.
             with_retries(transport, |transport| create_partitions(name, wanted, true, transport))?;
         }
-        let outcome =
-            super::configs::alter_and_compare(&ConfigResourceArg::Topic(name.to_owned()), config, &[], transport)?;
+        let outcome = super::configs::alter_and_compare(
+            &ConfigResourceArg::Topic(name.to_owned()),
+            config,
+            &[],
+            transport,
+        )?;
         output.push(outcome.text);
         data["changed"] = json!(outcome.changed_count);
     }
@@ -419,7 +493,8 @@ pub(super) fn alter(
 
 pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let topic = DeleteTopicState::default().with_name(Some(to_topic_name(name)));
-    let request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let request =
+        DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response = send_request!(transport, DestinationBroker::Any, DeleteTopics, request)?;
     for topic in &response.responses {
         if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
@@ -432,7 +507,9 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
     }
     while fetch_topic_metadata(name, transport).is_ok() {
         if !transport.wait_before_retry(RETRY_BACKOFF) {
-            return Err(AdminError::new(format!("{name} is deleted, but not every broker knows it yet")));
+            return Err(AdminError::new(format!(
+                "{name} is deleted, but not every broker knows it yet"
+            )));
         }
     }
     Ok(Reply::success_with_data(format!("{name} is deleted."), json!({"name": name})))
@@ -440,7 +517,11 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
 
 fn format_isr(isr: &[WireBrokerId], eligible: &[WireBrokerId]) -> String {
     let isr = format_broker_ids(isr);
-    if eligible.is_empty() { isr } else { format!("{isr} · eligible {}", format_broker_ids(eligible)) }
+    if eligible.is_empty() {
+        isr
+    } else {
+        format!("{isr} · eligible {}", format_broker_ids(eligible))
+    }
 }
 
 /// The eligible leader replicas of each partition for which they are known (KIP-966). Kafka reports them from 3.8 on.
@@ -448,9 +529,12 @@ fn fetch_eligible_leaders(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
 ) -> BTreeMap<i32, Vec<WireBrokerId>> {
-    let in_sync =
-        topic.partitions.iter().filter(|partition| partition.isr_nodes.len() == partition.replica_nodes.len());
-    let mut eligible: BTreeMap<_, _> = in_sync.map(|partition| (partition.partition_index, Vec::new())).collect();
+    let in_sync = topic
+        .partitions
+        .iter()
+        .filter(|partition| partition.isr_nodes.len() == partition.replica_nodes.len());
+    let mut eligible: BTreeMap<_, _> =
+        in_sync.map(|partition| (partition.partition_index, Vec::new())).collect();
     if eligible.len() == topic.partitions.len() {
         return eligible;
     }
@@ -458,21 +542,31 @@ fn fetch_eligible_leaders(
     // A broker limits the partitions in a response, and returns a cursor for the rest. Each response has at least one.
     let topics = vec![TopicRequest::default().with_name(topic.name.clone().unwrap_or_default())];
     let mut request = DescribeTopicPartitionsRequest::default().with_topics(topics);
-    let states: BTreeMap<_, _> =
-        topic.partitions.iter().map(|one| (one.partition_index, (one.leader_epoch, &one.isr_nodes))).collect();
+    let states: BTreeMap<_, _> = topic
+        .partitions
+        .iter()
+        .map(|one| (one.partition_index, (one.leader_epoch, &one.isr_nodes)))
+        .collect();
     for _ in &topic.partitions {
-        let sent = transport.send(DestinationBroker::Any, Request::DescribeTopicPartitions(request.clone()));
+        let sent = transport
+            .send(DestinationBroker::Any, Request::DescribeTopicPartitions(request.clone()));
         let Ok(Response::DescribeTopicPartitions(response)) = sent else { break };
 
         // A broker that is cut off describes an earlier state.
         let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
-        let partitions =
-            partitions.filter(|one| states.get(&one.partition_index) == Some(&(one.leader_epoch, &one.isr_nodes)));
-        eligible.extend(partitions.filter_map(|one| Some((one.partition_index, one.eligible_leader_replicas?))));
+        let partitions = partitions.filter(|one| {
+            states.get(&one.partition_index) == Some(&(one.leader_epoch, &one.isr_nodes))
+        });
+        eligible.extend(
+            partitions.filter_map(|one| Some((one.partition_index, one.eligible_leader_replicas?))),
+        );
 
         let Some(next) = response.next_cursor else { break };
-        request.cursor =
-            Some(Cursor::default().with_topic_name(next.topic_name).with_partition_index(next.partition_index));
+        request.cursor = Some(
+            Cursor::default()
+                .with_topic_name(next.topic_name)
+                .with_partition_index(next.partition_index),
+        );
     }
     eligible
 }

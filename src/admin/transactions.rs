@@ -7,16 +7,19 @@
 //! Not here: transactional producers.
 
 use super::{
-    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes,
-    with_retries,
+    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, from_wire_broker_id,
+    send_request, str_bytes, with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::describe_transactions_response::TransactionState;
-use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use kafka_protocol::messages::write_txn_markers_request::{
+    WritableTxnMarker, WritableTxnMarkerTopic,
+};
 use kafka_protocol::messages::{
-    DescribeProducersRequest, DescribeTransactionsRequest, FindCoordinatorRequest, InitProducerIdRequest,
-    ListTransactionsRequest, ProducerId, TransactionalId, WriteTxnMarkersRequest,
+    DescribeProducersRequest, DescribeTransactionsRequest, FindCoordinatorRequest,
+    InitProducerIdRequest, ListTransactionsRequest, ProducerId, TransactionalId,
+    WriteTxnMarkersRequest,
 };
 use kafkarium_base::format::{format_duration, format_table};
 use kafkarium_client::DestinationBroker;
@@ -36,16 +39,22 @@ const LINE_CHARS: usize = 80;
 pub(crate) fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
         TransactionCommand::List => with_retries(transport, list),
-        TransactionCommand::Describe { name } => with_retries(transport, |transport| describe(name, transport)),
+        TransactionCommand::Describe { name } => {
+            with_retries(transport, |transport| describe(name, transport))
+        }
         TransactionCommand::Abort { name: Some(name), .. } => {
             with_retries(transport, |transport| abort(name, transport))
         }
-        TransactionCommand::Abort { partition, start_offset, .. } => match (partition, start_offset) {
-            (Some(partition), Some(start)) => {
-                with_retries(transport, |transport| abort_hanging(partition, *start, transport))
+        TransactionCommand::Abort { partition, start_offset, .. } => {
+            match (partition, start_offset) {
+                (Some(partition), Some(start)) => {
+                    with_retries(transport, |transport| abort_hanging(partition, *start, transport))
+                }
+                _ => Err(AdminError::new(
+                    "name a transactional id, or --partition and --start-offset",
+                )),
             }
-            _ => Err(AdminError::new("name a transactional id, or --partition and --start-offset")),
-        },
+        }
     };
     outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
@@ -54,9 +63,11 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut found = Vec::new();
     for broker in fetch_metadata(None, transport)?.brokers {
         let to = DestinationBroker::Broker(from_wire_broker_id(broker.node_id));
-        let response = send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
+        let response =
+            send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
-        found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
+        found
+            .extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
     }
     found.sort_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
     let rows: Vec<Vec<String>> = found
@@ -80,19 +91,29 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     if rows.is_empty() {
         return Ok(Reply::success_with_data("no transactional ids", data));
     }
-    Ok(Reply::success_with_data(format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
+    Ok(Reply::success_with_data(
+        format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows),
+        data,
+    ))
 }
 
 fn to_transactional_id(name: &str) -> TransactionalId {
     TransactionalId(str_bytes(name))
 }
 
-pub(crate) fn find_coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+pub(crate) fn find_coordinator(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<BrokerId, AdminError> {
     let request = FindCoordinatorRequest::default()
         .with_key_type(TRANSACTION_KEY_TYPE)
         .with_coordinator_keys(vec![str_bytes(name)]);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
-    let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
+    let found = response
+        .coordinators
+        .into_iter()
+        .next()
+        .ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(name, found.error_code, None)?;
     Ok(from_wire_broker_id(found.node_id))
 }
@@ -102,14 +123,21 @@ pub(crate) fn describe_transaction(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<TransactionState, AdminError> {
-    let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![to_transactional_id(name)]);
-    let response = send_request!(transport, DestinationBroker::Broker(coordinator), DescribeTransactions, request)?;
+    let request = DescribeTransactionsRequest::default()
+        .with_transactional_ids(vec![to_transactional_id(name)]);
+    let response = send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        DescribeTransactions,
+        request
+    )?;
     let found = response.transaction_states.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
     match ErrorCode::from_code(found.error_code) {
-        error @ ErrorCode::TransactionalIdNotFound => {
-            Err(AdminError::from_code_and_reason(error, format!("there is no transactional id {name}")))
-        }
+        error @ ErrorCode::TransactionalIdNotFound => Err(AdminError::from_code_and_reason(
+            error,
+            format!("there is no transactional id {name}"),
+        )),
         _ => check_error(name, found.error_code, None).map(|()| found),
     }
 }
@@ -177,14 +205,19 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
     loop {
-        let response =
-            send_request!(transport, DestinationBroker::Broker(coordinator), InitProducerId, request.clone())?;
+        let response = send_request!(
+            transport,
+            DestinationBroker::Broker(coordinator),
+            InitProducerId,
+            request.clone()
+        )?;
         match ErrorCode::from_code(response.error_code) {
             // The abort is in progress.
             ErrorCode::ConcurrentTransactions if transport.wait_before_retry(RETRY_BACKOFF) => {}
             _ => {
                 check_error(name, response.error_code, None)?;
-                let text = format!("The transaction of {name} is aborted, and its producer fenced.");
+                let text =
+                    format!("The transaction of {name} is aborted, and its producer fenced.");
                 return Ok(Reply::success_with_data(
                     text,
                     json!({"transactional_id": name, "partitions": partition_names(&state)}),
@@ -195,12 +228,17 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
 }
 
 /// Aborts a transaction in one partition, without its coordinator.
-fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn abort_hanging(
+    partition: &PartitionArg,
+    start: i64,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
     let name = partition.to_string();
     let topics = fetch_metadata(Some(&partition.topic), transport)?.topics;
     let found = topics.iter().flat_map(|topic| &topic.partitions);
     let found = found.into_iter().find(|found| found.partition_index == partition.partition);
-    let leader = found.ok_or_else(|| AdminError::new(format!("there is no partition {name}")))?.leader_id;
+    let leader =
+        found.ok_or_else(|| AdminError::new(format!("there is no partition {name}")))?.leader_id;
     if leader.0 < 0 {
         return Err(AdminError::new_retriable(format!("{name} has no leader")));
     }
@@ -213,8 +251,12 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
     let producers = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     let producers = producers.ok_or_else(|| AdminError::new(format!("{name} is not described")))?;
     check_error(&name, producers.error_code, producers.error_message.as_ref())?;
-    let producer = producers.active_producers.iter().find(|producer| producer.current_txn_start_offset == start);
-    let producer = producer.ok_or_else(|| AdminError::new(format!("no transaction of {name} begins at {start}")))?;
+    let producer = producers
+        .active_producers
+        .iter()
+        .find(|producer| producer.current_txn_start_offset == start);
+    let producer = producer
+        .ok_or_else(|| AdminError::new(format!("no transaction of {name} begins at {start}")))?;
     let topic = WritableTxnMarkerTopic::default()
         .with_name(to_topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);
@@ -226,7 +268,11 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
         .with_topics(vec![topic]);
     let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
     let response = send_request!(transport, to, WriteTxnMarkers, request)?;
-    let results = response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
+    let results = response
+        .markers
+        .iter()
+        .flat_map(|marker| &marker.topics)
+        .flat_map(|topic| &topic.partitions);
     for result in results {
         check_error(&name, result.error_code, None)?;
     }

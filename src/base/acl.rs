@@ -174,7 +174,9 @@ impl Acl {
     fn matches(&self, subject: AclPrincipalAndHost, operation: Operation) -> bool {
         let matches_principal = self.principal == subject.principal || self.principal == "User:*";
         matches_principal
-            && (self.operation == Operation::All || self.operation == operation || self.implies(operation))
+            && (self.operation == Operation::All
+                || self.operation == operation
+                || self.implies(operation))
             && (self.host == WILDCARD || is_same_host(&self.host, subject.host))
     }
 
@@ -193,7 +195,8 @@ impl Acl {
 /// `0:0:0:0:0:0:0:1`, and appends the zone to a link-local address (`%2`). A client's address has no zone here.
 fn is_same_host(host: &str, other: &str) -> bool {
     let parse = |text: &str| Some(text.split('%').next()?.parse::<IpAddr>().ok()?.to_canonical());
-    host == other || (host.contains(':') && parse(host).is_some_and(|address| parse(other) == Some(address)))
+    host == other
+        || (host.contains(':') && parse(host).is_some_and(|address| parse(other) == Some(address)))
 }
 
 /// A client, as ACLs identify it.
@@ -226,7 +229,9 @@ impl BrokerAuthConfig {
         let users = text.split(';').map(str::trim).filter(|user| !user.is_empty());
         let checked = users.map(|user| match user.split_once(':') {
             Some(_) => Ok(user.to_owned()),
-            None => Err(format!("expected a string in format principalType:principalName but got {user}")),
+            None => Err(format!(
+                "expected a string in format principalType:principalName but got {user}"
+            )),
         });
         checked.collect()
     }
@@ -253,7 +258,12 @@ pub enum AclDecision<'a> {
 impl AclDecision<'_> {
     /// Whether the operation is allowed.
     pub fn is_allowed(self) -> bool {
-        matches!(self, AclDecision::SuperUser | AclDecision::Allowed(_) | AclDecision::NoAclFound { allows: true })
+        matches!(
+            self,
+            AclDecision::SuperUser
+                | AclDecision::Allowed(_)
+                | AclDecision::NoAclFound { allows: true }
+        )
     }
 }
 
@@ -289,7 +299,12 @@ impl From<AclIndex> for Vec<Acl> {
 impl AclIndex {
     /// Adds an ACL. False if it exists.
     pub fn insert(&mut self, acl: Acl) -> bool {
-        self.by_name.entry(acl.resource).or_default().entry(acl.name.clone()).or_default().insert(acl)
+        self.by_name
+            .entry(acl.resource)
+            .or_default()
+            .entry(acl.name.clone())
+            .or_default()
+            .insert(acl)
     }
 
     /// Removes an ACL. False if it does not exist.
@@ -364,7 +379,8 @@ impl AclIndex {
         }
         let of_kind = self.iter().filter(|acl| acl.resource == resource);
         // Implied operations do not count here, as in Kafka.
-        let names_operation = |acl: &&Acl| matches!(acl.operation, Operation::All) || acl.operation == operation;
+        let names_operation =
+            |acl: &&Acl| matches!(acl.operation, Operation::All) || acl.operation == operation;
         let matching: Vec<&Acl> =
             of_kind.filter(names_operation).filter(|acl| acl.matches(subject, operation)).collect();
         let (allowing, denying): (Vec<&Acl>, Vec<&Acl>) =
@@ -372,9 +388,12 @@ impl AclIndex {
         // A denied prefix covers all longer ones, and a denied name only itself.
         let is_overridden = |allowed: &Acl| {
             denying.iter().any(|denied| match denied.pattern {
-                PatternType::Prefixed => allowed.name != WILDCARD && allowed.name.starts_with(&denied.name),
+                PatternType::Prefixed => {
+                    allowed.name != WILDCARD && allowed.name.starts_with(&denied.name)
+                }
                 PatternType::Literal => {
-                    denied.name == WILDCARD || (denied.name == allowed.name && allowed.pattern == PatternType::Literal)
+                    denied.name == WILDCARD
+                        || (denied.name == allowed.name && allowed.pattern == PatternType::Literal)
                 }
             })
         };
@@ -392,7 +411,8 @@ impl AclIndex {
         let mut upto = Some(Bound::Included(name));
         let prefixes = std::iter::from_fn(move || {
             loop {
-                let (found, acls) = of_kind?.range::<str, _>((Bound::Unbounded, upto?)).next_back()?;
+                let (found, acls) =
+                    of_kind?.range::<str, _>((Bound::Unbounded, upto?)).next_back()?;
                 let common = &name[..common_prefix_length(name, found)];
                 if common.len() == found.len() {
                     upto = Some(Bound::Excluded(common));
@@ -401,7 +421,8 @@ impl AclIndex {
                 upto = Some(Bound::Included(common));
             }
         });
-        let any = of_kind.and_then(|acls| acls.get(WILDCARD)).filter(|_| !name.starts_with(WILDCARD));
+        let any =
+            of_kind.and_then(|acls| acls.get(WILDCARD)).filter(|_| !name.starts_with(WILDCARD));
         prefixes.chain(any).flat_map(BTreeSet::iter).filter(move |acl| acl.matches_resource(name))
     }
 }
@@ -422,7 +443,9 @@ mod tests {
     /// `allow User:app Read topic:orders*`: `*` marks a prefix, and alone any name; `@HOST` may follow.
     fn acl(text: &str) -> Acl {
         let (text, host) = text.split_once('@').unwrap_or((text, WILDCARD));
-        let [permission, principal, operation, on] = text.split(' ').collect::<Vec<_>>()[..] else { panic!("{text}") };
+        let [permission, principal, operation, on] = text.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{text}")
+        };
         let (resource, name) = on.split_once(':').expect("a resource");
         let prefix = name.strip_suffix('*').filter(|rest| !rest.is_empty());
         Acl {
@@ -441,11 +464,17 @@ mod tests {
     }
 
     fn config(allow_everyone: bool) -> BrokerAuthConfig {
-        let super_users = BrokerAuthConfig::parse_super_users("User:admin; User:root").expect("principals");
-        BrokerAuthConfig { super_users, allow_everyone_if_no_acl_found: allow_everyone, ..BrokerAuthConfig::default() }
+        let super_users =
+            BrokerAuthConfig::parse_super_users("User:admin; User:root").expect("principals");
+        BrokerAuthConfig {
+            super_users,
+            allow_everyone_if_no_acl_found: allow_everyone,
+            ..BrokerAuthConfig::default()
+        }
     }
 
-    const APP: AclPrincipalAndHost<'_> = AclPrincipalAndHost { principal: "User:app", host: "10.0.0.7" };
+    const APP: AclPrincipalAndHost<'_> =
+        AclPrincipalAndHost { principal: "User:app", host: "10.0.0.7" };
 
     fn is_allowed(acls: &AclIndex, operation: Operation, name: &str) -> bool {
         acls.authorize(&config(false), APP, operation, (TOPIC, name)).is_allowed()
@@ -476,13 +505,43 @@ mod tests {
         // Hosts.
         ("allow User:app Read topic:orders@10.0.0.7", Operation::Read, "orders", true),
         ("allow User:app Read topic:orders@10.0.0.8", Operation::Read, "orders", false),
-        ("allow User:app Read topic:orders; deny User:app Read topic:orders@10.0.0.8", Operation::Read, "orders", true),
+        (
+            "allow User:app Read topic:orders; deny User:app Read topic:orders@10.0.0.8",
+            Operation::Read,
+            "orders",
+            true,
+        ),
         // Deny overrides Allow in any order.
-        ("allow User:app Read topic:orders; deny User:app Read topic:orders", Operation::Read, "orders", false),
-        ("allow User:app Read topic:orders; deny User:* Read topic:*", Operation::Read, "orders", false),
-        ("allow User:app All topic:orders; deny User:app Read topic:o*", Operation::Read, "orders", false),
-        ("allow User:app All topic:orders; deny User:app Read topic:o*", Operation::Write, "orders", true),
-        ("allow User:app Read topic:*; deny User:app All topic:orders", Operation::Describe, "orders", false),
+        (
+            "allow User:app Read topic:orders; deny User:app Read topic:orders",
+            Operation::Read,
+            "orders",
+            false,
+        ),
+        (
+            "allow User:app Read topic:orders; deny User:* Read topic:*",
+            Operation::Read,
+            "orders",
+            false,
+        ),
+        (
+            "allow User:app All topic:orders; deny User:app Read topic:o*",
+            Operation::Read,
+            "orders",
+            false,
+        ),
+        (
+            "allow User:app All topic:orders; deny User:app Read topic:o*",
+            Operation::Write,
+            "orders",
+            true,
+        ),
+        (
+            "allow User:app Read topic:*; deny User:app All topic:orders",
+            Operation::Describe,
+            "orders",
+            false,
+        ),
         // Operations that Allow implies.
         ("allow User:app Read topic:orders", Operation::Describe, "orders", true),
         ("allow User:app Write topic:orders", Operation::Describe, "orders", true),
@@ -492,14 +551,23 @@ mod tests {
         ("allow User:app AlterConfigs topic:orders", Operation::DescribeConfigs, "orders", true),
         ("allow User:app AlterConfigs topic:orders", Operation::Describe, "orders", false),
         ("allow User:app Describe topic:orders", Operation::Read, "orders", false),
-        ("allow User:app Describe topic:orders; deny User:app Read topic:orders", Operation::Describe, "orders", true),
+        (
+            "allow User:app Describe topic:orders; deny User:app Read topic:orders",
+            Operation::Describe,
+            "orders",
+            true,
+        ),
         ("allow User:app All topic:orders", Operation::AlterConfigs, "orders", true),
     ];
 
     #[test]
     fn acls_decide_as_in_kafka() {
         for (text, operation, name, expected) in TABLE {
-            assert_eq!(is_allowed(&acls(text), *operation, name), *expected, "{text}: {operation} {name}");
+            assert_eq!(
+                is_allowed(&acls(text), *operation, name),
+                *expected,
+                "{text}: {operation} {name}"
+            );
         }
     }
 
@@ -514,7 +582,8 @@ mod tests {
             ("0:0:0:0:0:0:0:2", "::1", false),
             ("no:address", "", false),
         ] {
-            let acls = acls(&format!("allow User:app Read topic:*; deny User:app Read topic:*@{host}"));
+            let acls =
+                acls(&format!("allow User:app Read topic:*; deny User:app Read topic:*@{host}"));
             let decision = acls.authorize(
                 &config(false),
                 AclPrincipalAndHost { host: client, ..APP },
@@ -535,10 +604,16 @@ mod tests {
         assert_eq!(decide(admin, false, (TOPIC, "orders")), AclDecision::SuperUser);
         assert!(matches!(decide(APP, true, (TOPIC, "orders")), AclDecision::Denied(_)));
         // An ACL for another operation also matches the group.
-        assert_eq!(decide(APP, true, (ResourceType::Group, "billing")), AclDecision::NoMatchingAllow);
+        assert_eq!(
+            decide(APP, true, (ResourceType::Group, "billing")),
+            AclDecision::NoMatchingAllow
+        );
         for allows in [true, false] {
             let verdict = decide(APP, allows, (ResourceType::Group, "shipping"));
-            assert_eq!((verdict, verdict.is_allowed()), (AclDecision::NoAclFound { allows }, allows));
+            assert_eq!(
+                (verdict, verdict.is_allowed()),
+                (AclDecision::NoAclFound { allows }, allows)
+            );
         }
         assert!(BrokerAuthConfig::parse_super_users("admin").is_err());
     }
@@ -558,7 +633,8 @@ mod tests {
             ("allow User:app Write topic:ord*; deny User:* All topic:*", false),
             ("allow User:app All topic:orders; deny User:app Write topic:other", true),
         ] {
-            let found = acls(text).authorize_by_resource_type(&config(false), APP, Operation::Write, TOPIC);
+            let found =
+                acls(text).authorize_by_resource_type(&config(false), APP, Operation::Write, TOPIC);
             assert_eq!(found, expected, "{text}");
         }
     }
@@ -569,13 +645,21 @@ mod tests {
         let mut all = AclIndex::default();
         for name in names {
             for pattern in [PatternType::Literal, PatternType::Prefixed] {
-                all.insert(Acl { name: name.to_owned(), pattern, ..acl("allow User:app Read topic:x") });
+                all.insert(Acl {
+                    name: name.to_owned(),
+                    pattern,
+                    ..acl("allow User:app Read topic:x")
+                });
             }
         }
         for name in names.into_iter().chain(["", "abce", "abcéd", "c", "**", "ê"]) {
             let mut found: Vec<&Acl> = all.acls_for_resource(TOPIC, name).collect();
             found.sort();
-            assert_eq!(found, all.iter().filter(|acl| acl.matches_resource(name)).collect::<Vec<_>>(), "{name}");
+            assert_eq!(
+                found,
+                all.iter().filter(|acl| acl.matches_resource(name)).collect::<Vec<_>>(),
+                "{name}"
+            );
         }
         for acl in all.clone().iter() {
             assert!(all.contains(acl) && all.remove(acl) && !all.remove(acl));
@@ -591,6 +675,9 @@ mod tests {
         for operation in Operation::ALL {
             assert_eq!(Operation::from_code(operation.code()), Some(*operation));
         }
-        assert_eq!(acl("deny User:app Read topic:ord*").to_string(), "User:app from * is denied Read on Topic ord*");
+        assert_eq!(
+            acl("deny User:app Read topic:ord*").to_string(),
+            "User:app from * is denied Read on Topic ord*"
+        );
     }
 }

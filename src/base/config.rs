@@ -75,7 +75,9 @@ pub enum ServerSideAssignor {
 
 impl ServerSideAssignor {
     pub fn from_name(name: &str) -> Option<ServerSideAssignor> {
-        [ServerSideAssignor::Uniform, ServerSideAssignor::Range].into_iter().find(|assignor| assignor.name() == name)
+        [ServerSideAssignor::Uniform, ServerSideAssignor::Range]
+            .into_iter()
+            .find(|assignor| assignor.name() == name)
     }
 
     pub fn name(self) -> &'static str {
@@ -452,7 +454,10 @@ impl ClusterConfig {
             cleaner_enabled: true,
             leader_imbalance_check_interval_ms: 300_000,
             auto_leader_rebalance_enable: true,
-            elections: LeaderElectionConfig { unclean_at_once: timing == Timing::Lab, imbalance_percentage: 10 },
+            elections: LeaderElectionConfig {
+                unclean_at_once: timing == Timing::Lab,
+                imbalance_percentage: 10,
+            },
             auto_create_topics_enable: true,
             num_partitions: 1,
             default_replication_factor: i16::try_from(brokers.min(3)).expect("at most three"),
@@ -482,7 +487,8 @@ impl ClusterConfig {
             transaction_max_timeout_ms: 900_000,
             transaction_topic_min_isr: if brokers >= 3 { 2 } else { 1 },
             transaction_topic_num_partitions: 50,
-            transaction_topic_replication_factor: i16::try_from(brokers.min(3)).expect("at most three"),
+            transaction_topic_replication_factor: i16::try_from(brokers.min(3))
+                .expect("at most three"),
             transaction_topic_segment_bytes: 104_857_600,
             transactional_id_expiration_ms: 604_800_000,
             share: ShareGroupConfig::for_timing(timing, brokers),

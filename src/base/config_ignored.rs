@@ -13,7 +13,11 @@ const DOC: &str = "One of Kafka's; without effect here.";
 /// The description of those that belong to `listeners`.
 const LISTENER_DOC: &str = "Of the listeners: set at start, together with them.";
 
-const fn define_without_default(name: &'static str, kind: ConfigType, update: ConfigUpdateMode) -> ConfigDef {
+const fn define_without_default(
+    name: &'static str,
+    kind: ConfigType,
+    update: ConfigUpdateMode,
+) -> ConfigDef {
     ConfigDef {
         name,
         kind,
@@ -236,7 +240,12 @@ mod tests {
         for def in IGNORED_CONFIGS {
             assert!(BROKER_CONFIGS.iter().all(|other| other.name != def.name), "{}", def.name);
             assert_eq!(find_config_def(ConfigScope::Broker, def.name), Some(def));
-            assert_eq!(def.default.map_or(Ok(()), |default| def.validate(default)), Ok(()), "{}", def.name);
+            assert_eq!(
+                def.default.map_or(Ok(()), |default| def.validate(default)),
+                Ok(()),
+                "{}",
+                def.name
+            );
         }
     }
 }

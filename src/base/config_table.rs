@@ -12,11 +12,15 @@
 //! Deviation: `segment.bytes` can be as small as 14 bytes, as up to Kafka 3.9 (KIP-1030 raised it to 1 MiB), so that
 //! you can watch retention.
 
-use crate::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
+use crate::config_def::{
+    BrokerConfigFallback, ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator,
+};
 use crate::config_ignored::IGNORED_CONFIGS;
 use ConfigType::{Boolean, Double, Int, List, Long, Password, Short};
 use ConfigUpdateMode::{ClusterWide, PerBroker, ReadOnly};
-use ConfigValidator::{Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas};
+use ConfigValidator::{
+    Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas,
+};
 
 const fn define_synonym(name: &'static str) -> BrokerConfigFallback {
     BrokerConfigFallback { name, factor: 1 }
@@ -97,7 +101,8 @@ const fn define_assignment_interval_config(
     synonyms: &'static [BrokerConfigFallback],
 ) -> ConfigDef {
     let doc = "How long Kafka gathers changes before it assigns; without effect here: kafkarium assigns at once.";
-    ConfigDef { validator: AtLeast(0), ..define_group_config(name, default, synonyms, doc) }.without_effect()
+    ConfigDef { validator: AtLeast(0), ..define_group_config(name, default, synonyms, doc) }
+        .without_effect()
 }
 
 const fn define_client_metrics_config(
@@ -110,7 +115,17 @@ const fn define_client_metrics_config(
     let scope = ConfigScope::ClientMetrics;
     let update = ClusterWide;
     let default = Some(default);
-    ConfigDef { name, kind, default, scope, update, validator, synonyms: &[], doc, has_effect: true }
+    ConfigDef {
+        name,
+        kind,
+        default,
+        scope,
+        update,
+        validator,
+        synonyms: &[],
+        doc,
+        has_effect: true,
+    }
 }
 
 const fn define_group_string_config(
@@ -644,8 +659,9 @@ pub fn find_config_def(scope: ConfigScope, name: &str) -> Option<&'static Config
         ConfigScope::Group => GROUP_CONFIGS,
         ConfigScope::ClientMetrics => CLIENT_METRICS_CONFIGS,
     };
-    let found =
-        |table: &'static [ConfigDef]| table.binary_search_by(|def| def.name.cmp(name)).ok().map(|index| &table[index]);
+    let found = |table: &'static [ConfigDef]| {
+        table.binary_search_by(|def| def.name.cmp(name)).ok().map(|index| &table[index])
+    };
     found(table).or_else(|| found(IGNORED_CONFIGS).filter(|_| scope == ConfigScope::Broker))
 }
 
@@ -675,12 +691,15 @@ mod tests {
     fn every_synonym_of_a_topics_configuration_is_a_brokers_and_yields_its_default() {
         for def in TOPIC_CONFIGS {
             for synonym in def.synonyms {
-                let broker = find_config_def(ConfigScope::Broker, synonym.name).expect(synonym.name);
+                let broker =
+                    find_config_def(ConfigScope::Broker, synonym.name).expect(synonym.name);
                 assert!(synonym.factor > 1 || broker.kind == def.kind, "{}", def.name);
             }
             let defaults = def.synonyms.iter().filter_map(|synonym| {
                 let default = find_config_def(ConfigScope::Broker, synonym.name)?.default?;
-                let converted = || default.parse::<i64>().ok().map(|number| (number * synonym.factor).to_string());
+                let converted = || {
+                    default.parse::<i64>().ok().map(|number| (number * synonym.factor).to_string())
+                };
                 if synonym.factor == 1 { Some(default.to_owned()) } else { converted() }
             });
             if let Some(first) = defaults.into_iter().next() {

@@ -14,7 +14,9 @@ pub fn format_duration(milliseconds: u64) -> String {
         return format!("{rest} ms");
     }
     let fraction = if rest == 0 { String::new() } else { format!(".{rest:03}") };
-    let below = |amount: u64, unit: &str| if amount == 0 { String::new() } else { format!(" {amount} {unit}") };
+    let below = |amount: u64, unit: &str| {
+        if amount == 0 { String::new() } else { format!(" {amount} {unit}") }
+    };
     match (seconds / 3_600, seconds / 60 % 60, seconds % 60) {
         (0, 0, seconds) => format!("{seconds}{} s", fraction.trim_end_matches('0')),
         (0, minutes, seconds) => format!("{minutes} m{}", below(seconds, "s")),
@@ -24,15 +26,24 @@ pub fn format_duration(milliseconds: u64) -> String {
 
 /// A duration of which only the bounds are known: `3.9 to 8.2 s`. Bounds that look the same are printed once.
 pub fn format_duration_range(least_ms: u64, most_ms: u64) -> String {
-    let least = if least_ms == 0 && most_ms > 0 { "0".to_owned() } else { format_duration_compact(least_ms) };
+    let least = if least_ms == 0 && most_ms > 0 {
+        "0".to_owned()
+    } else {
+        format_duration_compact(least_ms)
+    };
     let most = format_duration_compact(most_ms);
     if least == most {
         return most;
     }
 
     // A unit that both bounds have stands once.
-    let is_in_seconds = |text: &str| text.strip_suffix(" s").is_some_and(|number| !number.contains(' '));
-    let least = if is_in_seconds(&least) && is_in_seconds(&most) { least.trim_end_matches(" s") } else { &least };
+    let is_in_seconds =
+        |text: &str| text.strip_suffix(" s").is_some_and(|number| !number.contains(' '));
+    let least = if is_in_seconds(&least) && is_in_seconds(&most) {
+        least.trim_end_matches(" s")
+    } else {
+        &least
+    };
     format!("{least} to {most}")
 }
 
@@ -59,7 +70,11 @@ pub fn format_bytes(bytes: u64) -> String {
 
 /// A size in SI units, cut to two or three digits: `610 MB`.
 pub fn format_bytes_compact(value: u64) -> String {
-    if value < 1_000 { format!("{value} B") } else { format_with_scaled_unit(value, [" kB", " MB", " GB", " TB"]) }
+    if value < 1_000 {
+        format!("{value} B")
+    } else {
+        format_with_scaled_unit(value, [" kB", " MB", " GB", " TB"])
+    }
 }
 
 /// Two or three digits and a unit; `value` may be below 1000, which is then `0.x` of the first unit.
@@ -109,12 +124,19 @@ pub fn capitalize(text: &str) -> String {
 
 /// Rows under a heading, in columns.
 pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
-    let width =
-        |column: usize| rows.iter().map(|row| row[column].width()).chain([heading[column].width()]).max().unwrap_or(0);
+    let width = |column: usize| {
+        rows.iter()
+            .map(|row| row[column].width())
+            .chain([heading[column].width()])
+            .max()
+            .unwrap_or(0)
+    };
     let widths: Vec<usize> = (0..heading.len()).map(width).collect();
     let line = |cells: Vec<&str>| {
-        let padded =
-            cells.iter().zip(&widths).map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
+        let padded = cells
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
         let cells: Vec<String> = padded.collect();
         cells.join("  ").trim_end().to_owned()
     };
@@ -135,8 +157,12 @@ mod tests {
 
     #[test]
     fn durations_are_formatted_for_people() {
-        let formatted = [0, 500, 1_000, 2_500, 10_050, 60_000, 90_500, 3_600_000, 43_320_000].map(format_duration);
-        assert_eq!(formatted, ["0 ms", "500 ms", "1 s", "2.5 s", "10.05 s", "1 m", "1 m 30 s", "1 h", "12 h 2 m"]);
+        let formatted = [0, 500, 1_000, 2_500, 10_050, 60_000, 90_500, 3_600_000, 43_320_000]
+            .map(format_duration);
+        assert_eq!(
+            formatted,
+            ["0 ms", "500 ms", "1 s", "2.5 s", "10.05 s", "1 m", "1 m 30 s", "1 h", "12 h 2 m"]
+        );
         assert_eq!([5_000, -500].map(format_signed_duration), ["+5 s", "-500 ms"]);
     }
 }

@@ -15,7 +15,9 @@ const SIZE_LIMIT: usize = 256 * 1024;
 pub fn compile_full_match(expression: &str) -> Result<Regex, String> {
     let expression = &escape_literal_sections(expression);
     // Compiled alone first: "a)(b" must not become valid inside the parentheses.
-    let build = |text: &str| RegexBuilder::new(text).size_limit(SIZE_LIMIT).build().map_err(|error| error.to_string());
+    let build = |text: &str| {
+        RegexBuilder::new(text).size_limit(SIZE_LIMIT).build().map_err(|error| error.to_string())
+    };
     build(expression)?;
     build(&format!("^(?:{expression})$"))
 }
@@ -48,17 +50,25 @@ mod tests {
 
     #[test]
     fn an_expression_has_to_match_the_complete_name() {
-        let matches = |expression: &str, name: &str| compile_full_match(expression).expect(expression).is_match(name);
+        let matches = |expression: &str, name: &str| {
+            compile_full_match(expression).expect(expression).is_match(name)
+        };
         assert!(matches("pay", "pay") && !matches("pay", "pays") && !matches("ay", "pay"));
         assert!(matches("pay.*|bill-[0-9]+", "bill-12") && !matches("pay|bill", "payx"));
     }
 
     #[test]
     fn quoted_text_matches_literally() {
-        let matches = |expression: &str, name: &str| compile_full_match(expression).expect(expression).is_match(name);
+        let matches = |expression: &str, name: &str| {
+            compile_full_match(expression).expect(expression).is_match(name)
+        };
         assert!(matches(r"\Qa.b\E.*", "a.b-eu") && !matches(r"\Qa.b\E.*", "aXb-eu"));
         assert!(matches(r"x\Q(", "x(") && matches(r"\Q\E", "") && matches(r"\Qa\E|\Q.\E", "."));
-        assert!(matches(r"\\Qa", r"\Qa") && matches(r"\.\Q.\E", "..") && compile_full_match(r"é\").is_err());
+        assert!(
+            matches(r"\\Qa", r"\Qa")
+                && matches(r"\.\Q.\E", "..")
+                && compile_full_match(r"é\").is_err()
+        );
     }
 
     #[test]

@@ -151,9 +151,15 @@ mod tests {
 
     #[test]
     fn references_to_missing_groups_stay_as_text() {
-        assert_eq!(map_to_user_name("CN=a", "RULE:CN=(.)/$1-$2-$11-$/").as_deref(), Some("a-$2-a1-$"));
+        assert_eq!(
+            map_to_user_name("CN=a", "RULE:CN=(.)/$1-$2-$11-$/").as_deref(),
+            Some("a-$2-a1-$")
+        );
         assert_eq!(map_to_user_name("a/b", r"RULE:(.)\/b/$1/").as_deref(), Some("a"));
-        assert_eq!(map_to_user_name("CN=a", r"RULE:CN=(.)/team\/$1\$1\\/").as_deref(), Some(r"team/a$1\"));
+        assert_eq!(
+            map_to_user_name("CN=a", r"RULE:CN=(.)/team\/$1\$1\\/").as_deref(),
+            Some(r"team/a$1\")
+        );
     }
 
     #[test]

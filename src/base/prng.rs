@@ -104,15 +104,20 @@ mod tests {
         assert_eq!(drawn, STREAM_OF_42);
     }
 
-    const STREAM_OF_42: [u64; 4] =
-        [1_546_998_764_402_558_742, 6_990_951_692_964_543_102, 12_544_586_762_248_559_009, 17_057_574_109_182_124_193];
+    const STREAM_OF_42: [u64; 4] = [
+        1_546_998_764_402_558_742,
+        6_990_951_692_964_543_102,
+        12_544_586_762_248_559_009,
+        17_057_574_109_182_124_193,
+    ];
 
     #[test]
     fn forks_of_different_labels_differ_and_ranges_are_closed() {
         let mut a = Prng::new(1);
         let mut b = Prng::new(1);
         assert_ne!(a.fork("links").next_u64(), b.fork("disks").next_u64());
-        let drawn: std::collections::BTreeSet<u64> = (0..200).map(|_| a.next_between(3, 5)).collect();
+        let drawn: std::collections::BTreeSet<u64> =
+            (0..200).map(|_| a.next_between(3, 5)).collect();
         assert_eq!(drawn.into_iter().collect::<Vec<_>>(), [3, 4, 5]);
         assert_eq!(a.next_between(u64::MAX, u64::MAX), u64::MAX);
     }

@@ -25,14 +25,16 @@ pub fn is_secret(name: &str) -> bool {
     // The same for one listener: `listener.name.external.ssl.keystore.password`.
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
     let name = of_listener.map_or(name, |(_, name)| name);
-    config_table::find_config_def(ConfigScope::Broker, name).is_none_or(|def| def.kind == ConfigType::Password)
+    config_table::find_config_def(ConfigScope::Broker, name)
+        .is_none_or(|def| def.kind == ConfigType::Password)
 }
 
 /// The request without the secrets in it; `None` if there are none.
 pub fn strip_secrets(request: &Request) -> Option<Request> {
     let hide = |resource: i8, name: &str, value: &mut Option<StrBytes>| {
-        let is_exposed =
-            resource == BROKER && value.as_deref().is_some_and(|value| value != HIDDEN_VALUE) && is_secret(name);
+        let is_exposed = resource == BROKER
+            && value.as_deref().is_some_and(|value| value != HIDDEN_VALUE)
+            && is_secret(name);
         if is_exposed {
             *value = Some(StrBytes::from_static_str(HIDDEN_VALUE));
         }
@@ -66,9 +68,9 @@ pub fn strip_secrets(request: &Request) -> Option<Request> {
 /// The request as displayed: also without the passwords and proofs that its broker needs. `None` if nothing is hidden.
 pub fn redact_request(request: &Request) -> Option<Request> {
     match request {
-        Request::SaslAuthenticate(auth) => {
-            Some(Request::SaslAuthenticate(auth.clone().with_auth_bytes(Bytes::from_static(HIDDEN_VALUE.as_bytes()))))
-        }
+        Request::SaslAuthenticate(auth) => Some(Request::SaslAuthenticate(
+            auth.clone().with_auth_bytes(Bytes::from_static(HIDDEN_VALUE.as_bytes())),
+        )),
         Request::AlterUserScramCredentials(request) => {
             Some(Request::AlterUserScramCredentials(redact_scram_passwords(request)))
         }
@@ -86,9 +88,15 @@ pub fn redact_request(request: &Request) -> Option<Request> {
 pub fn redact_peer_request(request: &PeerRequest) -> Option<PeerRequest> {
     let PeerRequest::Forward(forward) = request else { return None };
     let request = match &forward.request {
-        AdminRequest::AlterUserScramCredentials(passwords) => redact_scram_passwords(passwords).into(),
-        AdminRequest::RenewDelegationToken(request) => request.clone().with_hmac(hidden_bytes()).into(),
-        AdminRequest::ExpireDelegationToken(request) => request.clone().with_hmac(hidden_bytes()).into(),
+        AdminRequest::AlterUserScramCredentials(passwords) => {
+            redact_scram_passwords(passwords).into()
+        }
+        AdminRequest::RenewDelegationToken(request) => {
+            request.clone().with_hmac(hidden_bytes()).into()
+        }
+        AdminRequest::ExpireDelegationToken(request) => {
+            request.clone().with_hmac(hidden_bytes()).into()
+        }
         _ => return None,
     };
     Some(PeerRequest::Forward(Box::new(ForwardRequest { request, ..(**forward).clone() })))
@@ -111,7 +119,10 @@ pub fn redact_response(response: &Response) -> Option<Response> {
 
 /// The same for a response between brokers.
 pub fn redact_peer_response(response: &PeerResponse) -> Option<PeerResponse> {
-    let PeerResponse::Forward(ForwardResponse { error, response: Some(response) }) = response else { return None };
+    let PeerResponse::Forward(ForwardResponse { error, response: Some(response) }) = response
+    else {
+        return None;
+    };
     let response = Some(redact_response(response)?);
     Some(PeerResponse::Forward(ForwardResponse { error: *error, response }))
 }
@@ -120,7 +131,9 @@ fn hidden_bytes() -> Bytes {
     Bytes::from_static(HIDDEN_VALUE.as_bytes())
 }
 
-fn redact_scram_passwords(request: &AlterUserScramCredentialsRequest) -> AlterUserScramCredentialsRequest {
+fn redact_scram_passwords(
+    request: &AlterUserScramCredentialsRequest,
+) -> AlterUserScramCredentialsRequest {
     let mut request = request.clone();
     for credential in &mut request.upsertions {
         credential.salted_password = Bytes::from_static(HIDDEN_VALUE.as_bytes());
@@ -132,7 +145,9 @@ fn redact_scram_passwords(request: &AlterUserScramCredentialsRequest) -> AlterUs
 mod tests {
     use super::*;
     use kafka_protocol::messages::IncrementalAlterConfigsRequest;
-    use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    use kafka_protocol::messages::incremental_alter_configs_request::{
+        AlterConfigsResource, AlterableConfig,
+    };
 
     #[test]
     fn passwords_and_unknown_configs_are_secrets() {
@@ -171,12 +186,17 @@ mod tests {
             client_id: None,
             client_host: None,
         };
-        let forward =
-            PeerRequest::Forward(Box::new(ForwardRequest { header, request: alter.clone().into(), principal: None }));
+        let forward = PeerRequest::Forward(Box::new(ForwardRequest {
+            header,
+            request: alter.clone().into(),
+            principal: None,
+        }));
         let hmac = Bytes::from_static(b"hunter2");
-        let created = kafka_protocol::messages::CreateDelegationTokenResponse::default().with_hmac(hmac.clone());
+        let created = kafka_protocol::messages::CreateDelegationTokenResponse::default()
+            .with_hmac(hmac.clone());
         let created = Response::CreateDelegationToken(created);
-        let renew = kafka_protocol::messages::RenewDelegationTokenRequest::default().with_hmac(hmac);
+        let renew =
+            kafka_protocol::messages::RenewDelegationTokenRequest::default().with_hmac(hmac);
         let passed_on = PeerResponse::Forward(ForwardResponse {
             error: kafkarium_protocol::error::ErrorCode::None,
             response: Some(created.clone()),
@@ -200,8 +220,11 @@ mod tests {
             let config = AlterableConfig::default()
                 .with_name(StrBytes::from_static_str(name))
                 .with_value(Some(StrBytes::from_static_str(value)));
-            let resource = AlterConfigsResource::default().with_resource_type(kind).with_configs(vec![config]);
-            Request::IncrementalAlterConfigs(IncrementalAlterConfigsRequest::default().with_resources(vec![resource]))
+            let resource =
+                AlterConfigsResource::default().with_resource_type(kind).with_configs(vec![config]);
+            Request::IncrementalAlterConfigs(
+                IncrementalAlterConfigsRequest::default().with_resources(vec![resource]),
+            )
         };
         let given = request(BROKER, "ssl.key.password", "hunter2");
         assert_eq!(strip_secrets(&given), Some(request(BROKER, "ssl.key.password", HIDDEN_VALUE)));

@@ -31,9 +31,10 @@ fn parse_iso_duration_ms(text: &str) -> Option<u64> {
     let (days, times) = text.strip_prefix('P')?.split_once('T').unwrap_or((&text[1..], ""));
     let mut total = 0_u64;
     let mut is_any = false;
-    for (mut rest, units) in
-        [(days, &[('D', 86_400_000_u64)][..]), (times, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)])]
-    {
+    for (mut rest, units) in [
+        (days, &[('D', 86_400_000_u64)][..]),
+        (times, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)]),
+    ] {
         for (unit, unit_ms) in units {
             let Some((number, after)) = rest.split_once(*unit) else { continue };
             let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));

@@ -15,10 +15,15 @@ pub fn nearest_name<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -
 
 /// The name with the fewest edits from `typed`, if there are at most `edits_max`. Upper and lower case count as the same, and
 /// two swapped letters as one edit. Of equally near names, the first in the alphabet wins.
-pub fn nearest_within<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>, edits_max: usize) -> Option<&'a str> {
+pub fn nearest_within<'a>(
+    typed: &str,
+    names: impl IntoIterator<Item = &'a str>,
+    edits_max: usize,
+) -> Option<&'a str> {
     let typed = typed.to_lowercase();
-    let near =
-        names.into_iter().filter_map(|name| Some((edits_within(&typed, &name.to_lowercase(), edits_max)?, name)));
+    let near = names
+        .into_iter()
+        .filter_map(|name| Some((edits_within(&typed, &name.to_lowercase(), edits_max)?, name)));
     near.min().map(|(_, name)| name)
 }
 
@@ -30,7 +35,10 @@ pub fn edits_within(typed: &str, name: &str, edits_max: usize) -> Option<usize> 
 }
 
 /// The most similar name, where a common beginning counts most, so that `order` finds `orders-v2`.
-pub fn most_similar_name<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn most_similar_name<'a>(
+    typed: &str,
+    names: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
     let rated = names.into_iter().map(|name| (strsim::jaro_winkler(typed, name), name));
     let (similarity, name) = rated.max_by(|(a, _), (b, _)| a.total_cmp(b))?;
     (similarity > SIMILARITY_MIN).then_some(name)

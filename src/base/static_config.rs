@@ -192,7 +192,9 @@ static CONVERTED_FIELDS: &[NumericBrokerConfigAccessor] = &[
     },
     NumericBrokerConfigAccessor {
         name: "leader.imbalance.check.interval.seconds",
-        get: |config| i64::try_from(config.leader_imbalance_check_interval_ms / 1_000).unwrap_or(i64::MAX),
+        get: |config| {
+            i64::try_from(config.leader_imbalance_check_interval_ms / 1_000).unwrap_or(i64::MAX)
+        },
         set: |config, value| {
             let seconds = u64::try_from(value).expect("a value within the table's range");
             config.leader_imbalance_check_interval_ms = seconds.saturating_mul(1_000);
@@ -215,24 +217,34 @@ static TEXT_FIELDS: &[StringConfigAccessor] = &[
     },
     StringConfigAccessor {
         name: "delegation.token.secret.key",
-        get: |config| if config.clients.tokens.key.is_some() { HIDDEN_VALUE } else { "" }.to_owned(),
+        get: |config| {
+            if config.clients.tokens.key.is_some() { HIDDEN_VALUE } else { "" }.to_owned()
+        },
         set: |config, value| config.clients.tokens.key = DelegationSecretKey::new(value),
     },
     StringConfigAccessor {
         name: "group.consumer.assignors",
         get: |config| {
-            config.group_consumer_assignors.iter().map(|assignor| assignor.name()).collect::<Vec<_>>().join(",")
+            config
+                .group_consumer_assignors
+                .iter()
+                .map(|assignor| assignor.name())
+                .collect::<Vec<_>>()
+                .join(",")
         },
         set: |config, value| {
-            config.group_consumer_assignors =
-                value.split(',').filter_map(|name| ServerSideAssignor::from_name(name.trim())).collect();
+            config.group_consumer_assignors = value
+                .split(',')
+                .filter_map(|name| ServerSideAssignor::from_name(name.trim()))
+                .collect();
         },
     },
     StringConfigAccessor {
         name: "group.consumer.migration.policy",
         get: |config| config.group_consumer_migration_policy.name().to_owned(),
         set: |config, value| {
-            config.group_consumer_migration_policy = GroupMigrationPolicy::from_name(value).unwrap_or_default();
+            config.group_consumer_migration_policy =
+                GroupMigrationPolicy::from_name(value).unwrap_or_default();
         },
     },
     StringConfigAccessor {
@@ -247,8 +259,13 @@ static TEXT_FIELDS: &[StringConfigAccessor] = &[
     },
     StringConfigAccessor {
         name: "super.users",
-        get: |config| config.access.super_users.iter().map(String::as_str).collect::<Vec<_>>().join(";"),
-        set: |config, value| config.access.super_users = BrokerAuthConfig::parse_super_users(value).unwrap_or_default(),
+        get: |config| {
+            config.access.super_users.iter().map(String::as_str).collect::<Vec<_>>().join(";")
+        },
+        set: |config, value| {
+            config.access.super_users =
+                BrokerAuthConfig::parse_super_users(value).unwrap_or_default()
+        },
     },
 ];
 
@@ -264,11 +281,16 @@ fn find_number_field(name: &str) -> Option<&'static NumericBrokerConfigAccessor>
 ///
 /// # Errors
 /// If the name is unknown (with the nearest one there is), given by the cluster, or the value is not allowed.
-pub fn set_static_config(config: &mut ClusterConfig, name: &str, value: &str) -> Result<(), StaticConfigError> {
+pub fn set_static_config(
+    config: &mut ClusterConfig,
+    name: &str,
+    value: &str,
+) -> Result<(), StaticConfigError> {
     let name = name.trim();
     let Some(def) = config_table::find_config_def(ConfigScope::Broker, name) else {
         // A topic's name instead of the brokers': retention.ms for log.retention.ms.
-        let synonym = config_table::find_config_def(ConfigScope::Topic, name).and_then(|def| def.synonyms.first());
+        let synonym = config_table::find_config_def(ConfigScope::Topic, name)
+            .and_then(|def| def.synonyms.first());
         let nearest = synonym.map(|synonym| synonym.name).or_else(|| nearest_config_name(name));
         return Err(StaticConfigError::UnknownName { name: name.to_owned(), nearest });
     };
@@ -303,23 +325,32 @@ fn parse_number(def: &ConfigDef, value: &str) -> i64 {
 
 /// Whether a setting is accepted and has no effect: itself, or all topic settings whose default it is.
 pub fn has_no_effect(def: &ConfigDef) -> bool {
-    let is_default_of = |topic: &&ConfigDef| topic.synonyms.iter().any(|synonym| synonym.name == def.name);
+    let is_default_of =
+        |topic: &&ConfigDef| topic.synonyms.iter().any(|synonym| synonym.name == def.name);
     let mut of_topics = config_table::TOPIC_CONFIGS.iter().filter(is_default_of).peekable();
     !def.has_effect
-        || def.scope == ConfigScope::Broker && of_topics.peek().is_some() && of_topics.all(|topic| !topic.has_effect)
+        || def.scope == ConfigScope::Broker
+            && of_topics.peek().is_some()
+            && of_topics.all(|topic| !topic.has_effect)
 }
 
 /// The static value of a broker configuration, if it is not the default.
 pub fn static_value(config: &ClusterConfig, name: &str) -> Option<String> {
     if let Some(text_field) = find_text_field(name) {
-        let default =
-            config_table::find_config_def(ConfigScope::Broker, name).and_then(|def| def.default).unwrap_or_default();
+        let default = config_table::find_config_def(ConfigScope::Broker, name)
+            .and_then(|def| def.default)
+            .unwrap_or_default();
         return Some((text_field.get)(config)).filter(|value| value != default);
     }
     let Some(field) = find_number_field(name) else { return config.properties.get(name).cloned() };
-    let def = config_table::find_config_def(ConfigScope::Broker, name).expect("every field is in the table");
+    let def = config_table::find_config_def(ConfigScope::Broker, name)
+        .expect("every field is in the table");
     let number = (field.get)(config);
-    let value = if def.kind == ConfigType::Boolean { (number == 1).to_string() } else { number.to_string() };
+    let value = if def.kind == ConfigType::Boolean {
+        (number == 1).to_string()
+    } else {
+        number.to_string()
+    };
     Some(value).filter(|value| Some(value.as_str()) != def.default)
 }
 
@@ -330,7 +361,10 @@ pub fn get_number(config: &ClusterConfig, name: &str) -> u64 {
 
 /// Sets a timeout that has a numeric field.
 pub fn set_number(config: &mut ClusterConfig, name: &str, value: u64) {
-    (find_number_field(name).expect("a numeric setting").set)(config, i64::try_from(value).unwrap_or(i64::MAX));
+    (find_number_field(name).expect("a numeric setting").set)(
+        config,
+        i64::try_from(value).unwrap_or(i64::MAX),
+    );
 }
 
 /// The most similar name in the table, if it is similar enough.
@@ -349,7 +383,13 @@ mod tests {
 
     #[test]
     fn descriptions_name_the_settings_without_effect() {
-        for def in [BROKER_CONFIGS, config_table::TOPIC_CONFIGS, config_table::GROUP_CONFIGS, IGNORED_CONFIGS].concat()
+        for def in [
+            BROKER_CONFIGS,
+            config_table::TOPIC_CONFIGS,
+            config_table::GROUP_CONFIGS,
+            IGNORED_CONFIGS,
+        ]
+        .concat()
         {
             assert_eq!(def.doc.contains("without effect here"), !def.has_effect, "{}", def.name);
         }
@@ -369,9 +409,15 @@ mod tests {
     #[test]
     fn an_interval_of_retention_that_is_set_holds_for_every_topic() {
         let mut config = ClusterConfig::for_timing(Timing::Lab, "test", 1);
-        assert_eq!((config.retention_check_interval_ms, config.own_retention_check_interval_ms), (300_000, 1_000));
+        assert_eq!(
+            (config.retention_check_interval_ms, config.own_retention_check_interval_ms),
+            (300_000, 1_000)
+        );
         set_static_config(&mut config, "log.retention.check.interval.ms", "60000").expect("valid");
-        assert_eq!((config.retention_check_interval_ms, config.own_retention_check_interval_ms), (60_000, 60_000));
+        assert_eq!(
+            (config.retention_check_interval_ms, config.own_retention_check_interval_ms),
+            (60_000, 60_000)
+        );
     }
 
     #[test]
@@ -379,7 +425,8 @@ mod tests {
         let mut config = kafka_config();
         set_static_config(&mut config, "broker.session.timeout.ms", " 700 ").expect("valid");
         set_static_config(&mut config, "auto.create.topics.enable", "false").expect("valid");
-        set_static_config(&mut config, "leader.imbalance.check.interval.seconds", "7").expect("valid");
+        set_static_config(&mut config, "leader.imbalance.check.interval.seconds", "7")
+            .expect("valid");
         set_static_config(&mut config, "log.retention.hours", "1").expect("valid");
         assert_eq!(config.broker_session_timeout_ms, 700);
         assert!(!config.auto_create_topics_enable);
@@ -391,18 +438,25 @@ mod tests {
     #[test]
     fn every_field_stands_in_the_table_and_takes_the_ends_of_its_range() {
         for field in NUMBER_FIELDS {
-            let def = config_table::find_config_def(ConfigScope::Broker, field.name).expect(field.name);
+            let def =
+                config_table::find_config_def(ConfigScope::Broker, field.name).expect(field.name);
             for value in ["0", "1", "2147483647", "9223372036854775807", "-1"] {
                 // Refused or set: never a panic.
-                let _ = def.validate(value).map(|()| set_static_config(&mut kafka_config(), field.name, value));
+                let _ = def
+                    .validate(value)
+                    .map(|()| set_static_config(&mut kafka_config(), field.name, value));
             }
         }
     }
 
     #[test]
     fn unknown_names_come_with_the_nearest_one() {
-        let error = |name| set_static_config(&mut kafka_config(), name, "1").expect_err("unknown").to_string();
-        assert!(error("broker.sesion.timeout.ms").ends_with("did you mean broker.session.timeout.ms?"));
+        let error = |name| {
+            set_static_config(&mut kafka_config(), name, "1").expect_err("unknown").to_string()
+        };
+        assert!(
+            error("broker.sesion.timeout.ms").ends_with("did you mean broker.session.timeout.ms?")
+        );
         assert!(error("retention.ms").ends_with("did you mean log.retention.ms?"));
         assert!(!error("zzz").contains("did you mean"));
     }
@@ -413,11 +467,20 @@ mod tests {
             set_static_config(&mut kafka_config(), "node.id", "1"),
             Err(StaticConfigError::Reserved { name: "node.id" })
         );
-        let error = set_static_config(&mut kafka_config(), "kafka.metrics.polling.interval.secs", "9")
-            .expect_err("nothing queues")
+        let error =
+            set_static_config(&mut kafka_config(), "kafka.metrics.polling.interval.secs", "9")
+                .expect_err("nothing queues")
+                .to_string();
+        assert_eq!(
+            error,
+            "kafka.metrics.polling.interval.secs is a setting of Kafka that has no effect here"
+        );
+        let error = set_static_config(&mut kafka_config(), "num.partitions", "0")
+            .expect_err("too few")
             .to_string();
-        assert_eq!(error, "kafka.metrics.polling.interval.secs is a setting of Kafka that has no effect here");
-        let error = set_static_config(&mut kafka_config(), "num.partitions", "0").expect_err("too few").to_string();
-        assert_eq!(error, "Invalid value 0 for configuration num.partitions: Value must be at least 1");
+        assert_eq!(
+            error,
+            "Invalid value 0 for configuration num.partitions: Value must be at least 1"
+        );
     }
 }

@@ -68,7 +68,9 @@ impl fmt::Display for Instant {
 }
 
 /// Wall time in milliseconds since the Unix epoch, for record timestamps. It may be skewed, and may jump.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct WallTime(pub i64);
 

@@ -52,7 +52,9 @@ impl ClientLibrary {
             "sarama" => ClientLibrary::Sarama,
             "kafka-python" => ClientLibrary::KafkaPython,
             "aiokafka" => ClientLibrary::Aiokafka,
-            _ if name.contains("rdkafka") || name.starts_with("confluent-kafka") => ClientLibrary::Librdkafka,
+            _ if name.contains("rdkafka") || name.starts_with("confluent-kafka") => {
+                ClientLibrary::Librdkafka
+            }
             _ => return None,
         })
     }
@@ -77,7 +79,10 @@ impl ClientLibrary {
             ("faststream-", ClientLibrary::FastStream),
             ("faust-", ClientLibrary::Faust),
         ];
-        let by_prefix = prefixes.into_iter().find(|(prefix, _)| id.starts_with(prefix)).map(|(_, library)| library);
+        let by_prefix = prefixes
+            .into_iter()
+            .find(|(prefix, _)| id.starts_with(prefix))
+            .map(|(_, library)| library);
         by_prefix.or(id.contains("segmentio/kafka-go").then_some(ClientLibrary::KafkaGo))
     }
 
@@ -113,6 +118,11 @@ mod tests {
 
     #[test]
     fn the_table_has_the_order_of_the_variants() {
-        assert!(ClientLibrary::ALL.iter().enumerate().all(|(index, (library, ..))| *library as usize == index));
+        assert!(
+            ClientLibrary::ALL
+                .iter()
+                .enumerate()
+                .all(|(index, (library, ..))| *library as usize == index)
+        );
     }
 }

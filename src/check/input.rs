@@ -53,7 +53,11 @@ impl InputTemplates {
             None => template.replace(KEY_PLACEHOLDER, key),
             Some(path) => {
                 let mut json = Json::parse(template).unwrap_or(Json::Null);
-                let reason = || format!("it has neither {KEY_PLACEHOLDER} nor a JSON object for the field {path}");
+                let reason = || {
+                    format!(
+                        "it has neither {KEY_PLACEHOLDER} nor a JSON object for the field {path}"
+                    )
+                };
                 set_field(&mut json, path, key).ok_or_else(|| failed(reason()))?;
                 json.to_string()
             }
@@ -97,12 +101,17 @@ pub fn split_templates(text: &str) -> Result<Vec<String>, String> {
                 return Err(format!("it is not valid JSON: {error}"));
             }
             Err(_) => return Ok(lines().map(str::to_owned).collect()),
-            Ok(_) => templates.push(text[std::mem::replace(&mut start, values.byte_offset())..start].trim()),
+            Ok(_) => templates
+                .push(text[std::mem::replace(&mut start, values.byte_offset())..start].trim()),
         }
     }
     let is_indented = templates.iter().any(|template| template.contains('\n'));
     let to_line = |template: &&str| template.lines().map(str::trim).collect();
-    Ok(if is_indented { templates.iter().map(to_line).collect() } else { lines().map(str::to_owned).collect() })
+    Ok(if is_indented {
+        templates.iter().map(to_line).collect()
+    } else {
+        lines().map(str::to_owned).collect()
+    })
 }
 
 /// The values and headers of all input records.
@@ -150,7 +159,9 @@ impl OutputMatcher {
             match (self.schemas.decode(bytes, id_header.map(|header| &header[..])), bytes) {
                 (Some(Ok(text)), _) => text,
                 // The format of Kafka's serializers for integers.
-                (_, [0, 0, 0, 0, a, b, c, d] | [a, b, c, d]) if !bytes.iter().all(u8::is_ascii_graphic) => {
+                (_, [0, 0, 0, 0, a, b, c, d] | [a, b, c, d])
+                    if !bytes.iter().all(u8::is_ascii_graphic) =>
+                {
                     u32::from_be_bytes([*a, *b, *c, *d]).to_string()
                 }
                 _ => String::from_utf8_lossy(bytes).into_owned(),
@@ -162,8 +173,12 @@ impl OutputMatcher {
             let json = Json::parse(&value).ok()?;
             path.split('.').try_fold(&json, |json, name| json.get(name)).map(Json::to_string)
         });
-        let headers = record.headers.iter().map(|(name, value)| format!("{name} {} ", decode(value, None)));
-        OutputText { all: format!("{key} {}{value}", headers.collect::<String>()), id: field.unwrap_or(key) }
+        let headers =
+            record.headers.iter().map(|(name, value)| format!("{name} {} ", decode(value, None)));
+        OutputText {
+            all: format!("{key} {}{value}", headers.collect::<String>()),
+            id: field.unwrap_or(key),
+        }
     }
 }
 
@@ -177,8 +192,12 @@ mod tests {
         assert_eq!(split("2 coffee\r\n\r\n1 2\n").as_deref(), Ok("2 coffee|1 2"));
         assert_eq!(split("1 2\n3\n").as_deref(), Ok("1 2|3"));
         assert_eq!(split("{\"a\": 1}\n{broken\n").as_deref(), Ok(r#"{"a": 1}|{broken"#));
-        let indented = "{\r\n  \"id\": {key},\r\n  \"city\": \"Tromsø\"\r\n}\r\n{\"id\": \"{key}\"}";
-        assert_eq!(split(indented).as_deref(), Ok(r#"{"id": {key},"city": "Tromsø"}|{"id": "{key}"}"#));
+        let indented =
+            "{\r\n  \"id\": {key},\r\n  \"city\": \"Tromsø\"\r\n}\r\n{\"id\": \"{key}\"}";
+        assert_eq!(
+            split(indented).as_deref(),
+            Ok(r#"{"id": {key},"city": "Tromsø"}|{"id": "{key}"}"#)
+        );
         assert!(split("{\n  \"id\": 1,\n}").is_err_and(|reason| reason.contains("line 3")));
     }
 
@@ -186,13 +205,20 @@ mod tests {
     fn a_value_gets_the_key_at_its_placeholder_or_in_its_field() {
         let value = |template: &[&str], field: Option<&str>| {
             let templates = template.iter().map(|template| (*template).to_owned()).collect();
-            let value = InputTemplates::new(templates, field.map(str::to_owned), None)?.value(1, "42")?;
+            let value =
+                InputTemplates::new(templates, field.map(str::to_owned), None)?.value(1, "42")?;
             Ok::<_, String>(String::from_utf8(value).expect("text"))
         };
         assert_eq!(value(&[], None).as_deref(), Ok(r#"{"id":"42"}"#));
         assert_eq!(value(&[], Some("order.id")).as_deref(), Ok(r#"{"order":{"id":"42"}}"#));
         assert_eq!(value(&["a", "b {key}"], None).as_deref(), Ok("b 42"));
-        assert_eq!(value(&[r#"{"z":1.50,"id":7}"#], Some("id")).as_deref(), Ok(r#"{"z":1.50,"id":42}"#));
-        assert!(value(&["{key}", "2 coffee"], Some("id")).is_err_and(|reason| reason.starts_with("input record 2: ")));
+        assert_eq!(
+            value(&[r#"{"z":1.50,"id":7}"#], Some("id")).as_deref(),
+            Ok(r#"{"z":1.50,"id":42}"#)
+        );
+        assert!(
+            value(&["{key}", "2 coffee"], Some("id"))
+                .is_err_and(|reason| reason.starts_with("input record 2: "))
+        );
     }
 }

@@ -69,7 +69,8 @@ pub(crate) struct InputRecord {
 
 impl InputRecord {
     pub(crate) fn lacks_output(&self) -> bool {
-        let is_owed = matches!(self.kind, InputKind::Plain | InputKind::Repeated) && self.delivery != Delivery::Refused;
+        let is_owed = matches!(self.kind, InputKind::Plain | InputKind::Repeated)
+            && self.delivery != Delivery::Refused;
         is_owed && !self.is_finished
     }
 
@@ -119,7 +120,16 @@ impl RecordLedger {
         let delivery = Delivery::InFlight;
         let key = (self.first_key + index as u64).to_string();
         let outputs = Vec::new();
-        self.records.push(InputRecord { key, scenario, source, template, kind, delivery, outputs, is_finished: false });
+        self.records.push(InputRecord {
+            key,
+            scenario,
+            source,
+            template,
+            kind,
+            delivery,
+            outputs,
+            is_finished: false,
+        });
         self.update(index);
         index
     }
@@ -133,17 +143,25 @@ impl RecordLedger {
     pub(crate) fn inputs_of(&self, text: &OutputText) -> BTreeSet<usize> {
         let length = self.first_key.to_string().len();
         let search = |text: &str| -> BTreeSet<usize> {
-            let numbers = text.split(|letter: char| !letter.is_ascii_digit()).filter(|digits| digits.len() >= length);
-            let keys = numbers.flat_map(|digits| (0..=digits.len() - length).map(move |at| &digits[at..at + length]));
+            let numbers = text
+                .split(|letter: char| !letter.is_ascii_digit())
+                .filter(|digits| digits.len() >= length);
+            let keys = numbers.flat_map(|digits| {
+                (0..=digits.len() - length).map(move |at| &digits[at..at + length])
+            });
             keys.filter_map(|key| self.index_of(key)).collect()
         };
-        Some(search(&text.id)).filter(|inputs| !inputs.is_empty()).unwrap_or_else(|| search(&text.all))
+        Some(search(&text.id))
+            .filter(|inputs| !inputs.is_empty())
+            .unwrap_or_else(|| search(&text.all))
     }
 
     pub(crate) fn add_output(&mut self, text: &OutputText, output: &Output) {
         let inputs = self.inputs_of(text);
         if inputs.is_empty() {
-            self.unmatched.entry(output.topic.clone()).or_insert_with(|| text.all.trim().chars().take(60).collect());
+            self.unmatched
+                .entry(output.topic.clone())
+                .or_insert_with(|| text.all.trim().chars().take(60).collect());
         }
         for index in inputs {
             if self.records[index].outputs.len() < OUTPUTS_MAX {
@@ -153,8 +171,13 @@ impl RecordLedger {
                 self.update(index);
             }
         }
-        let baseline = || self.records.iter().take_while(|record| record.scenario == Scenario::NoFaults);
-        if self.specification.as_mut().is_some_and(|known| known.note_late_topic(&output.topic, baseline())) {
+        let baseline =
+            || self.records.iter().take_while(|record| record.scenario == Scenario::NoFaults);
+        if self
+            .specification
+            .as_mut()
+            .is_some_and(|known| known.note_late_topic(&output.topic, baseline()))
+        {
             (0..self.records.len()).for_each(|index| self.update(index));
         }
     }
@@ -166,14 +189,17 @@ impl RecordLedger {
         for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
             let inputs = self.inputs_of(&to_text(line));
             if inputs.is_empty() {
-                self.unmatched.entry(NO_TOPIC.to_owned()).or_insert_with(|| line.chars().take(60).collect());
+                self.unmatched
+                    .entry(NO_TOPIC.to_owned())
+                    .or_insert_with(|| line.chars().take(60).collect());
             }
             inputs.into_iter().for_each(|index| *counts.entry(index).or_default() += 1);
         }
         for (index, count) in counts {
             let text = to_text(&self.records[index].key);
             let known = self.records[index].outputs_in(NO_TOPIC).count();
-            (known..count).for_each(|_| self.add_output(&text, &Output { at_ms, ..Output::default() }));
+            (known..count)
+                .for_each(|_| self.add_output(&text, &Output { at_ms, ..Output::default() }));
         }
     }
 
@@ -208,7 +234,10 @@ impl RecordLedger {
 
     /// The number of records that outputs have finished.
     pub(crate) fn finished_count(&self) -> usize {
-        self.records.iter().filter(|record| record.is_finished && !record.outputs.is_empty()).count()
+        self.records
+            .iter()
+            .filter(|record| record.is_finished && !record.outputs.is_empty())
+            .count()
     }
 }
 
@@ -218,8 +247,9 @@ mod tests {
 
     fn ledger_with_keys() -> (RecordLedger, [String; 3]) {
         let mut ledger = RecordLedger::new(0);
-        let indexes =
-            [0, 1, 2].map(|it| ledger.add(Scenario::NoFaults, TopicPartition::new("orders", it), 0, InputKind::Plain));
+        let indexes = [0, 1, 2].map(|it| {
+            ledger.add(Scenario::NoFaults, TopicPartition::new("orders", it), 0, InputKind::Plain)
+        });
         let keys = indexes.map(|index| ledger.records[index].key.clone());
         (ledger, keys)
     }
@@ -229,14 +259,18 @@ mod tests {
         let (mut ledger, [one, two, _]) = ledger_with_keys();
         ledger.add_finished_keys(&format!("{one}\r\n7\n"), 1);
         ledger.add_finished_keys(&format!("{one}\n {two}\n\"{two}\"\n"), 2);
-        assert_eq!(ledger.records.iter().map(|record| record.outputs.len()).collect::<Vec<_>>(), [1, 2, 0]);
+        assert_eq!(
+            ledger.records.iter().map(|record| record.outputs.len()).collect::<Vec<_>>(),
+            [1, 2, 0]
+        );
         assert_eq!(ledger.unmatched[NO_TOPIC], "7");
     }
 
     #[test]
     fn an_output_names_its_input_in_its_key_or_anywhere_else() {
         let (ledger, [one, two, three]) = ledger_with_keys();
-        let inputs = |id: String, all: String| Vec::from_iter(ledger.inputs_of(&OutputText { id, all }));
+        let inputs =
+            |id: String, all: String| Vec::from_iter(ledger.inputs_of(&OutputText { id, all }));
         assert_eq!(inputs(format!("invoice-{two}"), format!("after {one}")), [1]);
         assert_eq!(inputs("alice".into(), format!("[{one},\"{three}\"]")), [0, 2]);
         assert_eq!(inputs(String::new(), format!("\n{two}8\u{1}")), [1]);

@@ -65,7 +65,11 @@ impl Scenario {
         (Scenario::NoFaults, "no-faults", "a run without faults"),
         (Scenario::LeaderDies, "leader-dies", "a leader dies while its followers lag"),
         (Scenario::LostResponse, "lost-response", "the response to a Produce is lost"),
-        (Scenario::RetriableError, "retriable-error", "Produce requests fail with a retriable error"),
+        (
+            Scenario::RetriableError,
+            "retriable-error",
+            "Produce requests fail with a retriable error",
+        ),
         (Scenario::FinalError, "final-error", "Produce requests fail with a final error"),
         (Scenario::KillAfterCommit, "kill-after-commit", "a kill with the output held back"),
         (Scenario::Sigterm, "sigterm", "SIGTERM under load"),
@@ -170,6 +174,11 @@ mod tests {
 
     #[test]
     fn the_table_has_the_order_of_the_variants() {
-        assert!(Scenario::ALL.iter().enumerate().all(|(index, (scenario, ..))| *scenario as usize == index));
+        assert!(
+            Scenario::ALL
+                .iter()
+                .enumerate()
+                .all(|(index, (scenario, ..))| *scenario as usize == index)
+        );
     }
 }

@@ -29,9 +29,15 @@ pub(crate) fn overload_factor() -> f64 {
     // The load average is that of the whole machine, also in a container with fewer processors.
     static PROCESSORS: LazyLock<usize> = LazyLock::new(|| {
         let statistics = fs::read_to_string("/proc/stat").unwrap_or_default();
-        statistics.lines().filter(|line| line.starts_with("cpu") && !line.starts_with("cpu ")).count().max(1)
+        statistics
+            .lines()
+            .filter(|line| line.starts_with("cpu") && !line.starts_with("cpu "))
+            .count()
+            .max(1)
     });
-    let load = fs::read_to_string("/proc/loadavg").ok().and_then(|text| text.split(' ').next()?.parse::<f64>().ok());
+    let load = fs::read_to_string("/proc/loadavg")
+        .ok()
+        .and_then(|text| text.split(' ').next()?.parse::<f64>().ok());
     (load.unwrap_or(0.0) / *PROCESSORS as f64).clamp(1.0, OVERLOAD_FACTOR_MAX)
 }
 
@@ -49,20 +55,31 @@ pub(crate) struct ProcessGroup {
 
 impl ProcessGroup {
     /// Starts a program. Its errors go to the log, and so does its output unless `is_piped`.
-    pub(crate) fn spawn(mut command: Command, log: &ServiceLog, is_piped: bool) -> Result<ProcessGroup, CheckError> {
+    pub(crate) fn spawn(
+        mut command: Command,
+        log: &ServiceLog,
+        is_piped: bool,
+    ) -> Result<ProcessGroup, CheckError> {
         let (output, writer) = io::pipe()?;
         let stdout = if is_piped { Stdio::piped() } else { writer.try_clone()?.into() };
         // An open input, because some services end with theirs.
         command.stdin(Stdio::piped()).stdout(stdout).stderr(writer);
         let log = log.clone();
-        let log_reader = thread::Builder::new().name("output".to_owned()).spawn(move || log.read_lines(output))?;
+        let log_reader = thread::Builder::new()
+            .name("output".to_owned())
+            .spawn(move || log.read_lines(output))?;
         // The group and its watchdog exist before the program, because this process may be killed at any moment.
         let mut leader = spawn_shell("read rest")?;
         let id = Pid::from_child(&leader);
         let value = format!("{}-{}-{}", std::process::id(), leader.id(), wall_ms());
         // Each process with the variable, and the group that it may lead.
-        let marked = format!("grep -lsxz {MARKER}={value} /proc/[0-9]*/environ | cut -d/ -f3 | sed 's/.*/-& &/'");
-        let script = format!("read child; read rest; kill -s KILL -- -{} ${{child:+-$child}} $({marked})", leader.id());
+        let marked = format!(
+            "grep -lsxz {MARKER}={value} /proc/[0-9]*/environ | cut -d/ -f3 | sed 's/.*/-& &/'"
+        );
+        let script = format!(
+            "read child; read rest; kill -s KILL -- -{} ${{child:+-$child}} $({marked})",
+            leader.id()
+        );
         let mut watchdog = spawn_shell(&script)?;
         command.env(MARKER, &value);
         let spawned = command.process_group(id.as_raw_nonzero().get()).spawn();
@@ -70,7 +87,10 @@ impl ProcessGroup {
         let _ = leader.wait();
         let child = spawned.map_err(|error| {
             let _ = watchdog.wait();
-            CheckError::Spawn { program: command.get_program().to_string_lossy().into_owned(), error }
+            CheckError::Spawn {
+                program: command.get_program().to_string_lossy().into_owned(),
+                error,
+            }
         })?;
         // If the watchdog has ended, only a kill of this process leaves the program behind.
         let _ = writeln!(watchdog.stdin.as_ref().expect("a pipe"), "{}", child.id());
@@ -115,7 +135,10 @@ fn processes_with_variable(variable: &str) -> Vec<Pid> {
     let marked = folders.filter_map(|folder| {
         let pid = Pid::from_raw(folder.file_name().to_str()?.parse().ok()?)?;
         let environment = fs::read(folder.path().join("environ")).ok()?;
-        environment.split(|byte| *byte == 0).any(|entry| entry == variable.as_bytes()).then_some(pid)
+        environment
+            .split(|byte| *byte == 0)
+            .any(|entry| entry == variable.as_bytes())
+            .then_some(pid)
     });
     marked.collect()
 }
@@ -148,7 +171,11 @@ pub(crate) struct ShellJob {
 
 impl ShellJob {
     /// Starts the command with its standard input.
-    pub(crate) fn spawn(command: Command, log: &ServiceLog, input: Vec<u8>) -> Result<ShellJob, CheckError> {
+    pub(crate) fn spawn(
+        command: Command,
+        log: &ServiceLog,
+        input: Vec<u8>,
+    ) -> Result<ShellJob, CheckError> {
         let mut process = ProcessGroup::spawn(command, log, true)?;
         let stdin = process.child.stdin.take();
         let stdout = process.child.stdout.take();

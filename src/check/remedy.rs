@@ -45,14 +45,22 @@ fn general_remedy(cause: Cause) -> &'static str {
         Cause::SkippedInput => {
             "Continue from the last offset whose output is stored, and from the earliest one without any."
         }
-        Cause::ReusedSequence => "Give each record a key, so that its retry goes to the same partition.",
+        Cause::ReusedSequence => {
+            "Give each record a key, so that its retry goes to the same partition."
+        }
         Cause::Stuck => "Keep retrying, or exit so that the supervisor starts the service again.",
         Cause::NoIdempotence | Cause::Reordered => "Make the producer idempotent.",
         Cause::NoCommitOnRevocation => "Commit when partitions are revoked.",
         Cause::NoTransaction => "Write the output and the offsets in one transaction.",
-        Cause::OffsetsOutsideTransaction => "Send the offsets in the transaction, and turn automatic commits off.",
-        Cause::UnfencedZombie => "Send the offsets with the group's metadata, so that a removed member cannot commit.",
-        Cause::WrittenTwice => "Leave retries to an idempotent producer, and write each output once.",
+        Cause::OffsetsOutsideTransaction => {
+            "Send the offsets in the transaction, and turn automatic commits off."
+        }
+        Cause::UnfencedZombie => {
+            "Send the offsets with the group's metadata, so that a removed member cannot commit."
+        }
+        Cause::WrittenTwice => {
+            "Leave retries to an idempotent producer, and write each output once."
+        }
         Cause::ReadUncommitted => "Read committed records only.",
         Cause::NoCommits => "Commit offsets, unless the service stores them with its results.",
         Cause::RepeatedInput => {
@@ -67,7 +75,9 @@ fn general_remedy(cause: Cause) -> &'static str {
 
 /// For the causes of lost records and of stalls.
 fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> {
-    use ClientLibrary::{Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams};
+    use ClientLibrary::{
+        Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams,
+    };
     Some(match (cause, library) {
         (Cause::WeakAcks, Librdkafka | Java) => "set acks=all and enable.idempotence=true",
         (Cause::WeakAcks, Streams) => "set producer.acks=all",
@@ -75,7 +85,9 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
         (Cause::WeakAcks, Sarama) => "set Producer.RequiredAcks = sarama.WaitForAll",
         (Cause::WeakAcks, KafkaJs) => "call send() with acks: -1",
         (Cause::WeakAcks, KafkaPython | Aiokafka) => "set acks=\"all\"",
-        (Cause::WeakAcks, KafkaGo) => "set RequiredAcks: kafka.RequireAll in the Writer: its default is none",
+        (Cause::WeakAcks, KafkaGo) => {
+            "set RequiredAcks: kafka.RequireAll in the Writer: its default is none"
+        }
         (Cause::IgnoredError, Aiokafka) => "use send_and_wait(), and set enable_auto_commit=False",
         (Cause::IgnoredError, KafkaGo) => {
             "use FetchMessage, and check the error of WriteMessages before CommitMessages"
@@ -86,43 +98,75 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
         (Cause::CommitBeforeOutput, KafkaGo) => {
             "use FetchMessage, and CommitMessages after the write: ReadMessage commits at once"
         }
-        (Cause::IgnoredError, Librdkafka) => "check the error in the delivery callback; flush() does not report it",
+        (Cause::IgnoredError, Librdkafka) => {
+            "check the error in the delivery callback; flush() does not report it"
+        }
         (Cause::IgnoredError, Java | KafkaPython) => {
             "call get() on the future of send(); flush() does not report errors"
         }
         (Cause::IgnoredError, Streams) => "return FAIL from the production.exception.handler",
-        (Cause::IgnoredError, FranzGo) => "check ProduceSync(…).FirstErr(), or the error in the promise of Produce",
-        (Cause::IgnoredError, Sarama) => "return the error of SendMessage before MarkMessage, or read Errors()",
+        (Cause::IgnoredError, FranzGo) => {
+            "check ProduceSync(…).FirstErr(), or the error in the promise of Produce"
+        }
+        (Cause::IgnoredError, Sarama) => {
+            "return the error of SendMessage before MarkMessage, or read Errors()"
+        }
         (Cause::IgnoredError, KafkaJs) => {
             "await send(), and let its error leave the handler. Give each send() the records of one partition: \
              its retry omits those whose new leader has answered for others"
         }
-        (Cause::CommitBeforeOutput, Librdkafka) => "set enable.auto.commit=false, and call flush() before commit()",
-        (Cause::CommitBeforeOutput, Java) => "set enable.auto.commit=false, and call flush() before commitSync()",
-        (Cause::CommitBeforeOutput, FranzGo) => "use kgo.DisableAutoCommit(), and call CommitRecords after ProduceSync",
+        (Cause::CommitBeforeOutput, Librdkafka) => {
+            "set enable.auto.commit=false, and call flush() before commit()"
+        }
+        (Cause::CommitBeforeOutput, Java) => {
+            "set enable.auto.commit=false, and call flush() before commitSync()"
+        }
+        (Cause::CommitBeforeOutput, FranzGo) => {
+            "use kgo.DisableAutoCommit(), and call CommitRecords after ProduceSync"
+        }
         (Cause::CommitBeforeOutput, Sarama) => "call MarkMessage after the send has succeeded",
         (Cause::CommitBeforeOutput, KafkaJs) => "await send() in eachMessage or eachBatch",
-        (Cause::CommitBeforeOutput, KafkaPython) => "set enable_auto_commit=False, and call flush() before commit()",
+        (Cause::CommitBeforeOutput, KafkaPython) => {
+            "set enable_auto_commit=False, and call flush() before commit()"
+        }
         (Cause::ShutdownWithoutFlush, Librdkafka | Java | KafkaPython) => {
             "call producer.flush() before consumer.close()"
         }
         (Cause::ShutdownWithoutFlush, FranzGo) => "call Flush before the commit and Close",
-        (Cause::SkippedInput | Cause::UnreadPartition, Librdkafka | Java | Streams) => "set auto.offset.reset=earliest",
-        (Cause::SkippedInput | Cause::UnreadPartition, KafkaJs) => "subscribe with fromBeginning: true",
-        (Cause::SkippedInput | Cause::UnreadPartition, KafkaPython | Aiokafka) => "set auto_offset_reset=\"earliest\"",
-        (Cause::SkippedInput | Cause::UnreadPartition, Sarama) => "set Consumer.Offsets.Initial = sarama.OffsetOldest",
-        (Cause::BlockedByRecord, Streams) => "set deserialization.exception.handler and processing.exception.handler",
-        (Cause::Stuck, Streams) => "return REPLACE_THREAD from setUncaughtExceptionHandler, or exit in the state ERROR",
+        (Cause::SkippedInput | Cause::UnreadPartition, Librdkafka | Java | Streams) => {
+            "set auto.offset.reset=earliest"
+        }
+        (Cause::SkippedInput | Cause::UnreadPartition, KafkaJs) => {
+            "subscribe with fromBeginning: true"
+        }
+        (Cause::SkippedInput | Cause::UnreadPartition, KafkaPython | Aiokafka) => {
+            "set auto_offset_reset=\"earliest\""
+        }
+        (Cause::SkippedInput | Cause::UnreadPartition, Sarama) => {
+            "set Consumer.Offsets.Initial = sarama.OffsetOldest"
+        }
+        (Cause::BlockedByRecord, Streams) => {
+            "set deserialization.exception.handler and processing.exception.handler"
+        }
+        (Cause::Stuck, Streams) => {
+            "return REPLACE_THREAD from setUncaughtExceptionHandler, or exit in the state ERROR"
+        }
         (Cause::Stuck, KafkaJs) => "exit on the CRASH event unless its payload has restart",
         _ => return library_remedy_for_duplicates(cause, library),
     })
 }
 
 fn library_remedy_for_duplicates(cause: Cause, library: ClientLibrary) -> Option<&'static str> {
-    use ClientLibrary::{Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams};
+    use ClientLibrary::{
+        Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams,
+    };
     Some(match (cause, library) {
-        (Cause::NoIdempotence | Cause::Reordered, Librdkafka | Java) => "set enable.idempotence=true",
-        (Cause::NoIdempotence | Cause::Reordered, Streams) => "set producer.enable.idempotence=true",
+        (Cause::NoIdempotence | Cause::Reordered, Librdkafka | Java) => {
+            "set enable.idempotence=true"
+        }
+        (Cause::NoIdempotence | Cause::Reordered, Streams) => {
+            "set producer.enable.idempotence=true"
+        }
         (Cause::NoIdempotence | Cause::Reordered, FranzGo) => "remove kgo.DisableIdempotentWrite()",
         (Cause::NoIdempotence | Cause::Reordered, Sarama) => {
             "set Producer.Idempotent = true, Producer.RequiredAcks = sarama.WaitForAll and Net.MaxOpenRequests = 1"
@@ -130,37 +174,56 @@ fn library_remedy_for_duplicates(cause: Cause, library: ClientLibrary) -> Option
         (Cause::NoIdempotence | Cause::Reordered, KafkaJs) => {
             "use kafka.producer({ idempotent: true }), and give each record a key"
         }
-        (Cause::NoIdempotence | Cause::Reordered, KafkaPython | Aiokafka) => "set enable_idempotence=True",
+        (Cause::NoIdempotence | Cause::Reordered, KafkaPython | Aiokafka) => {
+            "set enable_idempotence=True"
+        }
         (Cause::NoCommitOnRevocation, Librdkafka) => "commit in the rebalance callback (on_revoke)",
-        (Cause::NoCommitOnRevocation, Java) => "commit in ConsumerRebalanceListener.onPartitionsRevoked",
+        (Cause::NoCommitOnRevocation, Java) => {
+            "commit in ConsumerRebalanceListener.onPartitionsRevoked"
+        }
         (Cause::NoCommitOnRevocation, FranzGo) => {
             "use kgo.BlockRebalanceOnPoll(), or commit in kgo.OnPartitionsRevoked"
         }
         (Cause::NoTransaction, Streams) => "set processing.guarantee=exactly_once_v2",
         (Cause::NoTransaction, Librdkafka | Java) => "set transactional.id",
-        (Cause::NoTransaction | Cause::OffsetsOutsideTransaction, FranzGo) => "use kgo.NewGroupTransactSession",
+        (Cause::NoTransaction | Cause::OffsetsOutsideTransaction, FranzGo) => {
+            "use kgo.NewGroupTransactSession"
+        }
         (Cause::OffsetsOutsideTransaction, Librdkafka) => {
             "call send_offsets_to_transaction; set enable.auto.commit=false"
         }
-        (Cause::OffsetsOutsideTransaction, Java) => "call sendOffsetsToTransaction; set enable.auto.commit=false",
-        (Cause::OffsetsOutsideTransaction, KafkaJs) => "call transaction.sendOffsets; set autoCommit: false",
-        (Cause::UnfencedZombie, Java) => "pass consumer.groupMetadata() to sendOffsetsToTransaction",
+        (Cause::OffsetsOutsideTransaction, Java) => {
+            "call sendOffsetsToTransaction; set enable.auto.commit=false"
+        }
+        (Cause::OffsetsOutsideTransaction, KafkaJs) => {
+            "call transaction.sendOffsets; set autoCommit: false"
+        }
+        (Cause::UnfencedZombie, Java) => {
+            "pass consumer.groupMetadata() to sendOffsetsToTransaction"
+        }
         (Cause::UnfencedZombie, KafkaJs) => {
             "use one transactionalId for each input partition, because it sends no metadata"
         }
-        (Cause::ReadUncommitted, Librdkafka | Java | Streams) => "set isolation.level=read_committed",
+        (Cause::ReadUncommitted, Librdkafka | Java | Streams) => {
+            "set isolation.level=read_committed"
+        }
         (Cause::ReadUncommitted, FranzGo) => "use kgo.FetchIsolationLevel(kgo.ReadCommitted())",
         (Cause::ReadUncommitted, Sarama) => "set Consumer.IsolationLevel = sarama.ReadCommitted",
         (Cause::ReadUncommitted, KafkaJs) => "set readUncommitted: false",
         (Cause::ReadUncommitted, KafkaGo) => "set IsolationLevel: kafka.ReadCommitted",
-        (Cause::ReadUncommitted, KafkaPython | Aiokafka) => "set isolation_level=\"read_committed\"",
+        (Cause::ReadUncommitted, KafkaPython | Aiokafka) => {
+            "set isolation_level=\"read_committed\""
+        }
         _ => return None,
     })
 }
 
 /// For a framework, whose users call neither `poll` nor `commit`.
 fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static str> {
-    use Cause::{BlockedByRecord, CommitBeforeOutput, IgnoredError, NoIdempotence, ReadUncommitted, Reordered};
+    use Cause::{
+        BlockedByRecord, CommitBeforeOutput, IgnoredError, NoIdempotence, ReadUncommitted,
+        Reordered,
+    };
     use Cause::{ShutdownWithoutFlush, SkippedInput, Stuck, UnreadPartition, WeakAcks};
     use ClientLibrary::{FastStream, Faust, NestJs, Quarkus, Quix, Spring};
     Some(match (framework, cause) {
@@ -169,20 +232,30 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
             "call join() on the future of send(), and declare a DefaultErrorHandler with unlimited attempts or a \
              DeadLetterPublishingRecoverer: the default one logs a record after ten attempts, and commits it"
         }
-        (Spring, CommitBeforeOutput | ShutdownWithoutFlush) => "call join() on the future of send() in the listener",
-        (Spring, SkippedInput | UnreadPartition) => "set spring.kafka.consumer.auto-offset-reset=earliest",
-        (Spring, BlockedByRecord) => "use the ErrorHandlingDeserializer, and a DeadLetterPublishingRecoverer",
+        (Spring, CommitBeforeOutput | ShutdownWithoutFlush) => {
+            "call join() on the future of send() in the listener"
+        }
+        (Spring, SkippedInput | UnreadPartition) => {
+            "set spring.kafka.consumer.auto-offset-reset=earliest"
+        }
+        (Spring, BlockedByRecord) => {
+            "use the ErrorHandlingDeserializer, and a DeadLetterPublishingRecoverer"
+        }
         (Spring, Cause::NoTransaction) => "set spring.kafka.producer.transaction-id-prefix",
         (Spring, ReadUncommitted) => "set spring.kafka.consumer.isolation-level=read_committed",
         (Quarkus, WeakAcks) => "set mp.messaging.outgoing.CHANNEL.acks=all: its default is 1",
-        (Quarkus, NoIdempotence | Reordered) => "set acks=all and enable.idempotence=true for the outgoing channel",
+        (Quarkus, NoIdempotence | Reordered) => {
+            "set acks=all and enable.idempotence=true for the outgoing channel"
+        }
         (Quarkus, Stuck | BlockedByRecord | IgnoredError) => {
             "set mp.messaging.incoming.CHANNEL.failure-strategy=dead-letter-queue: the default stops the channel"
         }
         (Quarkus, CommitBeforeOutput | ShutdownWithoutFlush) => {
             "return the output from an @Outgoing method, or wait for the result of Emitter.send()"
         }
-        (Quarkus, SkippedInput | UnreadPartition) => "set mp.messaging.incoming.CHANNEL.auto.offset.reset=earliest",
+        (Quarkus, SkippedInput | UnreadPartition) => {
+            "set mp.messaging.incoming.CHANNEL.auto.offset.reset=earliest"
+        }
         (NestJs, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
             "await lastValueFrom(client.emit(…)) in the handler"
         }
@@ -190,7 +263,9 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
             "set producer: { idempotent: true } in the options of the client, and give each record a key"
         }
         (NestJs, SkippedInput | UnreadPartition) => "set subscribe: { fromBeginning: true }",
-        (Quix, NoIdempotence | Reordered) => "set producer_extra_config={\"enable.idempotence\": True}",
+        (Quix, NoIdempotence | Reordered) => {
+            "set producer_extra_config={\"enable.idempotence\": True}"
+        }
         (Quix, SkippedInput | UnreadPartition) => "set auto_offset_reset=\"earliest\"",
         (Quix, Cause::NoTransaction) => "set processing_guarantee=\"exactly-once\"",
         (Quix, BlockedByRecord) => "return True from on_consumer_error for such a record",
@@ -204,7 +279,9 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
         (FastStream, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
             "give the subscriber ack_policy=AckPolicy.NACK_ON_ERROR, and await broker.publish() in the handler"
         }
-        (FastStream, SkippedInput | UnreadPartition) => "give the subscriber auto_offset_reset=\"earliest\"",
+        (FastStream, SkippedInput | UnreadPartition) => {
+            "give the subscriber auto_offset_reset=\"earliest\""
+        }
         (Faust, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
             "await the future that send() returns, and repeat the send until it succeeds: an agent that raises skips its event"
         }
@@ -213,16 +290,30 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
 }
 
 /// The advice that the service's requests support; empty if there is none.
-pub(crate) fn remedy(cause: Cause, timing: CommitTiming, library: Option<ClientLibrary>, traffic: &Traffic) -> String {
+pub(crate) fn remedy(
+    cause: Cause,
+    timing: CommitTiming,
+    library: Option<ClientLibrary>,
+    traffic: &Traffic,
+) -> String {
     let commits = !traffic.input_topics.is_empty();
     let general = match cause {
         Cause::SkippedInput if commits && !traffic.has_reset_to_latest => return String::new(),
-        Cause::UnreadPartition if !traffic.has_reset_to_latest => return general_remedy(cause).to_owned(),
-        Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush | Cause::SkippedInput if !commits => {
-            return "Accept an input only after its output is acknowledged, or store it first.".to_owned();
+        Cause::UnreadPartition if !traffic.has_reset_to_latest => {
+            return general_remedy(cause).to_owned();
         }
-        Cause::IgnoredError if !commits => "Read the result of each send. Retry it, or report the failure.",
-        Cause::CommitBeforeOutput if timing == CommitTiming::AtClose => return remedy_for_close(library),
+        Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush | Cause::SkippedInput
+            if !commits =>
+        {
+            return "Accept an input only after its output is acknowledged, or store it first."
+                .to_owned();
+        }
+        Cause::IgnoredError if !commits => {
+            "Read the result of each send. Retry it, or report the failure."
+        }
+        Cause::CommitBeforeOutput if timing == CommitTiming::AtClose => {
+            return remedy_for_close(library);
+        }
         Cause::CommitBeforeOutput if timing == CommitTiming::AfterWait => {
             "Commit after the output is acknowledged. A wait with a timeout, such as flush(10), also ends without that: read \
              its result, and wait again or exit."
@@ -232,10 +323,13 @@ pub(crate) fn remedy(cause: Cause, timing: CommitTiming, library: Option<ClientL
         }
         _ => general_remedy(cause),
     };
-    let specific =
-        library.and_then(|it| Some((it.name(), framework_remedy(cause, it).or_else(|| library_remedy(cause, it))?)));
-    let advice =
-        specific.map_or_else(|| general.to_owned(), |(name, specific)| format!("{general} With {name}, {specific}."));
+    let specific = library.and_then(|it| {
+        Some((it.name(), framework_remedy(cause, it).or_else(|| library_remedy(cause, it))?))
+    });
+    let advice = specific.map_or_else(
+        || general.to_owned(),
+        |(name, specific)| format!("{general} With {name}, {specific}."),
+    );
     // The requests of an outbox are the same as those of an early commit.
     let may_have_outbox = matches!(cause, Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush);
     advice

@@ -58,13 +58,18 @@ impl ServiceLog {
     pub(crate) fn read_lines(&self, output: impl Read) {
         let mut output = BufReader::new(output);
         let mut line = Vec::new();
-        while (&mut output).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
+        while (&mut output)
+            .take(LINE_BYTES_MAX)
+            .read_until(b'\n', &mut line)
+            .is_ok_and(|length| length > 0)
+        {
             let mut state = self.lock();
             let text = String::from_utf8_lossy(&line).trim_end().to_owned();
             state.write(&line);
             state.framework = state.framework.or_else(|| ClientLibrary::from_output(&text));
             if names_exception(&text) {
-                state.exception = Some(without_colors(text.trim()).chars().take(EXCEPTION_CHARS_MAX).collect());
+                state.exception =
+                    Some(without_colors(text.trim()).chars().take(EXCEPTION_CHARS_MAX).collect());
             }
             if state.last_lines.len() == LINES_KEPT {
                 state.last_lines.pop_front();
@@ -88,7 +93,10 @@ impl LogState {
 fn without_colors(line: &str) -> String {
     let mut parts = line.split("\x1b[");
     let first = parts.next().unwrap_or_default();
-    [first].into_iter().chain(parts.map(|part| part.split_once('m').map_or(part, |(_, text)| text))).collect()
+    [first]
+        .into_iter()
+        .chain(parts.map(|part| part.split_once('m').map_or(part, |(_, text)| text)))
+        .collect()
 }
 
 /// Whether a line is the message of an exception or a panic, and not a frame or the source code of its stack trace.
@@ -96,7 +104,8 @@ fn names_exception(line: &str) -> bool {
     let is_frame = line.starts_with([' ', '\t']) && !line.trim_start().starts_with('|');
     let ends_with_name = ["Exception", "Error"].iter().any(|name| line.ends_with(name));
     !is_frame
-        && (ends_with_name || ["Exception:", "Error:", "panic:", "panicked at"].iter().any(|it| line.contains(it)))
+        && (ends_with_name
+            || ["Exception:", "Error:", "panic:", "panicked at"].iter().any(|it| line.contains(it)))
 }
 
 #[cfg(test)]
@@ -106,8 +115,14 @@ mod tests {
     #[test]
     fn the_last_exception_is_found_without_its_frames() {
         for (output, expected) in [
-            ("Traceback:\n  File \"a.py\"\n    except KeyError:\nKeyError: 'id'\nbye\n", Some("KeyError: 'id'")),
-            ("a.BException: x\n\tat a.B\nCaused by: c.DException: y\n\tat c.D\n", Some("Caused by: c.DException: y")),
+            (
+                "Traceback:\n  File \"a.py\"\n    except KeyError:\nKeyError: 'id'\nbye\n",
+                Some("KeyError: 'id'"),
+            ),
+            (
+                "a.BException: x\n\tat a.B\nCaused by: c.DException: y\n\tat c.D\n",
+                Some("Caused by: c.DException: y"),
+            ),
             ("\x1b[38;5;3m[Nest]\x1b[39m Error: reset\n", Some("[Nest] Error: reset")),
             ("panic: no database\n\ngoroutine 1\n", Some("panic: no database")),
             ("started without an error\n", None),

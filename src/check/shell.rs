@@ -34,8 +34,13 @@ mod tests {
     fn a_value_stays_text_inside_and_outside_of_quotes() {
         let value = r#"a  b'c"d $HOME \ {key}"#;
         let line = r#"printf '%s|' {dir}/x "<{dir}>" '<{dir}>' \"{dir} "it's {key}""#;
-        let filled = fill_placeholders(line, &[("{dir}", value.to_owned()), ("{key}", "7".to_owned())]);
-        let output = Command::new("/bin/sh").args(["-c", &filled]).output().expect("a shell").stdout;
-        assert_eq!(String::from_utf8_lossy(&output), format!("{value}/x|<{value}>|<{value}>|\"{value}|it's 7|"));
+        let filled =
+            fill_placeholders(line, &[("{dir}", value.to_owned()), ("{key}", "7".to_owned())]);
+        let output =
+            Command::new("/bin/sh").args(["-c", &filled]).output().expect("a shell").stdout;
+        assert_eq!(
+            String::from_utf8_lossy(&output),
+            format!("{value}/x|<{value}>|<{value}>|\"{value}|it's 7|")
+        );
     }
 }

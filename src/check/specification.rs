@@ -17,7 +17,8 @@ pub(crate) struct OutputWords(BTreeSet<u64>);
 impl OutputWords {
     pub(crate) fn new(text: &str, key: &str) -> OutputWords {
         let text = text.replace(key, "key");
-        let words = text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
+        let words =
+            text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
         let words: Vec<&str> = [""].into_iter().chain(words.take(WORDS_MAX)).collect();
         let hash = |pair: &[&str]| {
             let mut hasher = DefaultHasher::new();
@@ -37,17 +38,27 @@ impl ExpectedOutputs {
     fn learn(samples: &[Vec<&Output>]) -> ExpectedOutputs {
         let distinctive = |outputs: &Vec<&Output>| -> BTreeSet<u64> {
             let words = outputs.iter().flat_map(|output| &output.words.0).copied();
-            words.filter(|word| !outputs.iter().all(|output| output.words.0.contains(word))).collect()
+            words
+                .filter(|word| !outputs.iter().all(|output| output.words.0.contains(word)))
+                .collect()
         };
-        let stable = samples.iter().map(distinctive).reduce(|all, next| &all & &next).unwrap_or_default();
+        let stable =
+            samples.iter().map(distinctive).reduce(|all, next| &all & &next).unwrap_or_default();
         let kinds = |outputs: &Vec<&Output>| {
             let mut kinds = BTreeMap::new();
-            outputs.iter().for_each(|output| *kinds.entry(OutputWords(&output.words.0 & &stable)).or_default() += 1);
+            outputs.iter().for_each(|output| {
+                *kinds.entry(OutputWords(&output.words.0 & &stable)).or_default() += 1
+            });
             kinds
         };
         let first = kinds(&samples[0]);
-        let is_reliable = samples.len() > 1 && samples.iter().all(|outputs| kinds(outputs) == first);
-        ExpectedOutputs(if is_reliable { first } else { BTreeMap::from([(OutputWords::default(), samples[0].len())]) })
+        let is_reliable =
+            samples.len() > 1 && samples.iter().all(|outputs| kinds(outputs) == first);
+        ExpectedOutputs(if is_reliable {
+            first
+        } else {
+            BTreeMap::from([(OutputWords::default(), samples[0].len())])
+        })
     }
 
     fn count(&self) -> usize {
@@ -59,9 +70,11 @@ impl ExpectedOutputs {
         let mut left: Vec<usize> = self.0.values().copied().collect();
         let mut unknown: usize = 0;
         for output in outputs {
-            let scores: Vec<usize> = self.0.keys().map(|kind| kind.0.intersection(&output.words.0).count()).collect();
-            let best: Vec<usize> =
-                (0..scores.len()).filter(|kind| scores.iter().all(|it| *it <= scores[*kind])).collect();
+            let scores: Vec<usize> =
+                self.0.keys().map(|kind| kind.0.intersection(&output.words.0).count()).collect();
+            let best: Vec<usize> = (0..scores.len())
+                .filter(|kind| scores.iter().all(|it| *it <= scores[*kind]))
+                .collect();
             match best[..] {
                 [kind] => left[kind] = left[kind].saturating_sub(1),
                 _ => unknown += 1,
@@ -109,16 +122,22 @@ impl Specification {
         records: &[&InputRecord],
         is_checked: impl Fn(&str) -> bool,
     ) -> Result<Specification, LearningError> {
-        let topics = records.iter().flat_map(|record| &record.outputs).map(|output| output.topic.clone());
+        let topics =
+            records.iter().flat_map(|record| &record.outputs).map(|output| output.topic.clone());
         let (checked, unchecked): (BTreeSet<_>, _) = topics.partition(|topic| is_checked(topic));
         let mut samples: BTreeMap<(String, usize), Vec<&InputRecord>> = BTreeMap::new();
         for record in records {
-            samples.entry((record.source.topic.to_string(), record.template)).or_default().push(record);
+            samples
+                .entry((record.source.topic.to_string(), record.template))
+                .or_default()
+                .push(record);
         }
         let mut expectations = BTreeMap::new();
         let mut without_output = 0;
         for (class, samples) in samples {
-            let is_empty = |record: &&&InputRecord| !record.outputs.iter().any(|it| checked.contains(&it.topic));
+            let is_empty = |record: &&&InputRecord| {
+                !record.outputs.iter().any(|it| checked.contains(&it.topic))
+            };
             without_output += samples.iter().filter(is_empty).count() % samples.len();
             expectations.insert(class, Specification::learn_value(&samples, &checked));
         }
@@ -132,7 +151,8 @@ impl Specification {
     fn learn_value(samples: &[&InputRecord], topics: &BTreeSet<String>) -> Expectation {
         let mut expected = BTreeMap::new();
         for topic in topics {
-            let outputs: Vec<Vec<&Output>> = samples.iter().map(|record| record.outputs_in(topic).collect()).collect();
+            let outputs: Vec<Vec<&Output>> =
+                samples.iter().map(|record| record.outputs_in(topic).collect()).collect();
             if outputs.iter().any(|of_sample| of_sample.len() != outputs[0].len()) {
                 return Expectation::AtLeastOne;
             }
@@ -149,7 +169,8 @@ impl Specification {
 
     /// Whether an input value has outputs.
     pub(crate) fn has_outputs(&self, topic: &str, template: usize) -> bool {
-        self.expectation(topic, template).is_some_and(|it| *it != Expectation::Exact(BTreeMap::new()))
+        self.expectation(topic, template)
+            .is_some_and(|it| *it != Expectation::Exact(BTreeMap::new()))
     }
 
     /// Whether the number of outputs is known for every value, so that a duplicate shows.
@@ -170,17 +191,27 @@ impl Specification {
     pub(crate) fn missing_topics(&self, record: &InputRecord) -> Vec<&str> {
         match self.expectation(&record.source.topic, record.template) {
             Some(Expectation::Exact(topics)) => {
-                let missing = topics.iter().filter(|(topic, expected)| expected.missing(record.outputs_in(topic)) > 0);
+                let missing = topics
+                    .iter()
+                    .filter(|(topic, expected)| expected.missing(record.outputs_in(topic)) > 0);
                 missing.map(|(topic, _)| topic.as_str()).collect()
             }
-            _ if record.outputs.iter().any(|output| self.checked.contains(&output.topic)) => Vec::new(),
+            _ if record.outputs.iter().any(|output| self.checked.contains(&output.topic)) => {
+                Vec::new()
+            }
             _ => self.checked.iter().map(String::as_str).collect(),
         }
     }
 
     /// How many outputs a record should have in a topic, and how many of those that it has are repeated.
-    pub(crate) fn expected_and_repeated(&self, record: &InputRecord, topic: &str) -> (usize, usize) {
-        let Some(Expectation::Exact(topics)) = self.expectation(&record.source.topic, record.template) else {
+    pub(crate) fn expected_and_repeated(
+        &self,
+        record: &InputRecord,
+        topic: &str,
+    ) -> (usize, usize) {
+        let Some(Expectation::Exact(topics)) =
+            self.expectation(&record.source.topic, record.template)
+        else {
             return (0, 0);
         };
         topics.get(topic).map_or((0, 0), |expected| {
@@ -191,7 +222,9 @@ impl Specification {
     }
 
     fn holds_dead_letters(&self, topic: &str) -> bool {
-        !self.checked.contains(topic) && !self.unchecked.contains(topic) && !self.steps.contains(topic)
+        !self.checked.contains(topic)
+            && !self.unchecked.contains(topic)
+            && !self.steps.contains(topic)
     }
 
     /// Whether a record has all its outputs, or is a dead letter.
@@ -207,7 +240,9 @@ impl Specification {
         mut baseline: impl Iterator<Item = &'a InputRecord>,
     ) -> bool {
         self.holds_dead_letters(topic)
-            && baseline.all(|record| record.outputs.is_empty() || record.outputs_in(topic).next().is_some())
+            && baseline.all(|record| {
+                record.outputs.is_empty() || record.outputs_in(topic).next().is_some()
+            })
             && self.unchecked.insert(topic.to_owned())
     }
 
@@ -215,37 +250,56 @@ impl Specification {
     pub(crate) fn describe(&self) -> Vec<String> {
         let mut values: BTreeMap<&str, BTreeMap<String, usize>> = BTreeMap::new();
         for ((topic, _), expectation) in &self.expectations {
-            *values.entry(topic).or_default().entry(self.describe_outputs(expectation)).or_default() += 1;
+            *values
+                .entry(topic)
+                .or_default()
+                .entry(self.describe_outputs(expectation))
+                .or_default() += 1;
         }
         let describe_topic = |(topic, values): (&&str, &BTreeMap<String, usize>)| {
-            let inputs = if *topic == NO_TOPIC { "accepted input".to_owned() } else { format!("record of {topic}") };
+            let inputs = if *topic == NO_TOPIC {
+                "accepted input".to_owned()
+            } else {
+                format!("record of {topic}")
+            };
             let clause = |(outputs, count): (&String, &usize)| match values.len() {
                 1 => outputs.clone(),
                 _ => format!("{outputs} for {}", format_counted_noun(*count, "value")),
             };
-            format!("Each {inputs} has {}.", values.iter().map(clause).collect::<Vec<_>>().join(", and "))
+            format!(
+                "Each {inputs} has {}.",
+                values.iter().map(clause).collect::<Vec<_>>().join(", and ")
+            )
         };
         let mut sentences: Vec<String> = values.iter().map(describe_topic).collect();
         if !self.is_exact() {
-            sentences.push("The number of outputs varies, so duplicates are not counted.".to_owned());
+            sentences
+                .push("The number of outputs varies, so duplicates are not counted.".to_owned());
         }
         if !self.unchecked.is_empty() {
             let topics = Vec::from_iter(self.unchecked.iter().cloned()).join(", ");
-            sentences.push(format!("The records in {topics} are not checked: --writes adds a topic."));
+            sentences
+                .push(format!("The records in {topics} are not checked: --writes adds a topic."));
         }
         sentences
     }
 
     fn describe_outputs(&self, expectation: &Expectation) -> String {
-        let place = |topic: &str| if topic == NO_TOPIC { String::new() } else { format!(" in {topic}") };
+        let place =
+            |topic: &str| if topic == NO_TOPIC { String::new() } else { format!(" in {topic}") };
         match expectation {
             Expectation::Exact(topics) if topics.is_empty() => "no output".to_owned(),
             Expectation::Exact(topics) => {
-                let parts = topics.iter().map(|(topic, it)| format_counted_noun(it.count(), "output") + &place(topic));
+                let parts = topics
+                    .iter()
+                    .map(|(topic, it)| format_counted_noun(it.count(), "output") + &place(topic));
                 parts.collect::<Vec<_>>().join(" and ")
             }
             Expectation::AtLeastOne => {
-                format!("at least 1 output{}", place(&Vec::from_iter(self.checked.iter().cloned()).join(" or ")))
+                format!(
+                    "at least 1 output{}",
+                    place(&Vec::from_iter(self.checked.iter().cloned()).join(" or "))
+                )
             }
         }
     }
@@ -262,7 +316,11 @@ mod tests {
     fn record(template: usize, outputs: &str) -> InputRecord {
         let outputs = outputs.split(", ").filter(|text| !text.is_empty()).map(|text| {
             let (topic, text) = text.split_once(' ').unwrap_or((text, ""));
-            Output { topic: topic.to_owned(), words: OutputWords::new(text, "42"), ..Output::default() }
+            Output {
+                topic: topic.to_owned(),
+                words: OutputWords::new(text, "42"),
+                ..Output::default()
+            }
         });
         InputRecord {
             key: "42".to_owned(),
@@ -277,7 +335,8 @@ mod tests {
     }
 
     fn learn(samples: &[(usize, &str)]) -> Result<Specification, LearningError> {
-        let records: Vec<_> = samples.iter().map(|(template, outputs)| record(*template, outputs)).collect();
+        let records: Vec<_> =
+            samples.iter().map(|(template, outputs)| record(*template, outputs)).collect();
         Specification::learn(&records.iter().collect::<Vec<_>>(), |topic| topic != "audit")
     }
 
@@ -297,17 +356,27 @@ mod tests {
             ("invoices postage 42", false, 0),
         ] {
             let record = record(0, outputs);
-            let found = (known.is_finished(&record), known.expected_and_repeated(&record, "invoices"));
+            let found =
+                (known.is_finished(&record), known.expected_and_repeated(&record, "invoices"));
             assert_eq!(found, (is_finished, (2, repeated)), "{outputs}");
         }
     }
 
     #[test]
     fn only_a_topic_without_records_in_the_run_without_faults_holds_dead_letters() {
-        let mut known = learn(&[(0, "invoices, mails, audit"), (0, "mails, invoices, audit")]).expect("learned");
+        let mut known = learn(&[(0, "invoices, mails, audit"), (0, "mails, invoices, audit")])
+            .expect("learned");
         assert_eq!(known.missing_topics(&record(0, "invoices, audit")), ["mails"]);
-        assert!(!known.is_finished(&record(0, "audit")) && known.is_finished(&record(0, "invoices, dead")));
-        assert!(!known.note_late_topic("dead", [record(0, "invoices, dead"), record(0, "invoices")].iter()));
+        assert!(
+            !known.is_finished(&record(0, "audit"))
+                && known.is_finished(&record(0, "invoices, dead"))
+        );
+        assert!(
+            !known.note_late_topic(
+                "dead",
+                [record(0, "invoices, dead"), record(0, "invoices")].iter()
+            )
+        );
         assert!(known.note_late_topic("dead", [record(0, "invoices, dead")].iter()));
         assert!(!known.is_finished(&record(0, "invoices, dead")));
     }
@@ -324,7 +393,9 @@ mod tests {
     fn what_varies_for_one_value_is_not_expected() {
         let routed = learn(&[(0, "even"), (0, "odd")]).expect("learned");
         assert!(
-            !routed.is_exact() && routed.is_finished(&record(0, "odd, odd")) && !routed.is_finished(&record(0, ""))
+            !routed.is_exact()
+                && routed.is_finished(&record(0, "odd, odd"))
+                && !routed.is_finished(&record(0, ""))
         );
         let sampled = learn(&[(0, "invoices"), (0, ""), (0, "")]);
         assert_eq!(sampled.err(), Some(LearningError::Irregular { without_output: 2 }));

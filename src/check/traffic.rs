@@ -5,7 +5,9 @@
 use crate::client::ClientLibrary;
 use bytes::Bytes;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_engine::injection::{InjectedError, coordinated_transaction, group_and_member, resolve_topic_name};
+use kafkarium_engine::injection::{
+    InjectedError, coordinated_transaction, group_and_member, resolve_topic_name,
+};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::telemetry::client_software;
 use kafkarium_live::{InterceptedRequest, RequestAction, RequestInterceptor};
@@ -142,7 +144,10 @@ pub(crate) fn is_dead_letter_name(topic: &str) -> bool {
     ];
     let topic = topic.to_lowercase();
     topic.split(['-', '.', '_']).any(|word| {
-        WORDS.contains(&word) || word.contains("deadletter") || word.ends_with("dlq") || word.ends_with("dlt")
+        WORDS.contains(&word)
+            || word.contains("deadletter")
+            || word.ends_with("dlq")
+            || word.ends_with("dlt")
     })
 }
 
@@ -253,7 +258,9 @@ impl Traffic {
     pub(crate) fn abandon_connections(&mut self) {
         self.abandoned.extend(&self.connections);
         let offsets = self.pending.values_mut().flat_map(|pending| match pending {
-            PendingRequest::Commit(offsets) | PendingRequest::EndTransaction { offsets, .. } => std::mem::take(offsets),
+            PendingRequest::Commit(offsets) | PendingRequest::EndTransaction { offsets, .. } => {
+                std::mem::take(offsets)
+            }
             PendingRequest::Produce { .. } => Vec::new(),
         });
         let offsets = offsets.collect();
@@ -282,17 +289,24 @@ impl Traffic {
     fn wants_topics(&mut self, intercepted: &InterceptedRequest) -> bool {
         let names: Vec<&str> = match intercepted.request {
             _ if !self.creates_topics => return false,
-            Request::Metadata(request) => {
-                request.topics.iter().flatten().filter_map(|topic| Some(topic.name.as_ref()?.as_str())).collect()
-            }
+            Request::Metadata(request) => request
+                .topics
+                .iter()
+                .flatten()
+                .filter_map(|topic| Some(topic.name.as_ref()?.as_str()))
+                .collect(),
             Request::ConsumerGroupHeartbeat(request) => {
                 request.subscribed_topic_names.iter().flatten().map(|name| name.as_str()).collect()
             }
             _ => return false,
         };
         let mut waits = false;
-        for name in names.into_iter().filter(|name| !is_internal_topic(name) && validate_name(name).is_ok()) {
-            if !intercepted.image.topic_ids.contains_key(name) && self.wanted_topics.len() < CREATED_TOPICS_MAX {
+        for name in
+            names.into_iter().filter(|name| !is_internal_topic(name) && validate_name(name).is_ok())
+        {
+            if !intercepted.image.topic_ids.contains_key(name)
+                && self.wanted_topics.len() < CREATED_TOPICS_MAX
+            {
                 waits |= !*self.wanted_topics.entry(name.to_owned()).or_default();
             }
         }
@@ -307,13 +321,17 @@ impl Traffic {
         let join = |instance| reused(INSTANCE_ID, instance).unwrap_or(RequestKind::Join);
         match intercepted.request {
             Request::Produce(produce) => {
-                let Some(PendingRequest::Produce { attempts, .. }) = self.pending.get(&intercepted.token) else {
+                let Some(PendingRequest::Produce { attempts, .. }) =
+                    self.pending.get(&intercepted.token)
+                else {
                     return RequestKind::Other;
                 };
                 let writes = attempts.iter().map(|(index, _)| &self.writes[*index]);
                 let partitions: Vec<_> = writes
                     .filter(|write| self.output_topics.contains(&write.topic))
-                    .map(|write| (TopicPartition::new(&write.topic, write.partition), write.record_count()))
+                    .map(|write| {
+                        (TopicPartition::new(&write.topic, write.partition), write.record_count())
+                    })
                     .collect();
                 let acks = produce.acks;
                 let is_transactional = produce.transactional_id.is_some();
@@ -323,17 +341,21 @@ impl Traffic {
                     RequestKind::Output { partitions, acks, is_transactional }
                 }
             }
-            Request::AddPartitionsToTxn(_) | Request::AddOffsetsToTxn(_) | Request::TxnOffsetCommit(_) => {
-                RequestKind::AddToTransaction
-            }
+            Request::AddPartitionsToTxn(_)
+            | Request::AddOffsetsToTxn(_)
+            | Request::TxnOffsetCommit(_) => RequestKind::AddToTransaction,
             Request::EndTxn(_) => RequestKind::EndTransaction,
             Request::OffsetCommit(_) | Request::ShareAcknowledge(_) => RequestKind::Commit,
-            Request::JoinGroup(request) if request.member_id.is_empty() => join(request.group_instance_id.as_deref()),
+            Request::JoinGroup(request) if request.member_id.is_empty() => {
+                join(request.group_instance_id.as_deref())
+            }
             Request::ConsumerGroupHeartbeat(request) if request.member_epoch == 0 => {
                 join(request.instance_id.as_deref())
             }
             Request::ShareGroupHeartbeat(request) if request.member_epoch == 0 => RequestKind::Join,
-            Request::StreamsGroupHeartbeat(request) if request.member_epoch == 0 => RequestKind::Join,
+            Request::StreamsGroupHeartbeat(request) if request.member_epoch == 0 => {
+                RequestKind::Join
+            }
             Request::Heartbeat(_)
             | Request::ConsumerGroupHeartbeat(_)
             | Request::ShareGroupHeartbeat(_)
@@ -342,7 +364,10 @@ impl Traffic {
                 reused(TRANSACTIONAL_ID, request.transactional_id.as_ref().map(|id| id.as_str()))
                     .unwrap_or(RequestKind::Other)
             }
-            _ if fetched_partitions(intercepted).iter().any(|(topic, _)| self.input_topics.contains(*topic)) => {
+            _ if fetched_partitions(intercepted)
+                .iter()
+                .any(|(topic, _)| self.input_topics.contains(*topic)) =>
+            {
                 RequestKind::FetchInput
             }
             _ => RequestKind::Other,
@@ -358,7 +383,8 @@ impl Traffic {
             let id = intercepted.image.topic_ids.get(name).map_or(topic.topic_id, |id| id.0);
             for data in &topic.partition_data {
                 attempts.push((self.writes.len(), id));
-                let batch = data.records.as_ref().and_then(|records| Batch::parse_single(records).ok());
+                let batch =
+                    data.records.as_ref().and_then(|records| Batch::parse_single(records).ok());
                 self.batch_bytes += data.records.as_ref().map_or(0, Bytes::len);
                 self.writes.push(WriteAttempt {
                     index: self.writes.len(),
@@ -368,21 +394,31 @@ impl Traffic {
                     topic: name.to_owned(),
                     partition: data.index,
                     acks: produce.acks,
-                    is_idempotent: batch.as_ref().is_some_and(|batch| batch.header.has_producer_id()),
+                    is_idempotent: batch
+                        .as_ref()
+                        .is_some_and(|batch| batch.header.has_producer_id()),
                     is_transactional: produce.transactional_id.is_some(),
                     batch: batch.filter(|_| self.batch_bytes <= BATCH_BYTES_MAX),
                     outcome: WriteOutcome::Held,
                 });
             }
         }
-        self.pending.insert(intercepted.token, PendingRequest::Produce { attempts, loses_response: false });
+        self.pending
+            .insert(intercepted.token, PendingRequest::Produce { attempts, loses_response: false });
     }
 
     /// Records a request that a broker executes.
-    fn record_execution(&mut self, intercepted: &InterceptedRequest, kind: &RequestKind, action: &Action) {
+    fn record_execution(
+        &mut self,
+        intercepted: &InterceptedRequest,
+        kind: &RequestKind,
+        action: &Action,
+    ) {
         let InterceptedRequest { at_ms, connection, token, request, .. } = *intercepted;
         let last = LastRequest { at_ms, connection };
-        if let Some((group, member)) = group_and_member(request).filter(|(_, member)| !member.is_empty()) {
+        if let Some((group, member)) =
+            group_and_member(request).filter(|(_, member)| !member.is_empty())
+        {
             self.group.get_or_insert_with(|| group.to_owned());
             self.members.insert((group.to_owned(), member.to_owned()), last);
         }
@@ -400,9 +436,13 @@ impl Traffic {
         for (topic, partition) in fetched_partitions(intercepted) {
             self.fetched.entry(topic.to_owned()).or_default().insert(partition);
         }
-        if let Some(PendingRequest::Produce { attempts, loses_response }) = self.pending.get_mut(&token) {
+        if let Some(PendingRequest::Produce { attempts, loses_response }) =
+            self.pending.get_mut(&token)
+        {
             *loses_response = *action == Action::LoseResponse;
-            attempts.iter().for_each(|(index, _)| self.writes[*index].outcome = WriteOutcome::Unanswered);
+            attempts
+                .iter()
+                .for_each(|(index, _)| self.writes[*index].outcome = WriteOutcome::Unanswered);
         }
         if let Some(id) = transactional_id(request) {
             self.transactional_ids.insert(id.to_owned(), last);
@@ -423,9 +463,9 @@ impl Traffic {
                         .iter()
                         .filter(|it| it.timestamp == LATEST_TIMESTAMP)
                         .map(|it| TopicPartition::new(&topic.name, it.partition_index));
-                    self.requested_ends.extend(
-                        ends.filter(|it| self.input_topics.contains(&*it.topic) && !self.commits.contains_key(it)),
-                    );
+                    self.requested_ends.extend(ends.filter(|it| {
+                        self.input_topics.contains(&*it.topic) && !self.commits.contains_key(it)
+                    }));
                 }
             }
             Request::Fetch(request) if !self.requested_ends.is_empty() => {
@@ -433,7 +473,8 @@ impl Traffic {
                     let name = resolve_topic_name(intercepted.image, &topic.topic, topic.topic_id);
                     for it in &topic.partitions {
                         self.has_reset_to_latest |=
-                            self.requested_ends.remove(&TopicPartition::new(name, it.partition)) && it.fetch_offset > 0;
+                            self.requested_ends.remove(&TopicPartition::new(name, it.partition))
+                                && it.fetch_offset > 0;
                     }
                 }
             }
@@ -453,30 +494,46 @@ impl Traffic {
     }
 
     fn record_ids_and_offsets(&mut self, intercepted: &InterceptedRequest) {
-        let partition =
-            |name: &str, index| TopicPartition::new(resolve_topic_name(intercepted.image, name, Uuid::nil()), index);
+        let partition = |name: &str, index| {
+            TopicPartition::new(resolve_topic_name(intercepted.image, name, Uuid::nil()), index)
+        };
         let writes_before = self.writes.len();
-        let to_commit = |(partition, offset)| (partition, Commit { at_ms: intercepted.at_ms, offset, writes_before });
+        let to_commit = |(partition, offset)| {
+            (partition, Commit { at_ms: intercepted.at_ms, offset, writes_before })
+        };
         match intercepted.request {
             Request::OffsetCommit(request) => {
-                let partitions =
-                    request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
-                let offsets =
-                    partitions.map(|(topic, it)| (partition(&topic.name, it.partition_index), it.committed_offset));
-                self.pending.insert(intercepted.token, PendingRequest::Commit(offsets.map(to_commit).collect()));
+                let partitions = request
+                    .topics
+                    .iter()
+                    .flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
+                let offsets = partitions.map(|(topic, it)| {
+                    (partition(&topic.name, it.partition_index), it.committed_offset)
+                });
+                self.pending.insert(
+                    intercepted.token,
+                    PendingRequest::Commit(offsets.map(to_commit).collect()),
+                );
             }
             Request::TxnOffsetCommit(request) => {
-                let partitions =
-                    request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
-                let offsets =
-                    partitions.map(|(topic, it)| (partition(&topic.name, it.partition_index), it.committed_offset));
-                self.transaction_offsets.entry(request.transactional_id.to_string()).or_default().extend(offsets);
+                let partitions = request
+                    .topics
+                    .iter()
+                    .flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
+                let offsets = partitions.map(|(topic, it)| {
+                    (partition(&topic.name, it.partition_index), it.committed_offset)
+                });
+                self.transaction_offsets
+                    .entry(request.transactional_id.to_string())
+                    .or_default()
+                    .extend(offsets);
             }
             Request::EndTxn(request) => {
                 let id = request.transactional_id.to_string();
                 let offsets = self.transaction_offsets.get(&id).filter(|_| request.committed);
                 let offsets = offsets.into_iter().flatten().cloned().map(to_commit).collect();
-                self.pending.insert(intercepted.token, PendingRequest::EndTransaction { id, offsets });
+                self.pending
+                    .insert(intercepted.token, PendingRequest::EndTransaction { id, offsets });
             }
             Request::InitProducerId(request) => {
                 if let Some(id) = &request.transactional_id {
@@ -484,10 +541,13 @@ impl Traffic {
                 }
             }
             Request::JoinGroup(request) => {
-                self.fencing_ids.extend(request.group_instance_id.as_ref().map(|id| (INSTANCE_ID, id.to_string())));
+                self.fencing_ids.extend(
+                    request.group_instance_id.as_ref().map(|id| (INSTANCE_ID, id.to_string())),
+                );
             }
             Request::ConsumerGroupHeartbeat(request) => {
-                self.fencing_ids.extend(request.instance_id.as_ref().map(|id| (INSTANCE_ID, id.to_string())));
+                self.fencing_ids
+                    .extend(request.instance_id.as_ref().map(|id| (INSTANCE_ID, id.to_string())));
             }
             _ => {}
         }
@@ -509,14 +569,21 @@ impl Traffic {
         self.library = self.library.max(detected).max(by_id);
     }
 
-    fn record_produce_response(&mut self, attempts: &[(usize, Uuid)], response: Option<&ProduceResponse>) {
+    fn record_produce_response(
+        &mut self,
+        attempts: &[(usize, Uuid)],
+        response: Option<&ProduceResponse>,
+    ) {
         for (index, id) in attempts {
             let write = &mut self.writes[*index];
             // Newer responses have no names of topics.
             let topics = response.iter().flat_map(|response| &response.responses);
-            let of_topic =
-                topics.filter(|topic| topic.name.as_str() == write.topic || !id.is_nil() && topic.topic_id == *id);
-            let result = of_topic.flat_map(|topic| &topic.partition_responses).find(|it| it.index == write.partition);
+            let of_topic = topics.filter(|topic| {
+                topic.name.as_str() == write.topic || !id.is_nil() && topic.topic_id == *id
+            });
+            let result = of_topic
+                .flat_map(|topic| &topic.partition_responses)
+                .find(|it| it.index == write.partition);
             write.outcome = match result.map(|result| ErrorCode::from_code(result.error_code)) {
                 None | Some(ErrorCode::None) => WriteOutcome::Acknowledged,
                 Some(error) => WriteOutcome::Failed(error),
@@ -528,7 +595,10 @@ impl Traffic {
         for (partition, commit) in offsets {
             let commits = self.commits.entry(partition).or_default();
             // Only the first commit past a record counts.
-            commits.extend(Some(commit).filter(|_| commits.last().is_none_or(|last| last.offset < commit.offset)));
+            commits.extend(
+                Some(commit)
+                    .filter(|_| commits.last().is_none_or(|last| last.offset < commit.offset)),
+            );
         }
     }
 }
@@ -555,7 +625,9 @@ fn fetched_partitions<'a>(intercepted: &InterceptedRequest<'a>) -> Vec<(&'a str,
         Request::ShareFetch(fetch) => {
             for topic in &fetch.topics {
                 let name = resolve_topic_name(image, "", topic.topic_id);
-                found.extend(topic.partitions.iter().map(|partition| (name, partition.partition_index)));
+                found.extend(
+                    topic.partitions.iter().map(|partition| (name, partition.partition_index)),
+                );
             }
         }
         _ => {}
@@ -591,7 +663,8 @@ impl RequestInterceptor for SharedTraffic {
         if traffic.abandoned.contains(&connection) || was_held && traffic.is_closed(connection) {
             return RequestAction::Discard;
         }
-        let request = ServiceRequest { kind: traffic.classify(intercepted), at_ms, broker, connection };
+        let request =
+            ServiceRequest { kind: traffic.classify(intercepted), at_ms, broker, connection };
         traffic.has_plain_commits |= request.kind == RequestKind::Commit;
         if traffic.wants_topics(intercepted) {
             traffic.held.insert(token);
@@ -607,7 +680,9 @@ impl RequestInterceptor for SharedTraffic {
         }
         traffic.record_execution(intercepted, &request.kind, &action);
         match action {
-            Action::Fail(error, topic) => RequestAction::Fail(InjectedError { error, topic: Some(topic) }),
+            Action::Fail(error, topic) => {
+                RequestAction::Fail(InjectedError { error, topic: Some(topic) })
+            }
             _ => RequestAction::Execute,
         }
     }
@@ -616,18 +691,25 @@ impl RequestInterceptor for SharedTraffic {
         let mut traffic = self.lock();
         match (traffic.pending.remove(&token), response) {
             (Some(PendingRequest::Produce { loses_response: true, .. }), _) => return false,
-            (Some(PendingRequest::Produce { attempts, .. }), None) => traffic.record_produce_response(&attempts, None),
+            (Some(PendingRequest::Produce { attempts, .. }), None) => {
+                traffic.record_produce_response(&attempts, None)
+            }
             (Some(PendingRequest::Produce { attempts, .. }), Some(Response::Produce(response))) => {
                 traffic.record_produce_response(&attempts, Some(response));
             }
             (Some(PendingRequest::Commit(offsets)), Some(Response::OffsetCommit(response)))
-                if response.topics.iter().flat_map(|topic| &topic.partitions).all(|it| it.error_code == 0) =>
+                if response
+                    .topics
+                    .iter()
+                    .flat_map(|topic| &topic.partitions)
+                    .all(|it| it.error_code == 0) =>
             {
                 traffic.record_commits(offsets);
             }
-            (Some(PendingRequest::EndTransaction { id, offsets }), Some(Response::EndTxn(response)))
-                if response.error_code == 0 =>
-            {
+            (
+                Some(PendingRequest::EndTransaction { id, offsets }),
+                Some(Response::EndTxn(response)),
+            ) if response.error_code == 0 => {
                 traffic.transaction_offsets.remove(&id);
                 traffic.record_commits(offsets);
             }
@@ -646,7 +728,9 @@ mod tests {
     use super::*;
     use kafkarium_protocol::api::ApiKey;
     use kafkarium_protocol::codec::RequestHeader;
-    use kafkarium_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+    use kafkarium_protocol::messages::offset_commit_request::{
+        OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    };
     use kafkarium_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
     use kafkarium_protocol::messages::{OffsetCommitRequest, ProduceRequest};
 
@@ -656,15 +740,23 @@ mod tests {
             broker: BrokerId(1),
             connection: ConnectionId(1),
             token: RequestToken(token),
-            header: &RequestHeader { api, version: 9, correlation_id: 1, client_id: None, client_host: None },
+            header: &RequestHeader {
+                api,
+                version: 9,
+                correlation_id: 1,
+                client_id: None,
+                client_host: None,
+            },
             request,
             image: &Default::default(),
         });
     }
 
     #[test]
-    fn a_commit_in_flight_at_a_kill_counts_and_keeps_its_order_among_writes_of_the_same_millisecond() {
-        let topic = TopicProduceData::default().with_partition_data(vec![PartitionProduceData::default()]);
+    fn a_commit_in_flight_at_a_kill_counts_and_keeps_its_order_among_writes_of_the_same_millisecond()
+     {
+        let topic =
+            TopicProduceData::default().with_partition_data(vec![PartitionProduceData::default()]);
         let write = Request::Produce(ProduceRequest::default().with_topic_data(vec![topic]));
         let offset = OffsetCommitRequestPartition::default().with_committed_offset(1);
         let topic = OffsetCommitRequestTopic::default().with_partitions(vec![offset]);
@@ -678,6 +770,9 @@ mod tests {
         assert_eq!(traffic.commit_past(&partition, 0), None);
         traffic.abandon_connections();
         let commit = traffic.commit_past(&partition, 0).expect("a commit");
-        assert_eq!(traffic.writes.iter().map(|write| commit.follows(write)).collect::<Vec<_>>(), [true, false]);
+        assert_eq!(
+            traffic.writes.iter().map(|write| commit.follows(write)).collect::<Vec<_>>(),
+            [true, false]
+        );
     }
 }

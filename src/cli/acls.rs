@@ -29,7 +29,10 @@ const YES: &str = "yes";
 
 impl Subcommand for AclSubcommand {
     fn augment_subcommands(command: Command) -> Command {
-        let yes = Arg::new(YES).long("yes").action(ArgAction::SetTrue).help("Do not ask for confirmation");
+        let yes = Arg::new(YES)
+            .long("yes")
+            .action(ArgAction::SetTrue)
+            .help("Do not ask for confirmation");
         AclCommand::augment_subcommands(command).mut_subcommand("remove", |remove| remove.arg(yes))
     }
 
@@ -44,7 +47,8 @@ impl Subcommand for AclSubcommand {
 
 impl FromArgMatches for AclSubcommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<AclSubcommand, clap::Error> {
-        let is_confirmed = matches.subcommand().is_some_and(|(verb, args)| verb == "remove" && args.get_flag(YES));
+        let is_confirmed =
+            matches.subcommand().is_some_and(|(verb, args)| verb == "remove" && args.get_flag(YES));
         Ok(AclSubcommand { command: AclCommand::from_arg_matches(matches)?, is_confirmed })
     }
 
@@ -70,13 +74,19 @@ impl AclsArgs {
     /// Shows what is removed, and asks.
     fn confirm_removal(&self, change: &AclChangeArgs) -> CliResult {
         self.cluster.check_writable()?;
-        let matching = acls::preview_removal(change, &mut self.cluster.connect()?).map_err(CliError::failed)?;
+        let matching = acls::preview_removal(change, &mut self.cluster.connect()?)
+            .map_err(CliError::failed)?;
         if matching.is_empty() {
             // The command itself reports it.
             return Ok(());
         }
-        let question =
-            format!("Clients that need these ACLs are refused without them:\n{matching}\nType yes to remove them: ");
-        if input::confirm(&question)? { Ok(()) } else { Err(CliError::failed("nothing was removed")) }
+        let question = format!(
+            "Clients that need these ACLs are refused without them:\n{matching}\nType yes to remove them: "
+        );
+        if input::confirm(&question)? {
+            Ok(())
+        } else {
+            Err(CliError::failed("nothing was removed"))
+        }
     }
 }

@@ -14,7 +14,9 @@ use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use super::signals::ShutdownSignal;
 use clap::Args;
-use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, ChangePermission, NodeCommand};
+use kafkarium_attached::{
+    AttachOptions, AttachedBackend, AttachedCluster, ChangePermission, NodeCommand,
+};
 use kafkarium_command::{Command, Reply, resolve_selector};
 use kafkarium_http::HttpServer;
 use kafkarium_net::client_config::clusters::ClustersFile;
@@ -96,15 +98,19 @@ pub(crate) fn attach_cluster(
 }
 
 /// The command with ids for the brokers that it names by their role. Only such a command observes the cluster first.
-pub(crate) fn resolve_roles(connection: &ConnectionArgs, command: &Command) -> Result<Command, CliError> {
-    if let Ok(command) =
-        resolve_selector(command.clone(), |selector| selector.ids().map(<[_]>::to_vec).ok_or_else(String::new))
-    {
+pub(crate) fn resolve_roles(
+    connection: &ConnectionArgs,
+    command: &Command,
+) -> Result<Command, CliError> {
+    if let Ok(command) = resolve_selector(command.clone(), |selector| {
+        selector.ids().map(<[_]>::to_vec).ok_or_else(String::new)
+    }) {
         return Ok(command);
     }
     let cluster = attach_cluster(connection, None, DEFAULT_BUDGET, ChangePermission::ReadOnly)?;
     cluster.wait_for_brokers(ROLES_TIMEOUT);
-    resolve_selector(command.clone(), |selector| cluster.resolve_brokers(selector)).map_err(CliError::failed)
+    resolve_selector(command.clone(), |selector| cluster.resolve_brokers(selector))
+        .map_err(CliError::failed)
 }
 
 /// Starts to observe a cluster with this connection config.
@@ -125,7 +131,8 @@ fn attach_with_config(
 impl AttachArgs {
     /// The cluster that the options name. Without any, a person at a terminal chooses one of the names.
     fn choose_cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
-        let Some(default_servers) = self.cluster.default_servers().filter(|_| !is_line_output) else {
+        let Some(default_servers) = self.cluster.default_servers().filter(|_| !is_line_output)
+        else {
             return Ok(self.cluster.clone());
         };
         let clusters = ClustersFile::load_default().map_err(CliError::config)?;
@@ -135,7 +142,8 @@ impl AttachArgs {
             &mut stdin().lock(),
             &mut escape::sanitized_stderr(),
         )?;
-        Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_cluster_name(&name)))
+        Ok(chosen
+            .map_or_else(|| self.cluster.clone(), |name| self.cluster.with_cluster_name(&name)))
     }
 
     /// The cluster, from at most one of the options.
@@ -165,25 +173,38 @@ impl AttachArgs {
         let may_change = self.operate || which.allows_changes()?;
         let node_command = self.node_command(&which, may_change)?;
         let config = self.schemas.config_with_registry(&which)?;
-        let permission = if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly };
-        let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, permission)?;
+        let permission =
+            if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly };
+        let cluster = attach_with_config(
+            &which,
+            config,
+            self.name.as_deref(),
+            self.looks.budget,
+            permission,
+        )?;
         let signal = early_signal.map_or_else(ShutdownSignal::register, Ok)?;
         node_faults::close_on_signal(&cluster, &signal);
         cluster.use_schema_files(schema_files);
         if let Some(node_command) = node_command {
             cluster.use_node_command(node_command, false);
         }
-        let http = listener.map(|listener| listener.serve_without_tls(cluster.enable_api())).transpose()?;
+        let http = listener
+            .map(|listener| listener.serve_without_tls(cluster.enable_api()))
+            .transpose()?;
         let url = http.as_ref().map(HttpServer::url);
         // The console itself shows that no broker answers. Plain output starts with a complete view.
         let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);
         if self.output == OutputFormat::Json {
             return follow_events(&cluster, url, &signal.flag);
         }
-        let mut backend = LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
+        let mut backend =
+            LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
         backend.cluster_lesson = Some(Box::new(ClassIncident::for_student(&cluster)?));
         if !is_line_output {
-            let options = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
+            let options = ConsoleOptions {
+                schema_file_topics: self.schema_files.topics(),
+                ..self.console.options()
+            };
             let exit = run::run_console(backend, options);
             signal.set_ending(true);
             node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep)?;
@@ -203,13 +224,19 @@ impl AttachArgs {
     }
 
     /// The node command, if this console may use one.
-    fn node_command(&self, cluster: &ConnectionArgs, may_change: bool) -> Result<Option<NodeCommand>, CliError> {
+    fn node_command(
+        &self,
+        cluster: &ConnectionArgs,
+        may_change: bool,
+    ) -> Result<Option<NodeCommand>, CliError> {
         let refusal = match self.output {
             _ if !may_change => "--node-command stops real servers, so it needs --operate",
             OutputFormat::Json => {
                 "--node-command needs a console, which asks before the first fault: leave out --output json"
             }
-            OutputFormat::Text => return node_faults::choose_node_command(self.node_command.as_ref(), cluster),
+            OutputFormat::Text => {
+                return node_faults::choose_node_command(self.node_command.as_ref(), cluster);
+            }
         };
         self.node_command.as_ref().map_or(Ok(None), |_| Err(CliError::usage(refusal)))
     }
@@ -224,8 +251,13 @@ pub(crate) fn reply_text(reply: &Reply) -> String {
 }
 
 /// Prints the cluster's status, then each event, until the process is asked to end.
-fn follow_events(cluster: &AttachedCluster, http: Option<String>, shutdown: &Arc<AtomicBool>) -> CliResult {
-    let mut stdout = BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?;
+fn follow_events(
+    cluster: &AttachedCluster,
+    http: Option<String>,
+    shutdown: &Arc<AtomicBool>,
+) -> CliResult {
+    let mut stdout =
+        BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?;
     let (_, reply) = cluster.status();
     let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
     let mut first = json!({ "event": "attached", "status": status });

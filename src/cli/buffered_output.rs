@@ -36,7 +36,11 @@ impl SharedOutputBuffer {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<'a>(&self, state: MutexGuard<'a, PendingCliOutput>, time: Duration) -> MutexGuard<'a, PendingCliOutput> {
+    fn wait<'a>(
+        &self,
+        state: MutexGuard<'a, PendingCliOutput>,
+        time: Duration,
+    ) -> MutexGuard<'a, PendingCliOutput> {
         self.changed.wait_timeout(state, time).unwrap_or_else(PoisonError::into_inner).0
     }
 }
@@ -58,7 +62,9 @@ impl BackgroundOutputWriter {
     ) -> io::Result<BackgroundOutputWriter> {
         let shared = Arc::<SharedOutputBuffer>::default();
         let writing = Arc::clone(&shared);
-        std::thread::Builder::new().name("output".to_owned()).spawn(move || write_loop(&writing, out))?;
+        std::thread::Builder::new()
+            .name("output".to_owned())
+            .spawn(move || write_loop(&writing, out))?;
         Ok(BackgroundOutputWriter { shared, shutdown })
     }
 
@@ -166,7 +172,8 @@ mod tests {
     fn an_ending_process_does_not_wait_for_a_reader() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         let shutdown = Arc::new(AtomicBool::new(false));
-        let mut output = BackgroundOutputWriter::spawn(ours, Arc::clone(&shutdown)).expect("a thread");
+        let mut output =
+            BackgroundOutputWriter::spawn(ours, Arc::clone(&shutdown)).expect("a thread");
         while output.has_capacity() {
             output.write_all(&[b'x'; 100_000]).expect("kept");
         }

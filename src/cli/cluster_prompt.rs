@@ -66,7 +66,9 @@ mod tests {
     #[test]
     fn a_cluster_is_chosen_by_its_number_or_its_name() {
         let file = "[lab]\nbootstrap.servers = \"a:1\"\n[7]\nbootstrap.servers = \"b:1\"\nread-only = true\n";
-        for (lines, name) in [("1\n", Some("lab")), ("lab\n", Some("lab")), (" 2 \n", Some("7")), ("7\n", Some("7"))] {
+        for (lines, name) in
+            [("1\n", Some("lab")), ("lab\n", Some("lab")), (" 2 \n", Some("7")), ("7\n", Some("7"))]
+        {
             assert_eq!(chosen(file, lines).0, Ok(name.map(str::to_owned)), "{lines:?}");
         }
         for lines in ["3\n", "localhost:9092\n", "0\n\n4\nno\n3\n"] {

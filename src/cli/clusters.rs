@@ -76,7 +76,9 @@ pub(crate) fn format_cluster_lines(clusters: &clusters::ClustersFile) -> Vec<Str
     let width = entries.iter().map(|entry| entry.name.chars().count()).max().unwrap_or(0);
     let row = |ClustersFileEntry { name, is_read_only, .. }: &ClustersFileEntry| {
         let servers = match clusters.cluster_properties(name) {
-            Ok(settings) => settings.bootstrap_servers().unwrap_or("no bootstrap.servers").to_owned(),
+            Ok(settings) => {
+                settings.bootstrap_servers().unwrap_or("no bootstrap.servers").to_owned()
+            }
             Err(reason) => reason,
         };
         let read_only = if *is_read_only == Some(true) { "  read-only" } else { "" };
@@ -112,7 +114,9 @@ impl ClustersArgs {
             ));
         }
         if self.output == OutputFormat::Text {
-            return format_cluster_lines(&clusters).iter().try_for_each(|row| output::print_text(row));
+            return format_cluster_lines(&clusters)
+                .iter()
+                .try_for_each(|row| output::print_text(row));
         }
         for ClustersFileEntry { name, config, is_read_only, .. } in &entries {
             let settings = clusters.cluster_properties(name);
@@ -131,7 +135,8 @@ impl ClustersArgs {
             None => test.cluster.connection_config()?,
         };
         let reason = || format!("not every broker of {} has answered", config.bootstrap_servers());
-        let checks = with_wait_notice(reason, || connection_check::run(&config)).map_err(CliError::internal)?;
+        let checks = with_wait_notice(reason, || connection_check::run(&config))
+            .map_err(CliError::internal)?;
         let mut broker = None;
         for check in &checks {
             match self.output {
@@ -148,7 +153,11 @@ impl ClustersArgs {
         }
         let Some(failed) = checks.iter().find(|check| !check.ok) else { return Ok(()) };
         let is_reached = checks.iter().any(|check| check.ok && check.step == "login");
-        let exit = if is_reached || failed.step == "login" { ExitStatus::Failed } else { ExitStatus::Unreachable };
+        let exit = if is_reached || failed.step == "login" {
+            ExitStatus::Failed
+        } else {
+            ExitStatus::Unreachable
+        };
         Err(CliError::new(exit, format!("{} fails", failed.step)))
     }
 }
@@ -179,18 +188,26 @@ impl AddSavedClusterArgs {
             pairs.push(("config".to_owned(), path.display().to_string()));
         }
         pairs.extend(
-            self.cluster.explicit_servers().map(|servers| ("bootstrap.servers".to_owned(), servers.to_owned())),
+            self.cluster
+                .explicit_servers()
+                .map(|servers| ("bootstrap.servers".to_owned(), servers.to_owned())),
         );
         if self.cluster.skips_certificate_check() {
             pairs.push(("enable.ssl.certificate.verification".to_owned(), "false".to_owned()));
         }
         pairs.extend(
-            self.set.iter().map(|setting| (setting.key.clone(), absolutize_path(&setting.key, &setting.value))),
+            self.set.iter().map(|setting| {
+                (setting.key.clone(), absolutize_path(&setting.key, &setting.value))
+            }),
         );
         if pairs.is_empty() {
-            return Err(CliError::usage("the address is missing: use -b HOST:PORT or --command-config FILE"));
+            return Err(CliError::usage(
+                "the address is missing: use -b HOST:PORT or --command-config FILE",
+            ));
         }
-        clusters.add(&self.name, &pairs, self.read_only.then_some(true)).map_err(CliError::usage)?;
+        clusters
+            .add(&self.name, &pairs, self.read_only.then_some(true))
+            .map_err(CliError::usage)?;
         let settings = clusters.cluster_properties(&self.name).map_err(CliError::usage)?;
         save_clusters(&clusters)?;
         settings.warnings().iter().for_each(|note| output::print_notice(note));

@@ -37,7 +37,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 #[group(skip)]
 struct UnresolvedConnectionArgs {
     /// Bootstrap servers, separated by commas
-    #[arg(long = "bootstrap-server", short = 'b', value_name = "HOST:PORT", env = "KAFKARIUM_BOOTSTRAP")]
+    #[arg(
+        long = "bootstrap-server",
+        short = 'b',
+        value_name = "HOST:PORT",
+        env = "KAFKARIUM_BOOTSTRAP"
+    )]
     #[arg(default_value = "localhost:9092", global = true, help_heading = "Connection")]
     servers: String,
     /// A cluster that `kafkarium clusters add` has named
@@ -169,7 +174,8 @@ impl ConnectionArgs {
 
     /// The same options for the cluster of a name.
     pub(crate) fn with_cluster_name(&self, name: &str) -> ConnectionArgs {
-        let options = UnresolvedConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
+        let options =
+            UnresolvedConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
         ConnectionArgs {
             options,
             is_explicit: self.is_explicit,
@@ -185,7 +191,11 @@ impl ConnectionArgs {
 
     /// The node command of the cluster's entry in `clusters.toml`. It belongs to the servers of that entry, and to no others.
     pub(crate) fn node_command(&self) -> Result<Option<&str>, CliError> {
-        Ok(self.resolved_options()?.node_command.as_deref().filter(|_| self.explicit_servers().is_none()))
+        Ok(self
+            .resolved_options()?
+            .node_command
+            .as_deref()
+            .filter(|_| self.explicit_servers().is_none()))
     }
 
     /// How to connect. Warnings are printed to standard error, once.
@@ -200,16 +210,28 @@ impl ConnectionArgs {
         let UnresolvedConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
         let (settings, wrong_exit) = match (cluster, command_config) {
             (Some(name), _) => {
-                let settings = ClustersFile::load_default().map_err(CliError::config)?.cluster_properties(name);
+                let settings = ClustersFile::load_default()
+                    .map_err(CliError::config)?
+                    .cluster_properties(name);
                 // kcat's -c is a count.
-                let hint = name.parse::<u64>().map(|count| format!("\nfor a number of records, write -n {count}"));
+                let hint = name
+                    .parse::<u64>()
+                    .map(|count| format!("\nfor a number of records, write -n {count}"));
                 let hint = hint.unwrap_or_default();
-                (settings.map_err(|reason| CliError::usage(format!("{reason}{hint}")))?, ExitStatus::Config)
+                (
+                    settings.map_err(|reason| CliError::usage(format!("{reason}{hint}")))?,
+                    ExitStatus::Config,
+                )
             }
             (None, Some(path)) if !path.exists() => {
-                return Err(CliError::new(ExitStatus::NoInput, format!("{}: there is no such file", path.display())));
+                return Err(CliError::new(
+                    ExitStatus::NoInput,
+                    format!("{}: there is no such file", path.display()),
+                ));
             }
-            (None, Some(path)) => (ClientProperties::from_file(path).map_err(CliError::config)?, ExitStatus::Config),
+            (None, Some(path)) => {
+                (ClientProperties::from_file(path).map_err(CliError::config)?, ExitStatus::Config)
+            }
             (None, None) => (ClientProperties::empty(), ExitStatus::Usage),
         };
         let own_servers = match self.has_servers || settings.bootstrap_servers().is_some() {
@@ -222,7 +244,9 @@ impl ConnectionArgs {
             client_id: CLIENT_ID,
             is_insecure: *insecure,
         };
-        let config = settings.connection_config(overrides).map_err(|reason| CliError::new(wrong_exit, reason))?;
+        let config = settings
+            .connection_config(overrides)
+            .map_err(|reason| CliError::new(wrong_exit, reason))?;
         let config = ConnectionConfig { on_stall: Some(progress::print_wait), ..config };
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         if config.skips_certificate_check() {
@@ -250,7 +274,8 @@ impl ConnectionArgs {
     /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
     pub(crate) fn connect(&self) -> Result<TcpTransport, CliError> {
         let mut transport = self.open_transport()?;
-        let response = transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false));
+        let response = transport
+            .send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false));
         response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
         Ok(transport)
     }
@@ -267,7 +292,10 @@ impl ConnectionArgs {
         }
         let (reply, rest) = match reassignment::start_command(command, &mut transport) {
             Some(started) => started,
-            None => (kafkarium_admin::run(command, &mut transport).expect("a command for any cluster"), None),
+            None => (
+                kafkarium_admin::run(command, &mut transport).expect("a command for any cluster"),
+                None,
+            ),
         };
         let failure = match reply {
             Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
@@ -277,7 +305,10 @@ impl ConnectionArgs {
             }
         };
         let Some(reassigner) = rest else {
-            if failure.is_none() && command.reassign_options().is_none() && !matches!(command, Command::Reassign(_)) {
+            if failure.is_none()
+                && command.reassign_options().is_none()
+                && !matches!(command, Command::Reassign(_))
+            {
                 reassignment::fetch_stale_throttles_note(&mut transport)
                     .iter()
                     .for_each(|left| output::print_notice(left));
@@ -302,8 +333,11 @@ impl ConnectionArgs {
 
     /// The error if no broker answers. It names a running broker if the cluster is one of this user.
     pub(super) fn no_answer_error(&self, reason: String) -> CliError {
-        let reason =
-            own_clusters::with_running_brokers(reason, &self.resolved_servers(), self.default_servers().is_some());
+        let reason = own_clusters::with_running_brokers(
+            reason,
+            &self.resolved_servers(),
+            self.default_servers().is_some(),
+        );
         CliError::new(ExitStatus::Unreachable, reason)
     }
 
@@ -325,9 +359,10 @@ impl ConnectionArgs {
         group: Option<&str>,
     ) -> CliError {
         match self.connection_config() {
-            Ok(config) => {
-                CliError { reason: config.explain_denial(failure.reason, failure.code, topic_acl, group), ..failure }
-            }
+            Ok(config) => CliError {
+                reason: config.explain_denial(failure.reason, failure.code, topic_acl, group),
+                ..failure
+            },
             Err(_) => failure,
         }
     }
@@ -338,7 +373,8 @@ impl ConnectionArgs {
         let mut transport = self.open_transport()?;
         let mut is_creating = false;
         loop {
-            let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), is_creating);
+            let request =
+                ClientMetadataCache::build_request(Some(&[topic.to_owned()]), is_creating);
             let response = transport
                 .send(DestinationBroker::Any, request)
                 .map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
@@ -361,7 +397,9 @@ impl ConnectionArgs {
                     let failure = CliError::failed(format!("there is no topic {topic}"));
                     return Err(self.explain_names(failure, &[UsedName::Topic(topic)]));
                 }
-                error => return Err(CliError::failed(format!("{topic}: {error}")).with_code(Some(error))),
+                error => {
+                    return Err(CliError::failed(format!("{topic}: {error}")).with_code(Some(error)));
+                }
             }
         }
     }
@@ -384,7 +422,10 @@ impl ConnectionArgs {
 /// Waits until all moves have ended, and prints the progress to standard error.
 ///
 /// The process can end at any time. Moves in progress still complete, and the same command moves the rest.
-fn await_reassignment(mut reassigner: ReassignmentStateMachine, transport: &mut dyn Transport) -> CliResult {
+fn await_reassignment(
+    mut reassigner: ReassignmentStateMachine,
+    transport: &mut dyn Transport,
+) -> CliResult {
     let mut reported = None;
     let mut polls = 0_u32;
     loop {

@@ -76,7 +76,10 @@ impl ConsoleArgs {
         shutdown: &Arc<AtomicBool>,
         is_paused: bool,
     ) -> CliResult {
-        let out = BufWriter::new(BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?);
+        let out = BufWriter::new(BackgroundOutputWriter::spawn(
+            escape::sanitized_stdout(),
+            Arc::clone(shutdown),
+        )?);
         let record = (self.record.as_deref(), self.asciicast_version.unwrap_or_default());
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
@@ -94,7 +97,15 @@ impl ConsoleArgs {
         };
 
         let lines = first.chain(BufReader::new(BomDecodingReader::new(input)));
-        let ended = session::run_plain_mode(backend, lines, out, record, fill_in_outputs, shutdown, is_interactive);
+        let ended = session::run_plain_mode(
+            backend,
+            lines,
+            out,
+            record,
+            fill_in_outputs,
+            shutdown,
+            is_interactive,
+        );
         has_ended.store(true, Ordering::Release);
         let has_failed = ended.map_err(CliError::from)?;
         // The failure was reported already.

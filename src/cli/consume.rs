@@ -57,7 +57,13 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_enum, value_name = "PARTS", value_delimiter = ',', help_heading = "Output")]
     with: Vec<PrintedRecordField>,
     /// The separator between the parts [default: a tab]
-    #[arg(long, value_name = "TEXT", default_value = "\t", hide_default_value = true, help_heading = "Output")]
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "\t",
+        hide_default_value = true,
+        help_heading = "Output"
+    )]
     separator: String,
     /// The format of the records; `produce --format json` reads json
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
@@ -72,7 +78,11 @@ impl ConsumeArgs {
 
         let ConsumeOptions { topic, membership, .. } = &self.wanted;
         let explained = |failure| {
-            self.cluster.explain_missing_acl(failure, RequiredAcl::topic_read(topic), membership.group.as_deref())
+            self.cluster.explain_missing_acl(
+                failure,
+                RequiredAcl::topic_read(topic),
+                membership.group.as_deref(),
+            )
         };
         self.validate_and_consume().map_err(explained)
     }
@@ -88,17 +98,22 @@ impl ConsumeArgs {
         let GroupMembershipArgs { group, protocol, .. } = &self.wanted.membership;
         match protocol {
             GroupProtocolArg::Consumer if group.is_some() => {
-                self.cluster
-                    .check_request_supported(Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default()))?;
+                self.cluster.check_request_supported(Request::ConsumerGroupDescribe(
+                    ConsumerGroupDescribeRequest::default(),
+                ))?;
             }
             GroupProtocolArg::Share if group.is_some() => {
-                self.cluster
-                    .check_request_supported(Request::ShareGroupDescribe(ShareGroupDescribeRequest::default()))?;
+                self.cluster.check_request_supported(Request::ShareGroupDescribe(
+                    ShareGroupDescribeRequest::default(),
+                ))?;
             }
             _ => {}
         }
         let runtime = new_runtime().map_err(CliError::internal)?;
-        let group = group.as_deref().filter(|_| *protocol != GroupProtocolArg::Share).map(UsedName::ConsumerGroup);
+        let group = group
+            .as_deref()
+            .filter(|_| *protocol != GroupProtocolArg::Share)
+            .map(UsedName::ConsumerGroup);
         runtime
             .block_on(self.connect_and_consume(files))
             .map_err(|failure| self.cluster.explain_names(failure, group.as_slice()))
@@ -158,10 +173,14 @@ impl ConsumeArgs {
     ) -> CliResult {
         let ConsumeOptions { from, follow, max, membership, .. } = &self.wanted;
         // Records after the end do not exist yet.
-        let follows = *follow || *from == ConsumeStartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
+        let follows = *follow
+            || *from == ConsumeStartPosition::Latest
+            || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         let filter = self.wanted.parse_filter(wall_ms()).map_err(CliError::usage)?;
-        let is_selected = |record: &_| filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas));
+        let is_selected = |record: &_| {
+            filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas))
+        };
         let mut last_record = Instant::now();
         let mut last_assigned = Instant::now();
         let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
@@ -174,7 +193,8 @@ impl ConsumeArgs {
                 () = driver.step(POLL_TIMEOUT) => {}
             }
             loop {
-                let records = driver.client.take_records(self.wanted.records_to_take(max_records - *read));
+                let records =
+                    driver.client.take_records(self.wanted.records_to_take(max_records - *read));
                 if records.is_empty() {
                     break;
                 }
@@ -197,7 +217,9 @@ impl ConsumeArgs {
             if !driver.client.has_empty_assignment() {
                 last_assigned = Instant::now();
             }
-            if !follows && (driver.client.is_at_end() || last_assigned.elapsed() > NO_ASSIGNMENT_TIMEOUT) {
+            if !follows
+                && (driver.client.is_at_end() || last_assigned.elapsed() > NO_ASSIGNMENT_TIMEOUT)
+            {
                 break;
             }
             let received = driver.received_bytes();
@@ -226,10 +248,15 @@ impl ConsumeArgs {
                     )
                 }
                 GroupMemberClientEvent::Lost(partitions) => {
-                    format!("{group}: the group removed this member; it has lost {} partitions", partitions.len())
+                    format!(
+                        "{group}: the group removed this member; it has lost {} partitions",
+                        partitions.len()
+                    )
                 }
                 GroupMemberClientEvent::Warning(reason) => format!("{group}: {reason}"),
-                GroupMemberClientEvent::Assigned(_) | GroupMemberClientEvent::Revoked(_) => continue,
+                GroupMemberClientEvent::Assigned(_) | GroupMemberClientEvent::Revoked(_) => {
+                    continue;
+                }
             };
             if io::stderr().is_terminal() {
                 output::print_notice(&sentence);
@@ -249,7 +276,8 @@ impl ConsumeArgs {
                 out.write_all(&record_to_text(&record, &self.with, &unescape(&self.separator)))?;
             }
             OutputFormat::Json => {
-                serde_json::to_writer(&mut *out, &record_to_json(&record, schemas)).map_err(io::Error::from)?
+                serde_json::to_writer(&mut *out, &record_to_json(&record, schemas))
+                    .map_err(io::Error::from)?
             }
         }
         out.write_all(b"\n").map_err(CliError::from)

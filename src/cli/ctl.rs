@@ -32,7 +32,13 @@ pub(crate) struct CtlArgs {
     #[arg(long, value_name = "DIR", global = true, help_heading = "Connection")]
     data: Option<PathBuf>,
     /// A broker of the cluster
-    #[arg(long = "bootstrap-server", short = 'b', value_name = "HOST:PORT", global = true, hide = true)]
+    #[arg(
+        long = "bootstrap-server",
+        short = 'b',
+        value_name = "HOST:PORT",
+        global = true,
+        hide = true
+    )]
     servers: Option<String>,
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
@@ -61,16 +67,25 @@ impl CtlArgs {
         let mut client = connect(&socket)?;
         if self.command.deletes_data() {
             let cluster = match BrokerPorts::fetch(&socket) {
-                Some(ports) if ports.is_simulated() => format!("simulated, at {}", socket.display()),
+                Some(ports) if ports.is_simulated() => {
+                    format!("simulated, at {}", socket.display())
+                }
                 Some(ports) => ports.servers(),
                 None => socket.display().to_string(),
             };
             own_clusters::print_cluster(&cluster);
         }
-        let response = with_wait_notice(|| self.describe_wait(&socket), || client.execute(&self.command.to_string()));
+        let response = with_wait_notice(
+            || self.describe_wait(&socket),
+            || client.execute(&self.command.to_string()),
+        );
         let query = |command: &Command| own_clusters::query(&socket, &command.to_string());
-        self.print_response(&response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?)
-            .map_err(|failure| name_hints::explain(failure, &name_hints::names_in(&self.command), query))
+        self.print_response(
+            &response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?,
+        )
+        .map_err(|failure| {
+            name_hints::explain(failure, &name_hints::names_in(&self.command), query)
+        })
     }
 
     /// The value of the command's condition, or else the state of the cluster.
@@ -80,15 +95,19 @@ impl CtlArgs {
             _ => Command::Status { why: false },
         };
         let reply = own_clusters::query_within(socket, &query.to_string(), REASON_TIMEOUT);
-        let state =
-            reply.map_or_else(|| format!("no answer at {}", socket.display()), |reply| reply.text.replace('\n', "; "));
+        let state = reply.map_or_else(
+            || format!("no answer at {}", socket.display()),
+            |reply| reply.text.replace('\n', "; "),
+        );
         format!("`{}` has not ended ({state})", self.command.clone().redacted())
     }
 
     /// Fetches the cluster's recording, and writes it to a file.
     fn save_recording(&self, path: &Path) -> CliResult {
         let response = connect(&self.socket_path()?)?.fetch_recording(&self.command.to_string());
-        let recording = match response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))? {
+        let recording = match response
+            .map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?
+        {
             Ok(recording) => recording,
             Err(refused) => return self.print_response(&refused),
         };
@@ -116,7 +135,9 @@ impl CtlArgs {
         let named = own_clusters::named_cluster(self.socket.as_deref(), self.data.as_deref())?;
         let sockets = named.map_or_else(data_dir::running_control_sockets, |socket| vec![socket]);
         let Some(servers) = &self.servers else { return only_socket(sockets) };
-        let has_broker = |socket: &PathBuf| BrokerPorts::fetch(socket).is_some_and(|ports| ports.has_any(servers));
+        let has_broker = |socket: &PathBuf| {
+            BrokerPorts::fetch(socket).is_some_and(|ports| ports.has_any(servers))
+        };
         sockets.into_iter().find(has_broker).ok_or_else(|| {
             let reason = format!(
                 "{servers} is not a broker of your kafkarium: `kafkarium status -b {servers}` shows that cluster, and \
@@ -130,9 +151,10 @@ impl CtlArgs {
 
 fn connect(socket: &Path) -> Result<ControlSocketClient, CliError> {
     ControlSocketClient::connect(socket).map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
-            CliError::new(ExitStatus::Unreachable, format!("no kafkarium answers at {}", socket.display()))
-        }
+        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => CliError::new(
+            ExitStatus::Unreachable,
+            format!("no kafkarium answers at {}", socket.display()),
+        ),
         _ => CliError::at_path(ExitStatus::Unreachable, socket, error),
     })
 }
@@ -145,7 +167,10 @@ fn only_socket(mut running: Vec<PathBuf>) -> Result<PathBuf, CliError> {
             "no kafkarium runs: start one with `kafkarium` or `kafkarium serve`, or use --socket",
         )),
         _ => {
-            let list = running.iter().map(|path| format!("\n  --socket {}", path.display())).collect::<String>();
+            let list = running
+                .iter()
+                .map(|path| format!("\n  --socket {}", path.display()))
+                .collect::<String>();
             Err(CliError::usage(format!("several kafkariums run, choose one:{list}")))
         }
     }

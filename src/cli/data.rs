@@ -52,9 +52,9 @@ impl From<DataDirError> for CliError {
     fn from(error: DataDirError) -> CliError {
         let exit = match error {
             DataDirError::InUse { .. } => ExitStatus::DataInUse,
-            DataDirError::ForeignFiles { .. } | DataDirError::NewerFormat { .. } | DataDirError::NoHome => {
-                ExitStatus::Config
-            }
+            DataDirError::ForeignFiles { .. }
+            | DataDirError::NewerFormat { .. }
+            | DataDirError::NoHome => ExitStatus::Config,
             DataDirError::Io { .. } => ExitStatus::Io,
         };
         CliError::new(exit, error.to_string())
@@ -75,7 +75,10 @@ impl SelectedFolders {
     }
 
     /// Locks every folder before any is changed, and creates none.
-    fn lock_all(&self, lock: impl Fn(&Path) -> Result<DataDir, DataDirError>) -> Result<Vec<DataDir>, CliError> {
+    fn lock_all(
+        &self,
+        lock: impl Fn(&Path) -> Result<DataDir, DataDirError>,
+    ) -> Result<Vec<DataDir>, CliError> {
         let selected = self.projects.iter().chain([&self.main]).map(PathBuf::as_path);
         let existing: BTreeSet<&Path> = selected.filter(|path| path.is_dir()).collect();
         if existing.is_empty() {
@@ -94,7 +97,8 @@ impl DataDirCommandArgs {
         match self.verb {
             DataDirSubcommand::Path => output::print_text(&folders.main.to_string_lossy()),
             DataDirSubcommand::Compact => {
-                let open = |folder: &Path| DataDir::open(&DataDirLocation::Folder(folder.to_owned()));
+                let open =
+                    |folder: &Path| DataDir::open(&DataDirLocation::Folder(folder.to_owned()));
                 compact_stores(&folders.lock_all(open)?)
             }
             DataDirSubcommand::Reset { yes } => {
@@ -113,7 +117,9 @@ impl DataDirCommandArgs {
         let Some(file) = self.compose.first() else { return Ok(()) };
         // A reset is the way out of a damaged folder. Its owners then count as not recorded.
         let owners = FolderOwners::read(folder).unwrap_or_default();
-        let Some(others) = owners.describe_others(&identify_project(file, None)?, folder) else { return Ok(()) };
+        let Some(others) = owners.describe_others(&identify_project(file, None)?, folder) else {
+            return Ok(());
+        };
 
         let folder = folder.display();
         Err(CliError::usage(format!(
@@ -136,11 +142,17 @@ impl DataDirCommandArgs {
                 // Further clusters of the file have an extension.
                 projects.retain(|other| other.file_stem() == main.file_name());
                 if projects.is_empty() && !file.exists() {
-                    return Err(CliError::at_path(ExitStatus::NoInput, file, "there is no such file"));
+                    return Err(CliError::at_path(
+                        ExitStatus::NoInput,
+                        file,
+                        "there is no such file",
+                    ));
                 }
                 Ok(SelectedFolders { main, projects })
             }
-            ProjectFolder::Shared(folder) if matches!(self.verb, DataDirSubcommand::Reset { .. }) => {
+            ProjectFolder::Shared(folder)
+                if matches!(self.verb, DataDirSubcommand::Reset { .. }) =>
+            {
                 Err(CliError::usage(format!(
                     "all compose projects share {}, which an earlier version wrote: `kafkarium data reset` without --compose deletes the data of all",
                     folder.display()
@@ -154,11 +166,19 @@ impl DataDirCommandArgs {
 /// Empties the folders. Unless `is_confirmed`, it asks first.
 fn delete_all_data(data_dirs: &[DataDir], is_confirmed: bool) -> CliResult {
     let describe = |one: &DataDir| {
-        let projects = FolderOwners::read(one.folder()).ok().and_then(|owners| owners.describe_projects());
+        let projects =
+            FolderOwners::read(one.folder()).ok().and_then(|owners| owners.describe_projects());
         let projects = projects.map(|projects| format!(", of {projects}")).unwrap_or_default();
-        format!("{} ({}{projects})", one.folder().display(), ByteSize(total_used_bytes(one.folder())))
+        format!(
+            "{} ({}{projects})",
+            one.folder().display(),
+            ByteSize(total_used_bytes(one.folder()))
+        )
     };
-    let what = format!("everything in {}", data_dirs.iter().map(describe).collect::<Vec<_>>().join("\n  and "));
+    let what = format!(
+        "everything in {}",
+        data_dirs.iter().map(describe).collect::<Vec<_>>().join("\n  and ")
+    );
 
     if !is_confirmed {
         if !io::stdin().is_terminal() {
@@ -188,7 +208,10 @@ fn compact_stores(data_dirs: &[DataDir]) -> CliResult {
         let before_bytes = used_bytes(&log_dir);
         if let Err(error) = compact_log_dir(&log_dir, &StoreOptions::default()) {
             output::print_notice(&error.to_string());
-            last_failure = Some(CliError::new(ExitStatus::Io, format!("{} is not compacted", log_dir.display())));
+            last_failure = Some(CliError::new(
+                ExitStatus::Io,
+                format!("{} is not compacted", log_dir.display()),
+            ));
             // The other stores may free the space that this one needs in a second attempt.
             continue;
         }

@@ -53,7 +53,11 @@ impl ExitStatus {
         (ExitStatus::TimedOut, Reply::TIMED_OUT, "timeout"),
         (ExitStatus::NotChecked, 5, "`check` could not check the service"),
         (ExitStatus::NoInput, 66, "an input file is missing"),
-        (ExitStatus::Unreachable, 68, "unreachable: no kafkarium cluster runs, or no broker answers"),
+        (
+            ExitStatus::Unreachable,
+            68,
+            "unreachable: no kafkarium cluster runs, or no broker answers",
+        ),
         (ExitStatus::PortInUse, 69, "a port is in use"),
         (ExitStatus::Internal, 70, "an internal error of kafkarium"),
         (ExitStatus::Io, 74, "an input or output error"),
@@ -63,12 +67,19 @@ impl ExitStatus {
 
     /// Its number.
     pub fn code(self) -> u8 {
-        ExitStatus::ALL.iter().find(|(exit, ..)| *exit == self).expect("every way to end is listed").1
+        ExitStatus::ALL
+            .iter()
+            .find(|(exit, ..)| *exit == self)
+            .expect("every way to end is listed")
+            .1
     }
 
     /// The exit status with the code of a command's reply.
     pub fn from_code(code: u8) -> ExitStatus {
-        ExitStatus::ALL.iter().find(|(_, number, _)| *number == code).map_or(ExitStatus::Failed, |(exit, ..)| *exit)
+        ExitStatus::ALL
+            .iter()
+            .find(|(_, number, _)| *number == code)
+            .map_or(ExitStatus::Failed, |(exit, ..)| *exit)
     }
 }
 

@@ -59,22 +59,27 @@ impl Subcommand for GroupSubcommand {
             .conflicts_with_all(["topic", "partition", FILE])
             .help("Reset the group in every topic for which it has committed offsets");
         // A reset without --execute is a preview already.
-        let dry_run =
-            Arg::new("dry_run").long("dry-run").action(ArgAction::SetTrue).conflicts_with("execute").hide(true);
+        let dry_run = Arg::new("dry_run")
+            .long("dry-run")
+            .action(ArgAction::SetTrue)
+            .conflicts_with("execute")
+            .hide(true);
         let name = Arg::new("name").value_name("GROUP").required(true).help("The group");
         let export = Command::new("export")
             .about("Print a group's committed offsets, for `reset --from-file` and for kafka-consumer-groups")
             .arg(name)
             .arg(Arg::new(EXACT_CELLS).long("exact-cells").action(ArgAction::SetTrue).help(EXACT_CELLS_HELP));
-        let topic = |topic: Arg| topic.required(false).required_unless_present_any([FILE, ALL_TOPICS]);
+        let topic =
+            |topic: Arg| topic.required(false).required_unless_present_any([FILE, ALL_TOPICS]);
         let to = |to: Arg| to.required(false).required_unless_present(FILE);
-        let lag = Arg::new(LAG)
-            .long("lag")
-            .action(ArgAction::SetTrue)
-            .help("Add the columns MEMBERS and LAG also in a pipe; a terminal and JSON always have them");
+        let lag = Arg::new(LAG).long("lag").action(ArgAction::SetTrue).help(
+            "Add the columns MEMBERS and LAG also in a pipe; a terminal and JSON always have them",
+        );
         GroupCommand::augment_subcommands(command)
             .mut_subcommand("list", |list| list.arg(lag))
-            .mut_subcommand("reset", |reset| reset.mut_arg("topic", topic).mut_arg("to", to).args([file, all, dry_run]))
+            .mut_subcommand("reset", |reset| {
+                reset.mut_arg("topic", topic).mut_arg("to", to).args([file, all, dry_run])
+            })
             .subcommand(export)
     }
 
@@ -89,17 +94,21 @@ impl Subcommand for GroupSubcommand {
 
 impl FromArgMatches for GroupSubcommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<GroupSubcommand, clap::Error> {
-        let name = |matches: &ArgMatches| matches.get_one::<String>("name").cloned().unwrap_or_default();
+        let name =
+            |matches: &ArgMatches| matches.get_one::<String>("name").cloned().unwrap_or_default();
         match matches.subcommand() {
             Some(("list", list)) => Ok(GroupSubcommand::List { shows_lag: list.get_flag(LAG) }),
-            Some(("export", export)) => {
-                Ok(GroupSubcommand::Export { name: name(export), exact_cells: export.get_flag(EXACT_CELLS) })
-            }
-            Some(("reset", reset)) if reset.contains_id(FILE) => Ok(GroupSubcommand::ResetFromFile {
-                name: name(reset),
-                file: reset.get_one::<PathBuf>(FILE).cloned().unwrap_or_default(),
-                execute: reset.get_flag("execute"),
+            Some(("export", export)) => Ok(GroupSubcommand::Export {
+                name: name(export),
+                exact_cells: export.get_flag(EXACT_CELLS),
             }),
+            Some(("reset", reset)) if reset.contains_id(FILE) => {
+                Ok(GroupSubcommand::ResetFromFile {
+                    name: name(reset),
+                    file: reset.get_one::<PathBuf>(FILE).cloned().unwrap_or_default(),
+                    execute: reset.get_flag("execute"),
+                })
+            }
             Some(("reset", reset)) if reset.get_flag(ALL_TOPICS) => Ok(GroupSubcommand::ResetAll {
                 name: name(reset),
                 to: *reset.get_one::<ResetPosition>("to").expect("it is required without a file"),
@@ -118,8 +127,8 @@ impl FromArgMatches for GroupSubcommand {
 impl GroupArgs {
     /// Runs the subcommand.
     pub(crate) fn run(&self) -> CliResult {
-        if let GroupSubcommand::ResetFromFile { execute: true, .. } | GroupSubcommand::ResetAll { execute: true, .. } =
-            self.verb
+        if let GroupSubcommand::ResetFromFile { execute: true, .. }
+        | GroupSubcommand::ResetAll { execute: true, .. } = self.verb
         {
             self.cluster.check_writable()?;
             self.cluster.print_cluster();
@@ -134,7 +143,9 @@ impl GroupArgs {
                 let list = groups::run(&GroupCommand::List, &mut transport);
 
                 // Programs read the columns of the plain table.
-                let is_plain = !shows_lag && self.output == OutputFormat::Text && !std::io::stdout().is_terminal();
+                let is_plain = !shows_lag
+                    && self.output == OutputFormat::Text
+                    && !std::io::stdout().is_terminal();
                 if is_plain { list } else { groups::with_members_and_lag(list, &mut transport) }
             }
             GroupSubcommand::ResetFromFile { name, file, execute } => {
@@ -142,21 +153,24 @@ impl GroupArgs {
                 offsets::reset_to_offsets(name, &requested, *execute, &mut self.cluster.connect()?)
             }
             GroupSubcommand::ResetAll { name, to, execute } => {
-                let reply = offsets::reset_all_topics(name, *to, *execute, &mut self.cluster.connect()?);
-                return output::print_reply(reply, self.output)
-                    .map_err(|failure| self.cluster.explain_names(failure, &[UsedName::Group(name)]));
+                let reply =
+                    offsets::reset_all_topics(name, *to, *execute, &mut self.cluster.connect()?);
+                return output::print_reply(reply, self.output).map_err(|failure| {
+                    self.cluster.explain_names(failure, &[UsedName::Group(name)])
+                });
             }
             GroupSubcommand::Export { name, exact_cells } => {
-                return self
-                    .export(name, CsvFormulaEscaper::new(*exact_cells))
-                    .map_err(|failure| self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(name)]));
+                return self.export(name, CsvFormulaEscaper::new(*exact_cells)).map_err(
+                    |failure| self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(name)]),
+                );
             }
         };
         output::print_reply(reply, self.output)
     }
 
     fn export(&self, name: &str, mut formulas: CsvFormulaEscaper) -> CliResult {
-        let found = offsets::fetch_committed_offsets(name, &mut self.cluster.connect()?).map_err(CliError::failed)?;
+        let found = offsets::fetch_committed_offsets(name, &mut self.cluster.connect()?)
+            .map_err(CliError::failed)?;
         if found.is_empty() {
             return Err(CliError::failed(format!("{name} has committed no offsets")));
         }
@@ -164,7 +178,9 @@ impl GroupArgs {
             OutputFormat::Text => output::print_text(&offsets_file::to_csv(&found, &mut formulas))
                 .map(|()| formulas.print_escaped_count()),
             OutputFormat::Json => found.iter().try_for_each(|(at, offset)| {
-                output::print_json(&json!({"topic": at.topic, "partition": at.partition, "offset": offset}))
+                output::print_json(
+                    &json!({"topic": at.topic, "partition": at.partition, "offset": offset}),
+                )
             }),
         }
     }

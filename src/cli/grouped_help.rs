@@ -14,8 +14,14 @@ const WIDTH: usize = 90;
 /// The groups of the program's own commands.
 pub(crate) const SECTIONS: &[ManualSection] = &[
     ManualSection { title: "Run a cluster", commands: &["up", "serve", "check", "ctl", "data"] },
-    ManualSection { title: "Look at a cluster", commands: &["attach", "status", "open", "clusters"] },
-    ManualSection { title: "Records", commands: &["produce", "consume", "sql", "copy", "resend", "schemas"] },
+    ManualSection {
+        title: "Look at a cluster",
+        commands: &["attach", "status", "open", "clusters"],
+    },
+    ManualSection {
+        title: "Records",
+        commands: &["produce", "consume", "sql", "copy", "resend", "schemas"],
+    },
     ManualSection {
         title: "Operate a cluster",
         commands: &[
@@ -47,15 +53,21 @@ const NOTES: [&str; 3] = [
 
 /// The program's help, in groups.
 pub(crate) fn with_program_help(command: Command) -> Command {
-    let notes = NOTES.map(|note| format!("\n{}\n", textwrap::fill(note, wrapping_options(WIDTH)))).concat();
+    let notes =
+        NOTES.map(|note| format!("\n{}\n", textwrap::fill(note, wrapping_options(WIDTH)))).concat();
     with_grouped_help(command, SECTIONS, &notes)
 }
 
 /// The help of `ctl`, in groups, with the commands that it does not have.
 pub(crate) fn with_ctl_help(command: Command) -> Command {
-    let console = manual::SECTIONS.last().map(|section| section.commands.join(", ")).unwrap_or_default();
+    let console =
+        manual::SECTIONS.last().map(|section| section.commands.join(", ")).unwrap_or_default();
     let note = format!("Only in the console, at its `:` prompt: {console}.");
-    with_grouped_help(command, manual::SECTIONS, &format!("\n{}\n", textwrap::fill(&note, wrapping_options(WIDTH))))
+    with_grouped_help(
+        command,
+        manual::SECTIONS,
+        &format!("\n{}\n", textwrap::fill(&note, wrapping_options(WIDTH))),
+    )
 }
 
 /// Lines of so many columns. Words with hyphens stay whole.
@@ -68,9 +80,16 @@ fn with_grouped_help(command: Command, sections: &[ManualSection], note: &str) -
     let styles = Styles::styled();
     let header = styles.get_header();
     let literal = styles.get_literal();
-    let is_shown =
-        |name: &&&str| **name == "help" || command.find_subcommand(name).is_some_and(|command| !command.is_hide_set());
-    let width = sections.iter().flat_map(|section| section.commands).filter(is_shown).map(|name| name.len()).max();
+    let is_shown = |name: &&&str| {
+        **name == "help"
+            || command.find_subcommand(name).is_some_and(|command| !command.is_hide_set())
+    };
+    let width = sections
+        .iter()
+        .flat_map(|section| section.commands)
+        .filter(is_shown)
+        .map(|name| name.len())
+        .max();
     let width = width.unwrap_or(0);
     let indent = " ".repeat(width + 4);
     let mut list = String::new();
@@ -85,7 +104,11 @@ fn with_grouped_help(command: Command, sections: &[ManualSection], note: &str) -
             let about = command_summary(&command, name);
             let text = textwrap::fill(&about, wrapping_options(WIDTH - indent.len()));
             let text = text.replace('\n', &format!("\n{indent}"));
-            let _ = writeln!(list, "  {literal}{name}{literal:#}{}  {text}", " ".repeat(width - name.len()));
+            let _ = writeln!(
+                list,
+                "  {literal}{name}{literal:#}{}  {text}",
+                " ".repeat(width - name.len())
+            );
         }
         list.push('\n');
     }
@@ -97,7 +120,9 @@ fn with_grouped_help(command: Command, sections: &[ManualSection], note: &str) -
 
 /// What a command does, with its other names.
 fn command_summary(command: &Command, name: &str) -> String {
-    let Some(found) = command.find_subcommand(name) else { return "Print the help of a command".to_owned() };
+    let Some(found) = command.find_subcommand(name) else {
+        return "Print the help of a command".to_owned();
+    };
     let about = found.get_about().map(ToString::to_string).unwrap_or_default();
     let aliases = found.get_visible_aliases().collect::<Vec<_>>().join(", ");
     if aliases.is_empty() { about } else { format!("{about} [alias: {aliases}]") }
@@ -113,7 +138,8 @@ mod tests {
         let grammar = build_clap_command();
         let mut commands: Vec<&str> = grammar.get_subcommands().map(Command::get_name).collect();
         commands.push("help");
-        let mut grouped: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
+        let mut grouped: Vec<&str> =
+            SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
         commands.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(commands, grouped);

@@ -28,15 +28,17 @@ const REPLACEMENTS: [(&str, &str, Option<&str>); 9] = [
 pub(super) fn with_command_first(mut words: Vec<String>) -> Vec<String> {
     let mut start = 0;
     let is_shared = |word: &String| {
-        ["-b", "--bootstrap-server", "-c", "--cluster", "-o", "--output", "--socket"].contains(&word.as_str())
+        ["-b", "--bootstrap-server", "-c", "--cluster", "-o", "--output", "--socket"]
+            .contains(&word.as_str())
     };
     while words.get(start).is_some_and(is_shared) {
         start += 2;
     }
     if words.get(start).is_some_and(|word| !word.starts_with('-')) {
         words.rotate_left(start);
-    } else if let Some((at, name)) =
-        KCAT_MODES.iter().find_map(|(mode, name)| Some((words.iter().position(|word| word == mode)?, name)))
+    } else if let Some((at, name)) = KCAT_MODES
+        .iter()
+        .find_map(|(mode, name)| Some((words.iter().position(|word| word == mode)?, name)))
     {
         words.remove(at);
         words.insert(0, (*name).to_owned());
@@ -59,7 +61,9 @@ pub(super) fn translate(command: &Command, mut words: Vec<String>) -> Vec<String
     let mut at = 0;
     while let Some(word) = words.get(at) {
         match find_option(command, word) {
-            Some(option) => at += 1 + usize::from(option.get_action().takes_values() && !word.contains('=')),
+            Some(option) => {
+                at += 1 + usize::from(option.get_action().takes_values() && !word.contains('='))
+            }
             None if word == "--json" => at += 1,
             None => break,
         }
@@ -70,17 +74,24 @@ pub(super) fn translate(command: &Command, mut words: Vec<String>) -> Vec<String
             words.remove(at);
             named
         }
-        None if words.get(at).is_none_or(|word| word.starts_with('-')) => take_implied_subcommand(command, &mut words),
+        None if words.get(at).is_none_or(|word| word.starts_with('-')) => {
+            take_implied_subcommand(command, &mut words)
+        }
         None => None,
     };
     match subcommand {
-        Some(subcommand) => [vec![subcommand.get_name().to_owned()], translate(subcommand, words)].concat(),
+        Some(subcommand) => {
+            [vec![subcommand.get_name().to_owned()], translate(subcommand, words)].concat()
+        }
         None => translate_options(command, words),
     }
 }
 
 /// The subcommand that an option such as `--create` names, or else one that only reads.
-fn take_implied_subcommand<'a>(command: &'a Command, words: &mut Vec<String>) -> Option<&'a Command> {
+fn take_implied_subcommand<'a>(
+    command: &'a Command,
+    words: &mut Vec<String>,
+) -> Option<&'a Command> {
     let named_by = |word: &str| match word.strip_prefix("--")? {
         "reset-offsets" => command.find_subcommand("reset"),
         name @ ("list" | "describe" | "create" | "alter" | "delete" | "add" | "remove") => {
@@ -88,13 +99,17 @@ fn take_implied_subcommand<'a>(command: &'a Command, words: &mut Vec<String>) ->
         }
         _ => None,
     };
-    if let Some((at, named)) = words.iter().enumerate().find_map(|(at, word)| Some((at, named_by(word)?))) {
+    if let Some((at, named)) =
+        words.iter().enumerate().find_map(|(at, word)| Some((at, named_by(word)?)))
+    {
         words.remove(at);
         return Some(named);
     }
-    let has_name = words.iter().any(|word| ["-t", "--topic", "-g", "--group"].contains(&word.as_str()));
+    let has_name =
+        words.iter().any(|word| ["-t", "--topic", "-g", "--group"].contains(&word.as_str()));
     let choices = if has_name { ["describe", "list"] } else { ["list", "describe"] };
-    let is_complete = |found: &&Command| has_name || !found.get_positionals().any(Arg::is_required_set);
+    let is_complete =
+        |found: &&Command| has_name || !found.get_positionals().any(Arg::is_required_set);
     choices.into_iter().find_map(|name| command.find_subcommand(name)).filter(is_complete)
 }
 
@@ -111,20 +126,31 @@ fn translate_options(command: &Command, words: Vec<String>) -> Vec<String> {
     let mut words = words.into_iter().peekable();
     while let Some(word) = words.next_if(|word| word != "--") {
         if let Some(option) = find_option(command, &word) {
-            let value = words.next_if(|_| option.get_action().takes_values() && !word.contains('='));
+            let value =
+                words.next_if(|_| option.get_action().takes_values() && !word.contains('='));
             // kcat's `-o beginning`.
-            let is_position = value.as_ref().is_some_and(|value| value.parse::<ConsumeStartPosition>().is_ok());
-            kept.push(if word == "-o" && is_position && has("--from") { "--from".to_owned() } else { word });
+            let is_position =
+                value.as_ref().is_some_and(|value| value.parse::<ConsumeStartPosition>().is_ok());
+            kept.push(if word == "-o" && is_position && has("--from") {
+                "--from".to_owned()
+            } else {
+                word
+            });
             kept.extend(value);
             continue;
         }
-        if let Some((.., ours)) = REPLACEMENTS.iter().find(|(theirs, needed, _)| *theirs == word && has(*needed)) {
+        if let Some((.., ours)) =
+            REPLACEMENTS.iter().find(|(theirs, needed, _)| *theirs == word && has(*needed))
+        {
             kept.extend(ours.map(str::to_owned));
             continue;
         }
-        let (name, attached) = word.split_once('=').map_or((word.as_str(), None), |(name, value)| (name, Some(value)));
+        let (name, attached) =
+            word.split_once('=').map_or((word.as_str(), None), |(name, value)| (name, Some(value)));
         let (place, kind) = match name {
-            "-t" | "--topic" if takes("TOPIC") => (if takes("GROUP") { &mut last } else { &mut first }, None),
+            "-t" | "--topic" if takes("TOPIC") => {
+                (if takes("GROUP") { &mut last } else { &mut first }, None)
+            }
             "-g" | "--group" if takes("GROUP") => (&mut first, None),
             "-t" | "--topic" if takes("ENTITY") || takes("RESOURCE") => (&mut last, Some("topic")),
             "-g" | "--group" if takes("ENTITY") || takes("RESOURCE") => (&mut last, Some("group")),
@@ -136,7 +162,8 @@ fn translate_options(command: &Command, words: Vec<String>) -> Vec<String> {
                 continue;
             }
         };
-        match attached.map(str::to_owned).or_else(|| words.next_if(|value| !value.starts_with('-'))) {
+        match attached.map(str::to_owned).or_else(|| words.next_if(|value| !value.starts_with('-')))
+        {
             Some(value) if name == "--entity-type" && value != "client-metrics" => {
                 place.push(value.trim_end_matches('s').to_owned());
             }
@@ -156,7 +183,9 @@ fn find_option<'a>(command: &'a Command, word: &str) -> Option<&'a Arg> {
     let name = word.split('=').next()?;
     command.get_arguments().find(|option| {
         let mut longs = option.get_all_aliases().into_iter().flatten().chain(option.get_long());
-        let mut shorts = option.get_all_short_aliases().into_iter().flatten().chain(option.get_short());
-        longs.any(|long| name.strip_prefix("--") == Some(long)) || shorts.any(|short| name.chars().eq(['-', short]))
+        let mut shorts =
+            option.get_all_short_aliases().into_iter().flatten().chain(option.get_short());
+        longs.any(|long| name.strip_prefix("--") == Some(long))
+            || shorts.any(|short| name.chars().eq(['-', short]))
     })
 }

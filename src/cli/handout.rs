@@ -17,8 +17,8 @@ use kafkarium_tui::screens::learn::lesson_picture_svg;
 use kafkarium_tui::screenshot::escape_xml;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_view::lesson_model::{
-    ColumnAlignment, Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan, Paragraph,
-    ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
+    ColumnAlignment, Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan,
+    Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
 };
 use kafkarium_view::{LessonReaderAction, LessonState};
 use std::sync::Arc;
@@ -66,18 +66,31 @@ pub(crate) struct HandoutArgs {
 impl HandoutArgs {
     /// Plays the lessons, and prints the page.
     pub(crate) fn run(&self) -> CliResult {
-        let mut names: Vec<&str> =
-            self.course.as_deref().and_then(Course::by_name).into_iter().flat_map(Course::lesson_names).collect();
+        let mut names: Vec<&str> = self
+            .course
+            .as_deref()
+            .and_then(Course::by_name)
+            .into_iter()
+            .flat_map(Course::lesson_names)
+            .collect();
         names.extend(self.lessons.iter().map(String::as_str));
-        let lessons = names.into_iter().map(play::find_lesson).collect::<Result<Vec<Lesson>, CliError>>()?;
-        let title = if let [only] = &lessons[..] { escape_xml(&only.title) } else { "A Kafka course".to_owned() };
+        let lessons =
+            names.into_iter().map(play::find_lesson).collect::<Result<Vec<Lesson>, CliError>>()?;
+        let title = if let [only] = &lessons[..] {
+            escape_xml(&only.title)
+        } else {
+            "A Kafka course".to_owned()
+        };
         let mut handout = HandoutPage::default();
         for lesson in lessons {
             let seed = self.seed.filter(|_| lesson.incident.is_some());
             handout.add_section(incident::with_seed(lesson, seed)?)?;
         }
         if !handout.answers.is_empty() {
-            handout.body.push(format!("<section>\n<h1>Answers</h1>\n{}\n</section>", handout.answers.join("\n")));
+            handout.body.push(format!(
+                "<section>\n<h1>Answers</h1>\n{}\n</section>",
+                handout.answers.join("\n")
+            ));
         }
         output::print_text(&format!(
             "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>{title}</title>\n<style>\n{STYLE}\n</style>\n{}\n</html>",
@@ -108,7 +121,12 @@ impl HandoutPage {
     /// Plays a lesson, with a picture after the commands of each step.
     fn add_lesson(&mut self, lesson: Arc<Lesson>) -> CliResult {
         let mut sim = build_forward_only_sim(lesson);
-        let mut console = ConsoleModelDriver::new(&sim, Theme::new(ThemeName::Light), PICTURE_SIZE.0, PICTURE_SIZE.1);
+        let mut console = ConsoleModelDriver::new(
+            &sim,
+            Theme::new(ThemeName::Light),
+            PICTURE_SIZE.0,
+            PICTURE_SIZE.1,
+        );
         console.model.screen = Screen::Learn;
         console.model.is_presenting = true;
         console.model.theme.reduced_motion = true;
@@ -121,7 +139,9 @@ impl HandoutPage {
             if !matches!(view.state, LessonState::Running(_)) {
                 let pages = &view.pages[if added.0 == view.scene { added.1 } else { 0 }..];
                 added = (view.scene, view.pages.len());
-                let last_command = pages.iter().rposition(|page| matches!(page.part, ShownLessonPart::Command { .. }));
+                let last_command = pages
+                    .iter()
+                    .rposition(|page| matches!(page.part, ShownLessonPart::Command { .. }));
                 for (index, page) in pages.iter().enumerate() {
                     self.add_part(&page.part, (view.scene == 0).then_some(&view.lesson.title));
                     if last_command == Some(index) {
@@ -150,14 +170,20 @@ impl HandoutPage {
     fn add_part(&mut self, part: &ShownLessonPart, heading: Option<&String>) {
         match part {
             ShownLessonPart::LessonScene(title) if heading == Some(title) => {}
-            ShownLessonPart::LessonScene(title) => self.body.push(format!("<h2>{}</h2>", escape_xml(title))),
+            ShownLessonPart::LessonScene(title) => {
+                self.body.push(format!("<h2>{}</h2>", escape_xml(title)))
+            }
             ShownLessonPart::Text(paragraph) => self.body.push(paragraph_html(paragraph)),
             ShownLessonPart::Question(question) => self.add_question(question),
             ShownLessonPart::Command { line, output } => {
-                let (Some(typed), LessonScriptAction::Command(command)) = (line.typed_command(), &line.action) else {
+                let (Some(typed), LessonScriptAction::Command(command)) =
+                    (line.typed_command(), &line.action)
+                else {
                     return;
                 };
-                let shows_output = command.is_query() || line.must_fail || matches!(**command, Command::Consume(_));
+                let shows_output = command.is_query()
+                    || line.must_fail
+                    || matches!(**command, Command::Consume(_));
                 let output = if shows_output { output } else { "" };
                 let lines = format!("<b>$ {}</b>\n{}", escape_xml(typed), escape_xml(output));
                 self.body.push(format!("<pre>{}</pre>", lines.trim_end()));
@@ -167,10 +193,18 @@ impl HandoutPage {
 
     fn add_question(&mut self, question: &QuizQuestion) {
         self.question_count += 1;
-        let heading = format!("<p><b>Question {}.</b> {}</p>", self.question_count, escape_xml(&question.text));
-        let choices: Vec<String> =
-            question.choices.iter().map(|choice| format!("<li>{}</li>", escape_xml(&choice.text))).collect();
-        self.body.push(format!("<div class=\"question\">{heading}<ol>{}</ol></div>", choices.concat()));
+        let heading = format!(
+            "<p><b>Question {}.</b> {}</p>",
+            self.question_count,
+            escape_xml(&question.text)
+        );
+        let choices: Vec<String> = question
+            .choices
+            .iter()
+            .map(|choice| format!("<li>{}</li>", escape_xml(&choice.text)))
+            .collect();
+        self.body
+            .push(format!("<div class=\"question\">{heading}<ol>{}</ol></div>", choices.concat()));
         let answers = question.choices.iter().map(|choice| {
             let text = escape_xml(choice.text.trim_end_matches('.'));
             let explanation = escape_xml(&choice.explanation);
@@ -179,7 +213,10 @@ impl HandoutPage {
                 false => format!("<li>Wrong: {text}. {explanation}</li>"),
             }
         });
-        self.answers.push(format!("<div class=\"question\">{heading}<ol>{}</ol></div>", answers.collect::<String>()));
+        self.answers.push(format!(
+            "<div class=\"question\">{heading}<ol>{}</ol></div>",
+            answers.collect::<String>()
+        ));
     }
 
     fn add_incident(&mut self, lesson: &Lesson, incident: &Incident) {
@@ -190,7 +227,10 @@ impl HandoutPage {
         ));
         self.body.extend(lesson.scenes[0].paragraphs().map(paragraph_html));
         if let Some(evidence) = &incident.evidence {
-            self.body.push("<p><b>Where is the cause?</b> Name a broker, partition, group or client.</p>".to_owned());
+            self.body.push(
+                "<p><b>Where is the cause?</b> Name a broker, partition, group or client.</p>"
+                    .to_owned(),
+            );
             self.answers.push(format!("<h3>Evidence</h3>\n{}", paragraph_html(&evidence.text)));
         }
         self.add_question(&incident.question);
@@ -202,15 +242,20 @@ impl HandoutPage {
                 .chain(&incident.repair_hints)
                 .map(|hint| paragraph_html(&Paragraph { is_item: true, ..hint.clone() })),
         );
-        self.answers.push(format!("<h3>Repair</h3>\n{}\n<h3>Checks</h3>", commands_html(&incident.solution)));
-        let constraints = incident.constraints.iter().map(|constraint| constraint.requirement.as_str());
-        let general: Vec<&str> =
-            constraints.chain(incident.standard_checks.iter().map(|one| one.requirement())).collect();
+        self.answers.push(format!(
+            "<h3>Repair</h3>\n{}\n<h3>Checks</h3>",
+            commands_html(&incident.solution)
+        ));
+        let constraints =
+            incident.constraints.iter().map(|constraint| constraint.requirement.as_str());
+        let general: Vec<&str> = constraints
+            .chain(incident.standard_checks.iter().map(|one| one.requirement()))
+            .collect();
         self.answers.push(format!("<p>{}</p>", escape_xml(&general.join(" "))));
         let checks = incident.symptom.iter().chain(&incident.checks);
-        self.answers.extend(
-            checks.map(|check| format!("<p>{}</p>{}", escape_xml(&check.requirement), commands_html(&check.commands))),
-        );
+        self.answers.extend(checks.map(|check| {
+            format!("<p>{}</p>{}", escape_xml(&check.requirement), commands_html(&check.commands))
+        }));
         for scene in &lesson.scenes[1..] {
             self.answers.push(format!("<h3>{}</h3>", escape_xml(&scene.title)));
             self.answers.extend(scene.paragraphs().map(paragraph_html));
@@ -227,17 +272,26 @@ fn commands_html(block: &LessonCommandBlock) -> String {
 fn paragraph_html(paragraph: &Paragraph) -> String {
     let mut html = match &paragraph.kind {
         ParagraphKind::Prose => format!("<p>{}</p>", spans_html(&paragraph.spans)),
-        ParagraphKind::Code => format!("<pre class=\"code\">{}</pre>", escape_xml(&paragraph.text())),
+        ParagraphKind::Code => {
+            format!("<pre class=\"code\">{}</pre>", escape_xml(&paragraph.text()))
+        }
         ParagraphKind::Table(alignments) => table_html(paragraph, alignments),
         ParagraphKind::Rule => "<hr>".to_owned(),
     };
-    let lone_item = (paragraph.is_item && paragraph.containers.is_empty()).then_some(ParagraphContainer::Item(None));
-    for (index, container) in paragraph.containers.iter().copied().chain(lone_item).rev().enumerate() {
+    let lone_item = (paragraph.is_item && paragraph.containers.is_empty())
+        .then_some(ParagraphContainer::Item(None));
+    for (index, container) in
+        paragraph.containers.iter().copied().chain(lone_item).rev().enumerate()
+    {
         html = match (container, index == 0 && paragraph.is_item) {
             (ParagraphContainer::Quote, _) => format!("<blockquote>{html}</blockquote>"),
-            (ParagraphContainer::Item(Some(number)), true) => format!("<ol start=\"{number}\"><li>{html}</li></ol>"),
+            (ParagraphContainer::Item(Some(number)), true) => {
+                format!("<ol start=\"{number}\"><li>{html}</li></ol>")
+            }
             (ParagraphContainer::Item(None), true) => format!("<ul><li>{html}</li></ul>"),
-            (ParagraphContainer::Item(_), false) => format!("<ul class=\"continued\"><li>{html}</li></ul>"),
+            (ParagraphContainer::Item(_), false) => {
+                format!("<ul class=\"continued\"><li>{html}</li></ul>")
+            }
         };
     }
     html

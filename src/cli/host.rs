@@ -16,7 +16,8 @@ use kafkarium_command::setting_lists::split_setting_lists;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_compose::{ComposeCluster, ComposeError, ComposeRequest};
 use kafkarium_config::options::{
-    ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions, TOLERANT_TIMEOUTS_MS,
+    ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
+    TOLERANT_TIMEOUTS_MS,
 };
 use kafkarium_config::owners::ComposeProject;
 use kafkarium_config::project_folder::ProjectFolder;
@@ -27,7 +28,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
 /// Follows the settings of a compose file that cannot work.
-const COMPOSE_REMEDY: &str = "\n--set VARIABLE=VALUE changes a variable of the brokers, and --set VARIABLE= removes it";
+const COMPOSE_REMEDY: &str =
+    "\n--set VARIABLE=VALUE changes a variable of the brokers, and --set VARIABLE= removes it";
 
 /// The variables that describe the user's own cluster.
 const OWN_CLUSTER_VARIABLES: [&str; 3] = ["KAFKARIUM_DATA", "KAFKARIUM_INIT", "KAFKARIUM_TIMING"];
@@ -48,8 +50,10 @@ impl TimingArg {
     pub(crate) fn apply(self, options: &mut ClusterOptions) {
         options.timing = if self == TimingArg::Kafka { Timing::Kafka } else { Timing::Lab };
         if self == TimingArg::Tolerant {
-            let timeouts = TOLERANT_TIMEOUTS_MS
-                .map(|(key, timeout_ms)| KeyValueArg { key: key.to_owned(), value: timeout_ms.to_string() });
+            let timeouts = TOLERANT_TIMEOUTS_MS.map(|(key, timeout_ms)| KeyValueArg {
+                key: key.to_owned(),
+                value: timeout_ms.to_string(),
+            });
             options.settings.splice(..0, timeouts);
         }
     }
@@ -170,15 +174,16 @@ fn parse_listen_ip(text: &str) -> Result<IpAddr, String> {
     match strip_brackets(text) {
         "localhost" => Ok(IpAddr::V4(Ipv4Addr::LOCALHOST)),
         "*" => Ok(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
-        text => text
-            .parse()
-            .map_err(|_| "write an address of this machine, as 127.0.0.1 or ::1; --port has the port".to_owned()),
+        text => text.parse().map_err(|_| {
+            "write an address of this machine, as 127.0.0.1 or ::1; --port has the port".to_owned()
+        }),
     }
 }
 
 fn parse_advertised_host(text: &str) -> Result<String, String> {
     let host = strip_brackets(text);
-    let is_one = host.parse::<IpAddr>().is_ok() || !(host.is_empty() || host.contains([':', '/', ',', ' ']));
+    let is_one =
+        host.parse::<IpAddr>().is_ok() || !(host.is_empty() || host.contains([':', '/', ',', ' ']));
     if is_one {
         Ok(host.to_owned())
     } else {
@@ -187,32 +192,44 @@ fn parse_advertised_host(text: &str) -> Result<String, String> {
 }
 
 fn parse_second_listener(text: &str) -> Result<ExtraAdvertisedListener, String> {
-    let wrong = || "write a host name and the first broker's second port, as kafka:19092".to_owned();
+    let wrong =
+        || "write a host name and the first broker's second port, as kafka:19092".to_owned();
     let (host, port) = text.rsplit_once(':').ok_or_else(wrong)?;
     let first_port = port.parse().map_err(|_| wrong())?;
-    Ok(ExtraAdvertisedListener { host: parse_advertised_host(host).map_err(|_| wrong())?, first_port })
+    Ok(ExtraAdvertisedListener {
+        host: parse_advertised_host(host).map_err(|_| wrong())?,
+        first_port,
+    })
 }
 
 /// The variables of this process that are text.
 fn process_variables() -> BTreeMap<String, String> {
-    std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())).collect()
+    std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .collect()
 }
 
 /// Removes the variables that do not apply to a command line from the grammar, because clap would refuse them like options. An
 /// empty one counts as not set, and a simulated cluster or an incident has no use for those that describe the user's own cluster.
 pub(super) fn without_unused_variables(grammar: clap::Command, args: &[OsString]) -> clap::Command {
-    let has_option = |name: &str| args.iter().any(|arg| arg.to_string_lossy().split('=').next() == Some(name));
+    let has_option =
+        |name: &str| args.iter().any(|arg| arg.to_string_lossy().split('=').next() == Some(name));
     let has_own_cluster = has_option("--sim") || has_option("--incident");
     let is_unused = |variable: &std::ffi::OsStr| {
         has_own_cluster && OWN_CLUSTER_VARIABLES.iter().any(|name| variable == *name)
             || std::env::var_os(variable).is_some_and(|value| value.is_empty())
     };
-    let clear = |option: clap::Arg| if option.get_env().is_some_and(is_unused) { option.env(None) } else { option };
+    let clear = |option: clap::Arg| {
+        if option.get_env().is_some_and(is_unused) { option.env(None) } else { option }
+    };
     grammar.mut_subcommands(|command| command.mut_args(clear))
 }
 
 /// The project of a compose file or of its folder, as a data folder records it.
-pub(super) fn identify_project(path: &Path, service: Option<String>) -> std::io::Result<ComposeProject> {
+pub(super) fn identify_project(
+    path: &Path,
+    service: Option<String>,
+) -> std::io::Result<ComposeProject> {
     let text = kafkarium_compose::read_project_text(path);
     Ok(ComposeProject::new(&kafkarium_compose::project_file(path)?, service, text.as_deref()))
 }
@@ -259,14 +276,28 @@ impl LiveClusterArgs {
             .extract_if(.., |setting| is_variable(setting))
             .map(|setting| (setting.key, setting.value))
             .collect();
-        let request =
-            ComposeRequest { paths: &self.compose, service: self.compose_service.as_deref(), environment, overrides };
+        let request = ComposeRequest {
+            paths: &self.compose,
+            service: self.compose_service.as_deref(),
+            environment,
+            overrides,
+        };
         let cluster = kafkarium_compose::read_cluster(&request).map_err(|error| match &error {
             // A missing file has an exit code of its own.
-            ComposeError::Io { path, .. } => input::open(path).err().unwrap_or_else(|| CliError::usage(&error)),
+            ComposeError::Io { path, .. } => {
+                input::open(path).err().unwrap_or_else(|| CliError::usage(&error))
+            }
             ComposeError::Invalid(_) => CliError::usage(&error),
         })?;
-        let ComposeCluster { settings, topics, registry, taken, controllers, left_out, other_service } = cluster;
+        let ComposeCluster {
+            settings,
+            topics,
+            registry,
+            taken,
+            controllers,
+            left_out,
+            other_service,
+        } = cluster;
         options.controllers_notice = controllers;
         options.topics = topics;
         options.registry = registry;
@@ -275,7 +306,9 @@ impl LiveClusterArgs {
 
         if options.data_location == DataDirLocation::Default {
             let file = kafkarium_compose::project_file(&self.compose[0])?;
-            if let ProjectFolder::Own(folder) = ProjectFolder::locate(&file, other_service.as_deref())? {
+            if let ProjectFolder::Own(folder) =
+                ProjectFolder::locate(&file, other_service.as_deref())?
+            {
                 options.notices.push(format!("its data folder is {}", folder.display()));
                 options.data_location = DataDirLocation::Folder(folder);
             }
@@ -289,7 +322,9 @@ impl LiveClusterArgs {
         let variables = process_variables();
         let mut options = self.own_options(demo_load);
         let imported = if self.compose.is_empty() {
-            options.warnings.extend(server_config::unused_variables_warning(&variables).filter(|_| !self.from_env));
+            options.warnings.extend(
+                server_config::unused_variables_warning(&variables).filter(|_| !self.from_env),
+            );
             self.import_settings(&variables, &mut options)?
         } else {
             self.import_compose(variables, &mut options)?
@@ -305,7 +340,9 @@ impl LiveClusterArgs {
         self.timing.apply(&mut options);
         let described_brokers = options.broker_ids.len();
         if described_brokers > 0 && described_brokers != usize::from(options.brokers) {
-            return Err(CliError::usage("the files of --config decide the number of brokers: leave out --brokers"));
+            return Err(CliError::usage(
+                "the files of --config decide the number of brokers: leave out --brokers",
+            ));
         }
 
         if self.plaintext_loopback {
@@ -335,7 +372,8 @@ impl LiveClusterArgs {
             None if self.ephemeral => Durability::Memory,
             None => Durability::Process,
         };
-        let (variables, lists): (Vec<_>, Vec<_>) = self.settings.iter().cloned().partition(is_variable);
+        let (variables, lists): (Vec<_>, Vec<_>) =
+            self.settings.iter().cloned().partition(is_variable);
         let settings = [variables, split_setting_lists(&lists)].concat();
         ClusterOptions {
             controllers: self.controllers,
@@ -346,7 +384,11 @@ impl LiveClusterArgs {
             listen: self.listen,
             advertise: self.advertise.clone(),
             advertised_listener: self.also_advertise.clone(),
-            listeners: self.secure.map(|port| ExtraListenerOptions::sasl_ssl(port, self.port)).into_iter().collect(),
+            listeners: self
+                .secure
+                .map(|port| ExtraListenerOptions::sasl_ssl(port, self.port))
+                .into_iter()
+                .collect(),
             is_secure: self.secure.is_some(),
             durability,
             settings,
@@ -367,7 +409,8 @@ mod tests {
 
     /// Parses options without the variables of the user who runs the tests, such as `KAFKARIUM_DATA`.
     fn parse(line: &[&str]) -> Result<LiveClusterArgs, clap::Error> {
-        let grammar = LiveClusterArgs::augment_args(clap::Command::new("test").no_binary_name(true));
+        let grammar =
+            LiveClusterArgs::augment_args(clap::Command::new("test").no_binary_name(true));
         let matches = grammar.mut_args(|arg| arg.env(None)).try_get_matches_from(line)?;
         LiveClusterArgs::from_arg_matches(&matches)
     }
@@ -378,15 +421,24 @@ mod tests {
 
     #[test]
     fn defaults_are_those_of_the_options() {
-        assert_eq!(options(&[]), Ok(ClusterOptions { is_broker_count_default: true, ..ClusterOptions::default() }));
+        assert_eq!(
+            options(&[]),
+            Ok(ClusterOptions { is_broker_count_default: true, ..ClusterOptions::default() })
+        );
     }
 
     #[test]
     fn ephemeral_defaults_to_memory() {
         let ephemeral = options(&["--ephemeral"]).expect("fine");
-        assert_eq!((ephemeral.data_location, ephemeral.durability), (DataDirLocation::Ephemeral, Durability::Memory));
+        assert_eq!(
+            (ephemeral.data_location, ephemeral.durability),
+            (DataDirLocation::Ephemeral, Durability::Memory)
+        );
         let files = options(&["--ephemeral", "--durability", "sync"]).expect("fine");
-        assert_eq!((files.data_location, files.durability), (DataDirLocation::Ephemeral, Durability::Sync));
+        assert_eq!(
+            (files.data_location, files.durability),
+            (DataDirLocation::Ephemeral, Durability::Sync)
+        );
     }
 
     #[test]
@@ -416,8 +468,14 @@ mod tests {
             options.settings.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["num.partitions=6", "log.retention.ms=1000"]
         );
-        assert_eq!((options.timing, options.memory_limit), (Timing::Kafka, Some(ByteSize(64 << 20))));
-        assert_eq!((options.speed.permille, options.advertised_host().as_str()), (500, "lab.example"));
+        assert_eq!(
+            (options.timing, options.memory_limit),
+            (Timing::Kafka, Some(ByteSize(64 << 20)))
+        );
+        assert_eq!(
+            (options.speed.permille, options.advertised_host().as_str()),
+            (500, "lab.example")
+        );
         assert_eq!(options.data_location, DataDirLocation::Folder(PathBuf::from("/x")));
         assert_eq!(options.racks.map(|racks| racks.to_string()).as_deref(), Some("a,b"));
         assert_eq!(options.log_dirs, Some(2));
@@ -429,7 +487,11 @@ mod tests {
 
     #[test]
     fn the_port_of_secure_follows_a_blank_or_an_equals_sign() {
-        for line in [&["--secure", "9192"][..], &["--secure=9192"], &["--port=8192", "--secure", "--ephemeral"]] {
+        for line in [
+            &["--secure", "9192"][..],
+            &["--secure=9192"],
+            &["--port=8192", "--secure", "--ephemeral"],
+        ] {
             assert_eq!(options(line).expect("fine").listeners[0].first_port, 9_192, "{line:?}");
         }
     }
@@ -439,10 +501,17 @@ mod tests {
         for (line, listen, advertised) in [
             (&["--listen=::1"][..], "::1", "::1"),
             (&["--listen=[::1]", "--advertise=[fd00::2]"], "::1", "fd00::2"),
-            (&["--listen=localhost", "--advertise=host.docker.internal"], "127.0.0.1", "host.docker.internal"),
+            (
+                &["--listen=localhost", "--advertise=host.docker.internal"],
+                "127.0.0.1",
+                "host.docker.internal",
+            ),
         ] {
             let options = options(line).expect("fine");
-            assert_eq!((options.listen.to_string().as_str(), options.advertised_host().as_str()), (listen, advertised));
+            assert_eq!(
+                (options.listen.to_string().as_str(), options.advertised_host().as_str()),
+                (listen, advertised)
+            );
         }
         for wrong in [
             "--listen=127.0.0.1:9092",
@@ -457,8 +526,14 @@ mod tests {
 
     #[test]
     fn contradictory_options_are_a_usage_error() {
-        for wrong in [&["--controllers=4"][..], &["--speed=2"], &["--memory-limit=1GiB"], &["--port=65535"]] {
-            assert_eq!(options(wrong).map_err(|failure| failure.status), Err(ExitStatus::Usage), "{wrong:?}");
+        for wrong in
+            [&["--controllers=4"][..], &["--speed=2"], &["--memory-limit=1GiB"], &["--port=65535"]]
+        {
+            assert_eq!(
+                options(wrong).map_err(|failure| failure.status),
+                Err(ExitStatus::Usage),
+                "{wrong:?}"
+            );
         }
     }
 }

@@ -64,7 +64,10 @@ impl ListenAddress {
             Some(("http", rest)) => (false, rest),
             _ => (false, text),
         };
-        Ok(ListenAddress { address: parse_socket_address(rest.trim_end_matches('/'), default_port)?, is_https })
+        Ok(ListenAddress {
+            address: parse_socket_address(rest.trim_end_matches('/'), default_port)?,
+            is_https,
+        })
     }
 }
 
@@ -80,25 +83,38 @@ fn parse_registry_address(text: &str) -> Result<ListenAddress, String> {
 fn parse_socket_address(text: &str, default_port: u16) -> Result<SocketAddr, String> {
     let here = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let port = |text: &str| text.parse::<u16>().ok();
-    let host = |text: &str| match text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text) {
+    let host = |text: &str| match text
+        .strip_prefix('[')
+        .and_then(|text| text.strip_suffix(']'))
+        .unwrap_or(text)
+    {
         "" | "localhost" => Some(here),
         "*" => Some(Ipv4Addr::UNSPECIFIED.into()),
         text => text.parse().ok(),
     };
-    let both = || text.rsplit_once(':').and_then(|(name, number)| Some(SocketAddr::new(host(name)?, port(number)?)));
+    let both = || {
+        text.rsplit_once(':')
+            .and_then(|(name, number)| Some(SocketAddr::new(host(name)?, port(number)?)))
+    };
     let only_port = port(text).map(|port| SocketAddr::new(here, port));
-    let found = only_port.or_else(|| host(text).map(|host| SocketAddr::new(host, default_port))).or_else(both);
+    let found = only_port
+        .or_else(|| host(text).map(|host| SocketAddr::new(host, default_port)))
+        .or_else(both);
     found.ok_or_else(|| {
         format!("write an address of this machine, as 127.0.0.1:{default_port}, or only a port; what is no address has to stand before the option")
     })
 }
 
 /// Fails if an address other than loopback has no token.
-fn require_token_unless_loopback(address: SocketAddr, token: Option<&Secret>) -> Result<(), CliError> {
+fn require_token_unless_loopback(
+    address: SocketAddr,
+    token: Option<&Secret>,
+) -> Result<(), CliError> {
     if token.is_some() || address.ip().is_loopback() {
         return Ok(());
     }
-    let reason = format!("other machines reach {address}: give a --http-token, or listen on 127.0.0.1");
+    let reason =
+        format!("other machines reach {address}: give a --http-token, or listen on 127.0.0.1");
     Err(CliError::usage(reason))
 }
 
@@ -141,7 +157,11 @@ impl HttpArgs {
     }
 
     /// Binds the address of an option; all servers share the token.
-    fn bind_listener(&self, address: ListenAddress, option: &str) -> Result<HttpListener, CliError> {
+    fn bind_listener(
+        &self,
+        address: ListenAddress,
+        option: &str,
+    ) -> Result<HttpListener, CliError> {
         let ListenAddress { address, is_https } = address;
         let token = self.token();
         require_token_unless_loopback(address, token.as_ref())?;
@@ -157,10 +177,15 @@ impl HttpArgs {
                     .map(|process| format!(" by {process}"))
                     .unwrap_or_default();
                 let free = SocketAddr::new(address.ip(), 0);
-                let reason = format!("port {} is in use{owner}; `{option} {free}` takes a free one", address.port());
+                let reason = format!(
+                    "port {} is in use{owner}; `{option} {free}` takes a free one",
+                    address.port()
+                );
                 Err(CliError::new(ExitStatus::PortInUse, reason))
             }
-            Err(error) => Err(CliError::new(ExitStatus::Io, format!("{option} {address}: {error}"))),
+            Err(error) => {
+                Err(CliError::new(ExitStatus::Io, format!("{option} {address}: {error}")))
+            }
         }
     }
 }
@@ -175,10 +200,19 @@ impl RegistryServerArgs {
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub(crate) fn bind(&self, http: &HttpArgs, imported_port: Option<u16>) -> Result<Option<HttpListener>, CliError> {
-        let imported =
-            imported_port.map(|port| ListenAddress { address: (Ipv4Addr::LOCALHOST, port).into(), is_https: false });
-        self.schema_registry.or(imported).map(|address| http.bind_listener(address, "--schema-registry")).transpose()
+    pub(crate) fn bind(
+        &self,
+        http: &HttpArgs,
+        imported_port: Option<u16>,
+    ) -> Result<Option<HttpListener>, CliError> {
+        let imported = imported_port.map(|port| ListenAddress {
+            address: (Ipv4Addr::LOCALHOST, port).into(),
+            is_https: false,
+        });
+        self.schema_registry
+            .or(imported)
+            .map(|address| http.bind_listener(address, "--schema-registry"))
+            .transpose()
     }
 }
 
@@ -187,7 +221,10 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the address begins with `https://`, or the operating system gives no thread.
-    pub(crate) fn serve_without_tls(self, api: Arc<dyn ClusterApi>) -> Result<HttpServer, CliError> {
+    pub(crate) fn serve_without_tls(
+        self,
+        api: Arc<dyn ClusterApi>,
+    ) -> Result<HttpServer, CliError> {
         self.resolve_tls_config(None)?;
         HttpServer::start(self.listener, None, self.token.as_ref(), api).map_err(CliError::from)
     }
@@ -198,11 +235,15 @@ impl HttpListener {
     /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
     pub(crate) fn serve_live_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let tls = self.resolve_tls_config(Some(cluster))?.map(|https| https.config);
-        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api_with_recording()).map_err(CliError::from)
+        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api_with_recording())
+            .map_err(CliError::from)
     }
 
     /// TLS, if the address asks for it.
-    fn resolve_tls_config(&self, cluster: Option<&LiveCluster>) -> Result<Option<HttpsConfig>, CliError> {
+    fn resolve_tls_config(
+        &self,
+        cluster: Option<&LiveCluster>,
+    ) -> Result<Option<HttpsConfig>, CliError> {
         if !self.is_https {
             return Ok(None);
         }
@@ -215,11 +256,19 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub(crate) fn serve_registry(self, cluster: &LiveCluster) -> Result<(HttpServer, Arc<SchemaRegistry>), CliError> {
+    pub(crate) fn serve_registry(
+        self,
+        cluster: &LiveCluster,
+    ) -> Result<(HttpServer, Arc<SchemaRegistry>), CliError> {
         let registry = cluster.open_schema_registry()?;
         let https = self.resolve_tls_config(Some(cluster))?;
         let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();
-        let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), Arc::clone(&registry))?;
+        let server = HttpServer::start_registry(
+            self.listener,
+            tls,
+            self.token.as_ref(),
+            Arc::clone(&registry),
+        )?;
         let authorization = self.token.as_ref().map(SchemaRegistryClientConfig::bearer_auth_header);
         let config = SchemaRegistryClientConfig { url: server.url(), authorization, trusted_cas };
         cluster.use_schema_registry(config).map_err(CliError::internal)?;
@@ -249,8 +298,10 @@ mod tests {
                 ListenAddress { address: expected.parse().expect(expected), is_https: false }
             );
         }
-        let read =
-            |text: &str| parse_registry_address(text).map(|address| (address.address.to_string(), address.is_https));
+        let read = |text: &str| {
+            parse_registry_address(text)
+                .map(|address| (address.address.to_string(), address.is_https))
+        };
         assert_eq!(read(""), Ok(("127.0.0.1:8081".to_owned(), false)));
         assert_eq!(read("https://"), Ok(("127.0.0.1:8081".to_owned(), true)));
         assert_eq!(read("https://localhost:0/"), Ok(("127.0.0.1:0".to_owned(), true)));
@@ -269,8 +320,10 @@ mod tests {
         ));
         assert_eq!(require_token_unless_loopback(everywhere, Some(&token)), Ok(()));
         assert_eq!(require_token_unless_loopback(([127, 0, 0, 1], 9308).into(), None), Ok(()));
-        let args =
-            HttpArgs { http: Some(ListenAddress { address: everywhere, is_https: false }), http_token: Some(token) };
+        let args = HttpArgs {
+            http: Some(ListenAddress { address: everywhere, is_https: false }),
+            http_token: Some(token),
+        };
         assert!(!format!("{args:?}").contains("hunter2"));
         assert!(
             short_token_warning(&Secret::from("x"))

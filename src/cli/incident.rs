@@ -11,13 +11,16 @@ use kafkarium_command::{Command, Reply, RunCommandDuration, parse_line};
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::LiveCluster;
 use kafkarium_player::{
-    ClassIncident, IncidentPlayer, LiveLessonHost, build_interactive_sim, lesson_racks, new_incident_seed,
+    ClassIncident, IncidentPlayer, LiveLessonHost, build_interactive_sim, lesson_racks,
+    new_incident_seed,
 };
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_tui::plain::incident::{IncidentLine, IncidentPrinter};
 use kafkarium_tui::plain::lesson::format_lesson_part;
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
-use kafkarium_view::{ConsoleBackend, ExplanationSubject, LessonReaderAction, LessonState, LessonView, ViewRequest};
+use kafkarium_view::{
+    ConsoleBackend, ExplanationSubject, LessonReaderAction, LessonState, LessonView, ViewRequest,
+};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -26,8 +29,7 @@ use std::time::Duration;
 /// The cluster time that passes after each line.
 const LINE_TIME: Duration = Duration::from_secs(1);
 const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(100);
-const INSTRUCTIONS: &str =
-    "Type a command such as `status`, `broker metrics` or `run 10s`, an answer, `hint`, `check` or `restart`.";
+const INSTRUCTIONS: &str = "Type a command such as `status`, `broker metrics` or `run 10s`, an answer, `hint`, `check` or `restart`.";
 
 /// An incident with this seed, or with a new one. A lesson stays as it is.
 ///
@@ -36,7 +38,8 @@ const INSTRUCTIONS: &str =
 pub(crate) fn with_seed(lesson: Lesson, seed: Option<u64>) -> Result<Lesson, CliError> {
     match (&lesson.incident, seed) {
         (Some(_), seed) => {
-            kafkarium_lessons::reseed_incident(&lesson, seed.unwrap_or_else(new_incident_seed)).map_err(CliError::usage)
+            kafkarium_lessons::reseed_incident(&lesson, seed.unwrap_or_else(new_incident_seed))
+                .map_err(CliError::usage)
         }
         (None, None) => Ok(lesson),
         (None, Some(seed)) => Err(CliError::usage(format!(
@@ -56,8 +59,9 @@ pub(crate) fn play_in_line_mode(incident: Lesson) -> CliResult {
     let mut view = print_page(&mut sim, &mut printer)?;
     output::print_text(INSTRUCTIONS)?;
     while view.conceals_cause() {
-        let line = input::read_stdin_line()?
-            .ok_or_else(|| CliError::failed("the input has ended, and the incident is not solved"))?;
+        let line = input::read_stdin_line()?.ok_or_else(|| {
+            CliError::failed("the input has ended, and the incident is not solved")
+        })?;
         match IncidentLine::parse(line.trim(), &view) {
             IncidentLine::Actions(actions) => {
                 for action in &actions {
@@ -69,7 +73,9 @@ pub(crate) fn play_in_line_mode(incident: Lesson) -> CliResult {
                 }
             }
             IncidentLine::Message(text) => output::print_text(text)?,
-            IncidentLine::Other if ["", "help"].contains(&line.trim()) => output::print_text(INSTRUCTIONS)?,
+            IncidentLine::Other if ["", "help"].contains(&line.trim()) => {
+                output::print_text(INSTRUCTIONS)?
+            }
             IncidentLine::Other => run_command(&mut sim, line.trim())?,
         }
         view = print_page(&mut sim, &mut printer)?;
@@ -78,7 +84,10 @@ pub(crate) fn play_in_line_mode(incident: Lesson) -> CliResult {
 }
 
 /// Prints what is new on the page, and returns the page.
-fn print_page(sim: &mut InteractiveSim, printer: &mut IncidentPrinter) -> Result<LessonView, CliError> {
+fn print_page(
+    sim: &mut InteractiveSim,
+    printer: &mut IncidentPrinter,
+) -> Result<LessonView, CliError> {
     let view = sim.lesson_view().expect("the simulation has an incident");
     if let LessonState::Broken(reason) = view.state {
         return Err(CliError::failed(reason));
@@ -88,7 +97,8 @@ fn print_page(sim: &mut InteractiveSim, printer: &mut IncidentPrinter) -> Result
 }
 
 fn run_command(sim: &mut InteractiveSim, line: &str) -> CliResult {
-    let reply = parse_line(line).map_or_else(|error| Reply::failed(error.to_string()), |command| sim.execute(command));
+    let reply = parse_line(line)
+        .map_or_else(|error| Reply::failed(error.to_string()), |command| sim.execute(command));
     sim.execute(Command::Run { far: RunCommandDuration::For(LINE_TIME) });
     sim.execute(Command::Run { far: RunCommandDuration::Unlimited });
     let (Reply::Done { text, .. } | Reply::Failed { reason: text, .. }) = reply;
@@ -99,7 +109,10 @@ fn run_command(sim: &mut InteractiveSim, line: &str) -> CliResult {
 fn print_explanation(sim: &mut InteractiveSim, focus: &LessonFocus) -> CliResult {
     sim.handle_lesson_action(&LessonReaderAction::Replay);
     sim.handle_lesson_action(&LessonReaderAction::Next);
-    let view = sim.view(&ViewRequest { explain: Some(ExplanationSubject::for_focus(focus)), ..ViewRequest::default() });
+    let view = sim.view(&ViewRequest {
+        explain: Some(ExplanationSubject::for_focus(focus)),
+        ..ViewRequest::default()
+    });
     let Some(explanation) = &view.explanation else { return Ok(()) };
     output::print_text(&explanation.question)?;
     explanation.steps.iter().try_for_each(|step| output::print_text(&format!("  {}", step.text)))
@@ -120,13 +133,18 @@ impl ClassArgs {
         let Some(name) = &self.incident else { return Ok(None) };
         match play::find_lesson(name)? {
             lesson if lesson.incident.is_some() => Ok(Some(Arc::new(with_seed(lesson, seed)?))),
-            _ => Err(CliError::usage(format!("{name} is a lesson: `kafkarium lessons` lists the incidents"))),
+            _ => Err(CliError::usage(format!(
+                "{name} is a lesson: `kafkarium lessons` lists the incidents"
+            ))),
         }
     }
 }
 
 /// The options of the cluster that an incident needs.
-pub(crate) fn cluster_options(host: &LiveClusterArgs, incident: &Lesson) -> Result<ClusterOptions, CliError> {
+pub(crate) fn cluster_options(
+    host: &LiveClusterArgs,
+    incident: &Lesson,
+) -> Result<ClusterOptions, CliError> {
     let host = LiveClusterArgs {
         brokers: Some(incident.brokers),
         dedicated_controllers: Some(incident.dedicated_controllers),
@@ -178,8 +196,11 @@ pub(crate) fn start_on_live_cluster(
 
 /// Prints the symptom, and how the class and the teacher continue, for a cluster without a console.
 pub(crate) fn announce(incident: &Lesson, cluster: &LiveCluster) {
-    let symptom = incident.scenes[0].paragraphs().map(|text| format_lesson_part(&ShownLessonPart::Text(text.clone())));
-    let name = if kafkarium_lessons::is_builtin(incident) { &incident.name } else { &incident.file };
+    let symptom = incident.scenes[0]
+        .paragraphs()
+        .map(|text| format_lesson_part(&ShownLessonPart::Text(text.clone())));
+    let name =
+        if kafkarium_lessons::is_builtin(incident) { &incident.name } else { &incident.file };
     let seed = incident.seed;
     output::print_notice(&format!(
         "\n{}\n\n{}\nThe class attaches with `kafkarium attach -b {}`.\n\

@@ -94,7 +94,8 @@ impl InitFile {
     /// If it cannot be read, or the first line that is no command.
     pub(crate) fn read(path: &Path) -> Result<InitFile, CliError> {
         let commands = parse_commands(&input::read_text_file(path, FileSizeLimit::COMMANDS)?.text);
-        let commands = commands.map_err(|reason| CliError::usage(format!("{}, {reason}", path.display())))?;
+        let commands =
+            commands.map_err(|reason| CliError::usage(format!("{}, {reason}", path.display())))?;
         Ok(InitFile { path: path.to_owned(), commands })
     }
 
@@ -102,11 +103,19 @@ impl InitFile {
     ///
     /// # Errors
     /// The line of the command that has failed, with its exit code and its message.
-    pub(crate) fn run(&self, target: &InitTarget, cluster: &LiveCluster, shutdown: &AtomicBool) -> CliResult {
+    pub(crate) fn run(
+        &self,
+        target: &InitTarget,
+        cluster: &LiveCluster,
+        shutdown: &AtomicBool,
+    ) -> CliResult {
         let done_path = target.data_folder.join(DONE_FILE);
         let failed = |error| CliError::at_path(ExitStatus::Io, &done_path, error);
-        let stored =
-            if target.keeps_data { durable_file::read_json_or_backup(&done_path).map_err(failed)? } else { None };
+        let stored = if target.keeps_data {
+            durable_file::read_json_or_backup(&done_path).map_err(failed)?
+        } else {
+            None
+        };
         let mut done: InitProgress = stored.unwrap_or_default();
         let save = |done: &InitProgress| match target.keeps_data {
             true => durable_file::write_json_with_backup(&done_path, done).map_err(failed),
@@ -114,8 +123,9 @@ impl InitFile {
         };
         let before = done.clone();
         let checksums: Vec<_> = self.commands.iter().map(InitCommand::checksums).collect();
-        let states =
-            done.reconcile(&checksums, |index| self.has_written(&self.commands[index], target, cluster, shutdown));
+        let states = done.reconcile(&checksums, |index| {
+            self.has_written(&self.commands[index], target, cluster, shutdown)
+        });
         if shutdown.load(Ordering::Acquire) {
             return Ok(());
         }
@@ -143,17 +153,22 @@ impl InitFile {
                     || self.run_command(command, target, cluster, shutdown),
                 ),
             };
-            let Some((code, printed)) = ended.map_err(|error| CliError::internal(format!("{location}: {error}")))?
+            let Some((code, printed)) =
+                ended.map_err(|error| CliError::internal(format!("{location}: {error}")))?
             else {
                 return Ok(());
             };
-            let is_result = |line: &&str| !line.starts_with(CLUSTER_NOTICE) && !line.starts_with(WAIT_NOTICE);
+            let is_result =
+                |line: &&str| !line.starts_with(CLUSTER_NOTICE) && !line.starts_with(WAIT_NOTICE);
             let printed = printed.lines().filter(is_result).collect::<Vec<_>>().join("\n");
             let printed = printed.trim().trim_start_matches("kafkarium: ");
             if code != ExitStatus::Done {
                 return Err(CliError::new(code, format!("{location}: {printed}")));
             }
-            output::print_notice(&format!("kafkarium: {location}: {}", printed.lines().next().unwrap_or("done")));
+            output::print_notice(&format!(
+                "kafkarium: {location}: {}",
+                printed.lines().next().unwrap_or("done")
+            ));
             done.push(command.checksums());
             save(&done)?;
         }
@@ -169,10 +184,13 @@ impl InitFile {
         shutdown: &AtomicBool,
     ) -> bool {
         let CliCommand::Produce(produce) = &command.parsed else { return false };
-        let args = ["consume", &produce.topic, "--max", SEARCHED_RECORDS].map(str::to_owned).to_vec();
+        let args =
+            ["consume", &produce.topic, "--max", SEARCHED_RECORDS].map(str::to_owned).to_vec();
         let Ok(Cli { verb: parsed }) = parse_command(&args) else { return false };
         let consume = InitCommand { line: command.line, args, input: String::new(), parsed };
-        let Ok(Some((_, values))) = self.run_command(&consume, target, cluster, shutdown) else { return false };
+        let Ok(Some((_, values))) = self.run_command(&consume, target, cluster, shutdown) else {
+            return false;
+        };
         command.input.lines().all(|line| values.lines().any(|value| value == line))
     }
 
@@ -190,7 +208,9 @@ impl InitFile {
         stdin.write_all(command.input.as_bytes())?;
         stdin.rewind()?;
         let mut process = Command::new(own_program()?);
-        process.args(&command.args).current_dir(std::path::absolute(&self.path)?.parent().unwrap_or(Path::new("/")));
+        process
+            .args(&command.args)
+            .current_dir(std::path::absolute(&self.path)?.parent().unwrap_or(Path::new("/")));
         process.stdin(stdin).stdout(Stdio::from(printed.try_clone()?)).stderr(printed.try_clone()?);
         target.export(&mut process);
         if matches!(command.parsed, CliCommand::Ctl(_)) {
@@ -212,13 +232,17 @@ impl InitFile {
         printed.rewind()?;
         printed.take(1 << 16).read_to_end(&mut text)?;
         let code = status.code().and_then(|code| u8::try_from(code).ok());
-        Ok(Some((code.map_or(ExitStatus::Failed, ExitStatus::from_code), String::from_utf8_lossy(&text).into_owned())))
+        Ok(Some((
+            code.map_or(ExitStatus::Failed, ExitStatus::from_code),
+            String::from_utf8_lossy(&text).into_owned(),
+        )))
     }
 }
 
 /// The file of this program. Linux finds it in `/proc`, which a `chroot` may lack.
 fn own_program() -> io::Result<PathBuf> {
-    std::env::current_exe().or_else(|error| std::env::args_os().next().map_or(Err(error), std::fs::canonicalize))
+    std::env::current_exe()
+        .or_else(|error| std::env::args_os().next().map_or(Err(error), std::fs::canonicalize))
 }
 
 impl InitTarget {
@@ -231,20 +255,32 @@ impl InitTarget {
         Some(match kafkarium_admin::find_topic_difference(create, &mut transport).ok()? {
             None => (ExitStatus::Done, format!("{name} exists already")),
             Some(difference) => {
-                let remedy = "change the line, or start without --init and alter or delete the topic";
-                (ExitStatus::Failed, format!("{name} already exists, and has {difference}: {remedy}"))
+                let remedy =
+                    "change the line, or start without --init and alter or delete the topic";
+                (
+                    ExitStatus::Failed,
+                    format!("{name} already exists, and has {difference}: {remedy}"),
+                )
             }
         })
     }
 
     /// Sets the variables by which a command finds the cluster.
     fn export(&self, process: &mut Command) {
-        process.env("KAFKARIUM_BOOTSTRAP", &self.bootstrap_servers).env("KAFKARIUM_SOCKET", &self.socket);
-        let Some((scheme, address)) = self.registry_url.as_deref().and_then(|url| url.split_once("://")) else {
+        process
+            .env("KAFKARIUM_BOOTSTRAP", &self.bootstrap_servers)
+            .env("KAFKARIUM_SOCKET", &self.socket);
+        let Some((scheme, address)) =
+            self.registry_url.as_deref().and_then(|url| url.split_once("://"))
+        else {
             return;
         };
-        let login = self.registry_token.as_ref().map(|token| format!("kafkarium:{}@", token.reveal()));
-        process.env("KAFKARIUM_SCHEMA_REGISTRY", format!("{scheme}://{}{address}", login.unwrap_or_default()));
+        let login =
+            self.registry_token.as_ref().map(|token| format!("kafkarium:{}@", token.reveal()));
+        process.env(
+            "KAFKARIUM_SCHEMA_REGISTRY",
+            format!("{scheme}://{}{address}", login.unwrap_or_default()),
+        );
         if scheme == "https" {
             process.env("SSL_CERT_FILE", self.data_folder.join("secure").join(CA_FILE));
         }
@@ -261,14 +297,17 @@ fn parse_commands(text: &str) -> Result<Vec<InitCommand>, String> {
             whole.pop();
             whole.push_str(lines.next().map_or("", |(_, next)| next));
         }
-        let mut args = kafkarium_command::split_words(&whole).map_err(|error| invalid(error.to_string()))?;
+        let mut args =
+            kafkarium_command::split_words(&whole).map_err(|error| invalid(error.to_string()))?;
         if args.first().is_some_and(|first| first == "kafkarium") {
             args.remove(0);
         }
         let mut input = String::new();
         if let Some(end) = take_input_marker(&mut args) {
             let missing = || invalid(format!("its input has no line {end} at its end"));
-            while let Some((_, text)) = Some(lines.next().ok_or_else(missing)?).filter(|(_, text)| text.trim() != end) {
+            while let Some((_, text)) =
+                Some(lines.next().ok_or_else(missing)?).filter(|(_, text)| text.trim() != end)
+            {
                 input.extend([text, "\n"]);
             }
         }
@@ -294,17 +333,23 @@ fn take_input_marker(args: &mut Vec<String>) -> Option<String> {
 fn parse_command(args: &[String]) -> Result<Cli, String> {
     let grammar = super::build_clap_command();
     let verb = habits::with_command_first(args.to_vec()).remove(0);
-    let command = grammar.find_subcommand(&verb).or_else(|| grammar.find_subcommand("ctl")?.find_subcommand(&verb));
+    let command = grammar
+        .find_subcommand(&verb)
+        .or_else(|| grammar.find_subcommand("ctl")?.find_subcommand(&verb));
     if command.is_none_or(|command| REFUSED_COMMANDS.contains(&command.get_name())) {
         // The line may be a password below a command without `<<`.
-        let reason = "write one of the commands for a running cluster, such as topics, produce or kill";
+        let reason =
+            "write one of the commands for a running cluster, such as topics, produce or kill";
         return Err(format!("{reason}; the input of a command follows `<<END`"));
     }
-    let line: Vec<OsString> =
-        std::iter::once("kafkarium").chain(args.iter().map(String::as_str)).map(Into::into).collect();
+    let line: Vec<OsString> = std::iter::once("kafkarium")
+        .chain(args.iter().map(String::as_str))
+        .map(Into::into)
+        .collect();
     super::parse(&line).map_err(|error| {
         let rendered = error.render().to_string();
-        let first_paragraph = rendered.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
+        let first_paragraph =
+            rendered.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
         first_paragraph.split_whitespace().collect::<Vec<_>>().join(" ")
     })
 }
@@ -317,9 +362,13 @@ mod tests {
     fn commands_have_quotes_comments_continued_lines_and_input() {
         let text = "# The shop \\\n\nkafkarium topics create orders \\\n  --partitions 3 # keys\nproduce 'a b' << END\n# one\n\n END\nstatus";
         let commands = parse_commands(text).expect("valid");
-        let read: Vec<_> = commands.iter().map(|one| (one.line, one.args.join("|"), one.input.as_str())).collect();
-        let expected =
-            [(3, "topics|create|orders|--partitions|3", ""), (5, "produce|a b", "# one\n\n"), (9, "status", "")];
+        let read: Vec<_> =
+            commands.iter().map(|one| (one.line, one.args.join("|"), one.input.as_str())).collect();
+        let expected = [
+            (3, "topics|create|orders|--partitions|3", ""),
+            (5, "produce|a b", "# one\n\n"),
+            (9, "status", ""),
+        ];
         assert_eq!(read, expected.map(|(line, args, input)| (line, args.to_owned(), input)));
     }
 
@@ -329,7 +378,10 @@ mod tests {
             ("users add ann\nhunter2", "line 2: write one of the commands"),
             ("serve", "line 1: write one of the commands"),
             ("users add ann <<END\nhunter2", "line 1: its input has no line END at its end"),
-            ("status\ntopics create", "line 2: the following required arguments were not provided: <"),
+            (
+                "status\ntopics create",
+                "line 2: the following required arguments were not provided: <",
+            ),
             ("produce 'orders", "line 1: a quote is not closed"),
         ] {
             let reason = parse_commands(text).map(drop).expect_err(text);

@@ -56,7 +56,8 @@ impl InitProgress {
         let mut by_args: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
         for (index, command) in commands.iter().enumerate() {
             let is_same = |entry: &usize| {
-                self.checksums[*entry] == command.args && self.inputs.get(entry) == Some(&command.input)
+                self.checksums[*entry] == command.args
+                    && self.inputs.get(entry) == Some(&command.input)
             };
             match unmatched.iter().copied().find(is_same) {
                 Some(entry) => {
@@ -67,12 +68,14 @@ impl InitProgress {
             }
         }
         for (args, mut candidates) in by_args {
-            let may_match = |entry: &usize| self.checksums[*entry] == args && !self.removed.contains(entry);
+            let may_match =
+                |entry: &usize| self.checksums[*entry] == args && !self.removed.contains(entry);
             let entries: Vec<usize> = unmatched.iter().copied().filter(may_match).collect();
             let differ = candidates.iter().any(|index| commands[*index] != commands[candidates[0]]);
             let mut is_ambiguous = false;
             if differ && (1..candidates.len()).contains(&entries.len()) {
-                let proven: Vec<usize> = candidates.iter().copied().filter(|index| has_effect(*index)).collect();
+                let proven: Vec<usize> =
+                    candidates.iter().copied().filter(|index| has_effect(*index)).collect();
                 is_ambiguous = proven.len() != entries.len();
                 if !is_ambiguous {
                     candidates = proven;
@@ -89,7 +92,8 @@ impl InitProgress {
             }
         }
         // An entry without an input can match only by its arguments.
-        self.removed = unmatched.into_iter().filter(|entry| self.inputs.contains_key(entry)).collect();
+        self.removed =
+            unmatched.into_iter().filter(|entry| self.inputs.contains_key(entry)).collect();
         states
     }
 }
@@ -103,9 +107,12 @@ mod tests {
         let mut progress: InitProgress = serde_json::from_str(stored).expect("JSON");
         let mut ran = String::new();
         for file in files {
-            let commands: Vec<_> =
-                file.bytes().map(|input| CommandChecksums { args: 7, input: input.into() }).collect();
-            let states = progress.reconcile(&commands, |index| in_topic.contains(&file[index..=index]));
+            let commands: Vec<_> = file
+                .bytes()
+                .map(|input| CommandChecksums { args: 7, input: input.into() })
+                .collect();
+            let states =
+                progress.reconcile(&commands, |index| in_topic.contains(&file[index..=index]));
             for index in (0..file.len()).filter(|index| states[*index] == CommandState::New) {
                 progress.push(commands[index]);
                 ran.push_str(&file[index..=index]);
@@ -118,7 +125,11 @@ mod tests {
     fn each_block_runs_once_wherever_it_is_added() {
         assert_eq!(run("{}", "", &["a", "ba", "bca", "abc", "abca"]), "abca");
         assert_eq!(run("{}", "", &["a", "b", "cb"]), "ac", "an edit does not run");
-        assert_eq!(run("{}", "", &["ab", "b", "bc", "abc"]), "abc", "a removed block hides no new one");
+        assert_eq!(
+            run("{}", "", &["ab", "b", "bc", "abc"]),
+            "abc",
+            "a removed block hides no new one"
+        );
     }
 
     #[test]

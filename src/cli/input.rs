@@ -23,7 +23,11 @@ const LINE_BYTES_MAX: usize = 16 << 20;
 /// If it is not there, or cannot be read.
 pub(crate) fn open(path: &Path) -> Result<File, CliError> {
     File::open(path).map_err(|error| {
-        let exit = if error.kind() == io::ErrorKind::NotFound { ExitStatus::NoInput } else { ExitStatus::Io };
+        let exit = if error.kind() == io::ErrorKind::NotFound {
+            ExitStatus::NoInput
+        } else {
+            ExitStatus::Io
+        };
         CliError::at_path(exit, path, error)
     })
 }
@@ -99,7 +103,8 @@ pub(crate) fn is_in_background() -> bool {
 pub(crate) fn read_text_file(path: &Path, limit: FileSizeLimit) -> Result<TextFile, CliError> {
     let mut input = BomDecodingReader::new(open(path)?);
     let bytes = read_whole(&mut input, limit).map_err(|error| read_error(path, &error))?;
-    TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
+    TextFile::from_bytes(bytes, input.encoding())
+        .map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 
 /// Reads the text on standard input to its end.
@@ -113,7 +118,11 @@ pub(crate) fn read_stdin_text(limit: FileSizeLimit) -> Result<String, CliError> 
 
 /// The error for an input that cannot be read to its end. One that is too large was probably named by mistake.
 pub(crate) fn read_error(path: &Path, error: &io::Error) -> CliError {
-    let exit = if error.kind() == io::ErrorKind::FileTooLarge { ExitStatus::Usage } else { ExitStatus::Io };
+    let exit = if error.kind() == io::ErrorKind::FileTooLarge {
+        ExitStatus::Usage
+    } else {
+        ExitStatus::Io
+    };
     CliError::at_path(exit, path, error)
 }
 
@@ -137,15 +146,20 @@ mod tests {
             utf16("\u{FEFF}a\r\nb\r\n", u16::to_le_bytes),
         ] {
             std::fs::write(&path, &saved).expect("written");
-            let file =
-                read_text_file(&path, FileSizeLimit::COMMANDS).unwrap_or_else(|failure| panic!("{}", failure.reason));
+            let file = read_text_file(&path, FileSizeLimit::COMMANDS)
+                .unwrap_or_else(|failure| panic!("{}", failure.reason));
             assert_eq!((file.text.as_str(), file.encode_text("a\nb\n")), ("a\nb\n", saved));
         }
         std::fs::write(&path, b"caf\xC3\xA9\ncaf\xE9\n").expect("written");
-        let failure = read_text_file(&path, FileSizeLimit::COMMANDS).expect_err("half of it is Latin-1");
-        assert!(failure.reason.ends_with("page: line 2 is not UTF-8 text: save the file as UTF-8"), "{failure:?}");
+        let failure =
+            read_text_file(&path, FileSizeLimit::COMMANDS).expect_err("half of it is Latin-1");
+        assert!(
+            failure.reason.ends_with("page: line 2 is not UTF-8 text: save the file as UTF-8"),
+            "{failure:?}"
+        );
         assert_eq!(
-            read_text_file(&folder.path().join("none"), FileSizeLimit::COMMANDS).map_err(|failure| failure.status),
+            read_text_file(&folder.path().join("none"), FileSizeLimit::COMMANDS)
+                .map_err(|failure| failure.status),
             Err(ExitStatus::NoInput)
         );
     }

@@ -75,10 +75,17 @@ fn format_lessons() -> String {
     let width = lessons().iter().map(|lesson| lesson.name.len()).max().unwrap_or(0);
     for level in LessonAudience::ALL {
         let of_level = lessons().iter().filter(|lesson| lesson.level == Some(level));
-        let minutes: usize = of_level.clone().map(|lesson| kafkarium_lessons::duration_minutes(lesson)).sum();
-        writeln!(text, "For {}, {minutes} minutes in all:", level.name()).expect("a string takes everything");
+        let minutes: usize =
+            of_level.clone().map(|lesson| kafkarium_lessons::duration_minutes(lesson)).sum();
+        writeln!(text, "For {}, {minutes} minutes in all:", level.name())
+            .expect("a string takes everything");
         let describe = |lesson: &Lesson| {
-            format!("{:>2} min  {}: {}", kafkarium_lessons::duration_minutes(lesson), lesson.title, lesson.teaches)
+            format!(
+                "{:>2} min  {}: {}",
+                kafkarium_lessons::duration_minutes(lesson),
+                lesson.title,
+                lesson.teaches
+            )
         };
         let rows = of_level.map(|lesson| (lesson.name.as_str(), describe(lesson)));
         text.push_str(&format_definition_list(rows, width, "min  ".len() + 3));
@@ -92,7 +99,8 @@ fn format_lessons() -> String {
 }
 
 fn format_glossary() -> String {
-    let rows = GLOSSARY.iter().map(|term| (term.name, format!("{} [{}]", term.sentence, term.lesson)));
+    let rows =
+        GLOSSARY.iter().map(|term| (term.name, format!("{} [{}]", term.sentence, term.lesson)));
     let width = GLOSSARY.iter().map(|term| term.name.len()).max().unwrap_or(0);
     format!(
         "{}\n`kafkarium play NAME` plays the lesson that explains a term. Its name is in brackets.",
@@ -102,7 +110,9 @@ fn format_glossary() -> String {
 
 /// A course, with the start time of each part.
 fn format_course(course: &Course) -> String {
-    let mut text = String::from("`kafkarium play NAME --present` shows a lesson to a class, and `#` counts hands.\n");
+    let mut text = String::from(
+        "`kafkarium play NAME --present` shows a lesson to a class, and `#` counts hands.\n",
+    );
     let mut at = 0;
     let options = wrapping_options("        ");
     for item in course.items {
@@ -112,7 +122,8 @@ fn format_course(course: &Course) -> String {
             (CourseItemKind::Other(what), _) => vec![(*what).to_owned()],
             (CourseItemKind::Lesson { .. }, None) => Vec::new(),
             (CourseItemKind::Lesson { name, .. }, Some((lesson, question, usual))) => {
-                let right = question.choices.iter().find(|choice| choice.is_right).expect("one is right");
+                let right =
+                    question.choices.iter().find(|choice| choice.is_right).expect("one is right");
                 vec![
                     format!("{name}: {}", lesson.title),
                     format!("Ask: {}", question.text),
@@ -121,7 +132,10 @@ fn format_course(course: &Course) -> String {
                         question.choices[usual].text, question.choices[usual].explanation
                     ),
                     format!("The right answer: {}. {}", right.text, right.explanation),
-                    format!("To take home: {}", kafkarium_lessons::takeaway(lesson).unwrap_or_default()),
+                    format!(
+                        "To take home: {}",
+                        kafkarium_lessons::takeaway(lesson).unwrap_or_default()
+                    ),
                 ]
             }
         };
@@ -145,7 +159,9 @@ fn item_to_json(item: &CourseItem) -> Value {
             "remember": kafkarium_lessons::takeaway(lesson),
         }),
         (CourseItemKind::Other(what), _) => json!({ "minutes": item.minutes, "title": what }),
-        (CourseItemKind::Lesson { name, .. }, None) => json!({ "minutes": item.minutes, "lesson": name }),
+        (CourseItemKind::Lesson { name, .. }, None) => {
+            json!({ "minutes": item.minutes, "lesson": name })
+        }
     }
 }
 
@@ -165,8 +181,10 @@ fn format_definition_list<'a>(
     hanging_indent: usize,
 ) -> String {
     let indent = " ".repeat(width + 2 + hanging_indent);
-    rows.map(|(name, text)| textwrap::fill(&format!("{name:width$}  {text}"), wrapping_options(&indent)) + "\n")
-        .collect()
+    rows.map(|(name, text)| {
+        textwrap::fill(&format!("{name:width$}  {text}"), wrapping_options(&indent)) + "\n"
+    })
+    .collect()
 }
 
 #[cfg(test)]
@@ -180,6 +198,9 @@ mod tests {
             let longest = text.lines().max_by_key(|line| line.chars().count()).expect("a line");
             assert!(longest.chars().count() <= WIDTH, "{longest}");
         }
-        assert!(format_lessons().contains("\nwhat-kafka-is-for ") && format_glossary().contains("\nISR "));
+        assert!(
+            format_lessons().contains("\nwhat-kafka-is-for ")
+                && format_glossary().contains("\nISR ")
+        );
     }
 }

@@ -70,8 +70,8 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use exit::{CliResult, ExitStatus};
 use kafkarium_command::{
-    Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, ReassignCommand, TopicCommand,
-    TransactionCommand,
+    Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, ReassignCommand,
+    TopicCommand, TransactionCommand,
 };
 use kafkarium_text::escape;
 use remote_args::AdminCommandArgs;
@@ -80,7 +80,8 @@ use std::io;
 use std::process::ExitCode;
 use tokio::runtime::Runtime;
 
-const ABOUT: &str = "A Kafka cluster that you can break: real brokers in one program, shown live in the terminal";
+const ABOUT: &str =
+    "A Kafka cluster that you can break: real brokers in one program, shown live in the terminal";
 
 /// The whole command line.
 #[derive(Debug, Parser)]
@@ -192,7 +193,9 @@ impl CliCommand {
             CliCommand::Acls(acls) => acls.run(),
             CliCommand::Users(users) => users.run(),
             CliCommand::Quotas(quotas) => quotas.run_as_command(Command::Quota),
-            CliCommand::Transaction(transaction) => transaction.run_as_command(Command::Transaction),
+            CliCommand::Transaction(transaction) => {
+                transaction.run_as_command(Command::Transaction)
+            }
             CliCommand::Produce(produce) => produce.run(),
             CliCommand::Consume(consume) => consume.run(),
             CliCommand::Sql(sql) => sql.run(),
@@ -219,8 +222,10 @@ fn new_runtime() -> io::Result<Runtime> {
 }
 
 fn exit_codes_help() -> String {
-    let codes =
-        ExitStatus::ALL.iter().map(|(_, code, meaning)| format!("\n  {code:>2}  {meaning}")).collect::<String>();
+    let codes = ExitStatus::ALL
+        .iter()
+        .map(|(_, code, meaning)| format!("\n  {code:>2}  {meaning}"))
+        .collect::<String>();
     format!("Exit codes:{codes}")
 }
 
@@ -228,13 +233,16 @@ fn exit_codes_help() -> String {
 pub(crate) fn build_clap_command() -> clap::Command {
     let hide = |verb: clap::Command| {
         let name = verb.get_name();
-        let is_local =
-            kafkarium_command::Command::is_console_verb(name) && !kafkarium_command::Command::is_shared_with_ctl(name);
+        let is_local = kafkarium_command::Command::is_console_verb(name)
+            && !kafkarium_command::Command::is_shared_with_ctl(name);
         verb.hide(is_local)
     };
-    let ctl =
-        |ctl: clap::Command| grouped_help::with_ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide));
-    grouped_help::with_program_help(kafkarium_command::add_common_flags(Cli::command()).mut_subcommand("ctl", ctl))
+    let ctl = |ctl: clap::Command| {
+        grouped_help::with_ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide))
+    };
+    grouped_help::with_program_help(
+        kafkarium_command::add_common_flags(Cli::command()).mut_subcommand("ctl", ctl),
+    )
 }
 
 /// Parses a command line, which starts with the program's name. Without a command it is `up`. A line that is not valid
@@ -243,12 +251,18 @@ pub(crate) fn build_clap_command() -> clap::Command {
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
 pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let error = match parse_with(&mut host::without_unused_variables(build_clap_command(), args), args.to_vec()) {
+    let error = match parse_with(
+        &mut host::without_unused_variables(build_clap_command(), args),
+        args.to_vec(),
+    ) {
         Err(error) if error.use_stderr() => error,
         parsed => return parsed,
     };
-    let words: Option<Vec<String>> = args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
-    let (Some(program), Some(words)) = (args.first(), words.map(habits::with_command_first)) else { return Err(error) };
+    let words: Option<Vec<String>> =
+        args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
+    let (Some(program), Some(words)) = (args.first(), words.map(habits::with_command_first)) else {
+        return Err(error);
+    };
     let Some(verb) = words.first().filter(|verb| !verb.starts_with('-')) else { return Err(error) };
     let mut grammar = host::without_unused_variables(build_clap_command(), args);
     if verb != "ctl" {
@@ -264,19 +278,24 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
         parse_with(&mut grammar, args).map_err(|error| tips::with_tip(error, &words))
     };
     match attempt(words.clone()) {
-        Err(own) if own.use_stderr() => attempt([vec!["ctl".to_owned()], words].concat()).map_err(|of_ctl| {
-            if is_only_of_ctl || !of_ctl.use_stderr() {
-                of_ctl
-            } else {
-                command.and_then(|command| tips::conflict_of_forms(&own, &of_ctl, &command)).unwrap_or(own)
-            }
-        }),
+        Err(own) if own.use_stderr() => {
+            attempt([vec!["ctl".to_owned()], words].concat()).map_err(|of_ctl| {
+                if is_only_of_ctl || !of_ctl.use_stderr() {
+                    of_ctl
+                } else {
+                    command
+                        .and_then(|command| tips::conflict_of_forms(&own, &of_ctl, &command))
+                        .unwrap_or(own)
+                }
+            })
+        }
         parsed => parsed,
     }
 }
 
 fn parse_with(grammar: &mut clap::Command, args: Vec<OsString>) -> Result<Cli, clap::Error> {
-    let mut cli = Cli::from_arg_matches(&grammar.try_get_matches_from_mut(with_default_command(args))?)?;
+    let mut cli =
+        Cli::from_arg_matches(&grammar.try_get_matches_from_mut(with_default_command(args))?)?;
     match &mut cli.verb {
         CliCommand::Ctl(ctl) => ctl.command.split_setting_lists(),
         CliCommand::Topics(topics) => topics.verb.split_setting_lists(),
@@ -309,8 +328,10 @@ fn run_args(args: Vec<OsString>) -> ExitStatus {
 
 /// Adds `up` if the command line has no command, only options.
 fn with_default_command(mut args: Vec<OsString>) -> Vec<OsString> {
-    let is_own = |arg: &OsString| arg == "-h" || arg == "--help" || arg == "-V" || arg == "--version";
-    let is_up = args.get(1).is_none_or(|first| first.to_string_lossy().starts_with('-') && !is_own(first));
+    let is_own =
+        |arg: &OsString| arg == "-h" || arg == "--help" || arg == "-V" || arg == "--version";
+    let is_up =
+        args.get(1).is_none_or(|first| first.to_string_lossy().starts_with('-') && !is_own(first));
     if is_up && !args.is_empty() {
         args.insert(1, "up".into());
     }
@@ -320,7 +341,9 @@ fn with_default_command(mut args: Vec<OsString>) -> Vec<OsString> {
 /// Prints an error of the command line, or the requested help.
 fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
     let unknown = match error.get(ContextKind::InvalidSubcommand) {
-        Some(ContextValue::String(verb)) if error.kind() == ErrorKind::InvalidSubcommand => Some(verb.clone()),
+        Some(ContextValue::String(verb)) if error.kind() == ErrorKind::InvalidSubcommand => {
+            Some(verb.clone())
+        }
         _ => None,
     };
     let after_ctl = args.iter().position(|arg| arg == "ctl").map(|at| &args[at + 1..]);
@@ -328,7 +351,8 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
         // The command language's own error suggests the nearest command. Options of `ctl` can come before it.
         let rest: Vec<String> = rest.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
         let language = kafkarium_command::build_grammar();
-        let start = rest.iter().position(|arg| *arg == unknown || language.find_subcommand(arg).is_some());
+        let start =
+            rest.iter().position(|arg| *arg == unknown || language.find_subcommand(arg).is_some());
         let args = start.and_then(|at| rest.get(at..)).unwrap_or_default();
         if let Err(error @ kafkarium_command::CommandParseError::UnknownCommand { .. }) =
             kafkarium_command::parse_words(args)
@@ -337,7 +361,9 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
             return ExitStatus::Usage;
         }
     }
-    if error.use_stderr() && args.iter().any(|arg| arg.to_string_lossy().contains(escape::is_control)) {
+    if error.use_stderr()
+        && args.iter().any(|arg| arg.to_string_lossy().contains(escape::is_control))
+    {
         // The error repeats arguments, and clap passes their sequences on together with its own colours.
         output::print_notice(error.render().to_string().trim_end());
         return ExitStatus::Usage;
@@ -373,11 +399,23 @@ mod tests {
                 "within" => (None, Some("timeout")),
                 "set" if !["up", "serve"].contains(&command.get_name()) => (None, Some("config")),
                 "config" | "plan" if value == Some("FILE") => (None, None),
-                "config" | "plan" | "preview" | "limit" | "timeout" | "json" => panic!("{place} has a common name"),
+                "config" | "plan" | "preview" | "limit" | "timeout" | "json" => {
+                    panic!("{place} has a common name")
+                }
                 _ => (None, None),
             };
-            assert_eq!(option.get_short().filter(|short| "tnfo".contains(*short)), letter, "{place}");
-            assert!(alias.is_none_or(|alias| option.get_all_aliases().unwrap_or_default().contains(&alias)), "{place}");
+            assert_eq!(
+                option.get_short().filter(|short| "tnfo".contains(*short)),
+                letter,
+                "{place}"
+            );
+            assert!(
+                alias.is_none_or(|alias| option
+                    .get_all_aliases()
+                    .unwrap_or_default()
+                    .contains(&alias)),
+                "{place}"
+            );
         }
         command.get_subcommands().for_each(check_flags);
     }

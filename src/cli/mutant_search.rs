@@ -18,7 +18,9 @@ use std::time::Instant;
 /// # Errors
 /// If there is none of that name.
 pub(crate) fn parse_mutant(name: &str) -> Result<Mutant, String> {
-    Mutant::by_name(name).ok_or_else(|| format!("there is no such mutant; kafkarium sim --mutants lists them: {name}"))
+    Mutant::by_name(name).ok_or_else(|| {
+        format!("there is no such mutant; kafkarium sim --mutants lists them: {name}")
+    })
 }
 
 /// Every mutant with what it breaks.
@@ -26,7 +28,8 @@ pub(crate) fn list_mutants() -> CliResult {
     let width = MUTANTS.iter().map(|info| info.name.len()).max().unwrap_or(0);
     let mut text = String::new();
     for info in MUTANTS {
-        writeln!(text, "{:width$}  {} ({})", info.name, info.breaks, info.source).expect("a string takes it");
+        writeln!(text, "{:width$}  {} ({})", info.name, info.breaks, info.source)
+            .expect("a string takes it");
     }
     output::print_text(&text)
 }
@@ -48,32 +51,46 @@ pub(crate) fn search_mutants(
     let worker = || -> CliResult {
         while let Some(mutant) = selected.get(next.fetch_add(1, Ordering::Relaxed)) {
             let started_at = Instant::now();
-            let result = mutants::find_detecting_seed(SimOptions { mutant: Some(*mutant), ..template }, seeds.clone());
+            let result = mutants::find_detecting_seed(
+                SimOptions { mutant: Some(*mutant), ..template },
+                seeds.clone(),
+            );
             print_result(&result, started_at)?;
             done.lock().expect("no hunter panics").push(result);
         }
         Ok(())
     };
     std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..jobs.max(1).min(selected.len())).map(|_| scope.spawn(worker)).collect();
+        let workers: Vec<_> =
+            (0..jobs.max(1).min(selected.len())).map(|_| scope.spawn(worker)).collect();
         workers.into_iter().try_for_each(|worker| worker.join().expect("no hunter panics"))
     })?;
     Ok(done.into_inner().expect("no hunter panics"))
 }
 
 /// Searches a failing seed for every mutant, and writes the table.
-pub(crate) fn search_all_mutants(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Path) -> CliResult {
+pub(crate) fn search_all_mutants(
+    template: SimOptions,
+    seeds: &Range<u64>,
+    jobs: usize,
+    table: &Path,
+) -> CliResult {
     let results = search_mutants(&Mutant::all().collect::<Vec<_>>(), template, seeds, jobs)?;
-    kafkarium_text::replace_file(table, mutants::render_table(&results))
-        .map(drop)
-        .map_err(|error| CliError::new(ExitStatus::Io, format!("{} cannot be written: {error}", table.display())))?;
+    kafkarium_text::replace_file(table, mutants::render_table(&results)).map(drop).map_err(
+        |error| {
+            CliError::new(ExitStatus::Io, format!("{} cannot be written: {error}", table.display()))
+        },
+    )?;
     check_all_found(&results)
 }
 
 /// Fails if one was not found.
 pub(crate) fn check_all_found(results: &[MutantSearchResult]) -> CliResult {
-    let missed: Vec<&str> =
-        results.iter().filter(|result| result.found.is_none()).map(|result| result.mutant.name()).collect();
+    let missed: Vec<&str> = results
+        .iter()
+        .filter(|result| result.found.is_none())
+        .map(|result| result.mutant.name())
+        .collect();
     if missed.is_empty() {
         return Ok(());
     }
@@ -91,7 +108,9 @@ fn print_result(result: &MutantSearchResult, started_at: Instant) -> CliResult {
     };
     output::print_text(&match result.found {
         Some((seed, rule)) => {
-            format!("{name}: found by {rule} on seed {seed} after {seeds} seeds, {seconds:.1} s{others}")
+            format!(
+                "{name}: found by {rule} on seed {seed} after {seeds} seeds, {seconds:.1} s{others}"
+            )
         }
         None => format!("{name}: not found in {seeds} seeds, {seconds:.1} s{others}"),
     })

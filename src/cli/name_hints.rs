@@ -5,8 +5,8 @@
 use super::exit::{CliError, ExitStatus};
 use kafkarium_base::spelling::nearest_name;
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ElectCommand, GroupCommand, GroupProtocolArg,
-    ReassignCommand, TopicCommand, quote_word,
+    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ElectCommand, GroupCommand,
+    GroupProtocolArg, ReassignCommand, TopicCommand, quote_word,
 };
 use serde_json::Value;
 
@@ -32,44 +32,69 @@ pub(super) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
             ConfigCommand::Describe { entity: ConfigResourceArg::Topic(name), .. }
             | ConfigCommand::Alter { entity: ConfigResourceArg::Topic(name), .. },
         ) => vec![UsedName::Topic(name)],
-        Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => vec![UsedName::Topic(&partition.topic)],
-        Command::Spread { topics, .. } | Command::Reassign(ReassignCommand::Topic { topics, .. }) => {
+        Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => {
+            vec![UsedName::Topic(&partition.topic)]
+        }
+        Command::Spread { topics, .. }
+        | Command::Reassign(ReassignCommand::Topic { topics, .. }) => {
             topics.iter().map(|name| UsedName::Topic(name)).collect()
         }
         Command::Consume(ConsumeCommand::Records(options)) => {
             let membership = &options.membership;
-            let group = membership.group.as_deref().filter(|_| membership.protocol != GroupProtocolArg::Share);
-            [UsedName::Topic(&options.topic)].into_iter().chain(group.map(UsedName::ConsumerGroup)).collect()
+            let group = membership
+                .group
+                .as_deref()
+                .filter(|_| membership.protocol != GroupProtocolArg::Share);
+            [UsedName::Topic(&options.topic)]
+                .into_iter()
+                .chain(group.map(UsedName::ConsumerGroup))
+                .collect()
         }
-        Command::Elect(ElectCommand::Preferred { partitions } | ElectCommand::Unclean { partitions })
+        Command::Elect(
+            ElectCommand::Preferred { partitions } | ElectCommand::Unclean { partitions },
+        )
         | Command::Reassign(ReassignCommand::Start { partitions, .. }) => {
             partitions.iter().map(|partition| UsedName::Topic(&partition.topic)).collect()
         }
-        Command::Group(GroupCommand::Describe { name } | GroupCommand::Delete { name }) => vec![UsedName::Group(name)],
+        Command::Group(GroupCommand::Describe { name } | GroupCommand::Delete { name }) => {
+            vec![UsedName::Group(name)]
+        }
         Command::Group(GroupCommand::Reset { name, topic, partition, .. }) => {
             // The argument may name a partition.
-            let of_partition =
-                topic.rsplit_once('-').filter(|(_, number)| partition.is_none() && number.parse::<u32>().is_ok());
-            vec![UsedName::Topic(of_partition.map_or(topic, |(topic, _)| topic)), UsedName::Group(name)]
+            let of_partition = topic
+                .rsplit_once('-')
+                .filter(|(_, number)| partition.is_none() && number.parse::<u32>().is_ok());
+            vec![
+                UsedName::Topic(of_partition.map_or(topic, |(topic, _)| topic)),
+                UsedName::Group(name),
+            ]
         }
         _ => Vec::new(),
     }
 }
 
 /// Adds the first hint that applies. `query` returns the data of a command's reply.
-pub(super) fn explain(failure: CliError, names: &[UsedName], query: impl Fn(&Command) -> Option<Value>) -> CliError {
+pub(super) fn explain(
+    failure: CliError,
+    names: &[UsedName],
+    query: impl Fn(&Command) -> Option<Value>,
+) -> CliError {
     if failure.status != ExitStatus::Failed {
         return failure;
     }
     let hint = |used: &UsedName| {
         let (name, list, field) = match *used {
-            UsedName::Topic(name) => (name, Command::Topic(TopicCommand::List { internal: true }), "name"),
+            UsedName::Topic(name) => {
+                (name, Command::Topic(TopicCommand::List { internal: true }), "name")
+            }
             UsedName::Group(name) | UsedName::ConsumerGroup(name) => {
                 (name, Command::Group(GroupCommand::List), "group")
             }
         };
         // A message without the name has another cause.
-        let Value::Array(rows) = failure.reason.contains(name).then(|| query(&list))?? else { return None };
+        let Value::Array(rows) = failure.reason.contains(name).then(|| query(&list))?? else {
+            return None;
+        };
         let Some(row) = rows.iter().find(|row| row[field] == name) else {
             return suggest(name, rows.iter().filter_map(|row| row[field].as_str()));
         };
@@ -90,7 +115,11 @@ fn suggest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<Strin
 }
 
 /// The error for a topic or group that is not among the known ones.
-pub(super) fn unknown_name<'a>(kind: &str, name: &str, known: impl IntoIterator<Item = &'a String>) -> CliError {
+pub(super) fn unknown_name<'a>(
+    kind: &str,
+    name: &str,
+    known: impl IntoIterator<Item = &'a String>,
+) -> CliError {
     let hint = suggest(name, known.into_iter().map(String::as_str)).unwrap_or_default();
     CliError::failed(format!("there is no {kind} {name}{hint}"))
 }

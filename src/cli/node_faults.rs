@@ -41,7 +41,8 @@ pub(super) fn choose_node_command(
     }
 
     let parse = |text: &str| {
-        text.parse().map_err(|reason| CliError::config(format!("node-command in clusters.toml: {reason}")))
+        text.parse()
+            .map_err(|reason| CliError::config(format!("node-command in clusters.toml: {reason}")))
     };
     cluster.node_command()?.map(parse).transpose()
 }
@@ -88,7 +89,10 @@ fn print_unfinished(cluster: &AttachedCluster) {
 pub(super) fn print_remaining_resources(cluster: &AttachedCluster) {
     let created = cluster.created_resources();
     if !created.is_empty() {
-        output::print_notice(&format!("What the lesson has created stays: {}.", created.join(", ")));
+        output::print_notice(&format!(
+            "What the lesson has created stays: {}.",
+            created.join(", ")
+        ));
     }
 }
 
@@ -105,7 +109,10 @@ fn print_active_faults(cluster: &AttachedCluster) -> bool {
 
     let starting = cluster.starting_nodes();
     if !starting.is_empty() {
-        output::print_notice(&format!("Node {} was started, and has not answered yet.", join_ids(&starting)));
+        output::print_notice(&format!(
+            "Node {} was started, and has not answered yet.",
+            join_ids(&starting)
+        ));
     }
     !faults.is_empty()
 }
@@ -168,7 +175,9 @@ fn ask_to_heal(signal: &ShutdownSignal) -> Option<bool> {
     output::print_notice("Heal them now? [Y/n]");
 
     let asked_at = Instant::now();
-    let is_overdue = || signal.received() == Some(SignalKind::terminate()) && asked_at.elapsed() >= ANSWER_TIMEOUT;
+    let is_overdue = || {
+        signal.received() == Some(SignalKind::terminate()) && asked_at.elapsed() >= ANSWER_TIMEOUT
+    };
     let answer = read_answer(|| has_hung_up() || is_overdue()).ok()??;
     Some(["", "y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
 }

@@ -15,7 +15,9 @@ use super::exit::{CliError, ExitStatus};
 use super::formulas::CsvFormulaEscaper;
 use super::input;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_text::{ByteRecord, CsvRowReader, FileSizeLimit, MixedCsvSeparatorPolicy, read_whole};
+use kafkarium_text::{
+    ByteRecord, CsvRowReader, FileSizeLimit, MixedCsvSeparatorPolicy, read_whole,
+};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
@@ -29,7 +31,8 @@ pub(crate) fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {
         if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(input::open(path)?) };
     let bytes = read_whole(input, FileSizeLimit::OFFSETS)
         .map_err(|error| CliError::at_path(ExitStatus::Failed, path, error))?;
-    parse(io::Cursor::new(bytes), group).map_err(|reason| CliError::at_path(ExitStatus::Failed, path, reason))
+    parse(io::Cursor::new(bytes), group)
+        .map_err(|reason| CliError::at_path(ExitStatus::Failed, path, reason))
 }
 
 /// The meaning of a column.
@@ -51,7 +54,9 @@ impl OffsetsColumn {
             "group" | "groupid" | "consumergroup" => OffsetsColumn::Group,
             "topic" | "topicname" => OffsetsColumn::Topic,
             "partition" | "partitionid" => OffsetsColumn::Partition,
-            "offset" | "currentoffset" | "committedoffset" | "committed" | "newoffset" => OffsetsColumn::Offset,
+            "offset" | "currentoffset" | "committedoffset" | "committed" | "newoffset" => {
+                OffsetsColumn::Offset
+            }
             _ => OffsetsColumn::Other,
         }
     }
@@ -59,14 +64,19 @@ impl OffsetsColumn {
 
 /// The columns that a row names, if it is a heading.
 fn parse_header(cells: &[&str]) -> Result<Option<Vec<OffsetsColumn>>, String> {
-    let columns: Vec<OffsetsColumn> = cells.iter().map(|cell| OffsetsColumn::from_name(cell)).collect();
+    let columns: Vec<OffsetsColumn> =
+        cells.iter().map(|cell| OffsetsColumn::from_name(cell)).collect();
     // A topic may have the name of a column; a row of offsets has numbers.
-    if !columns.contains(&OffsetsColumn::Partition) || cells.iter().any(|cell| cell.parse::<i64>().is_ok()) {
+    if !columns.contains(&OffsetsColumn::Partition)
+        || cells.iter().any(|cell| cell.parse::<i64>().is_ok())
+    {
         return Ok(None);
     }
-    for (column, name) in
-        [(OffsetsColumn::Topic, "topic"), (OffsetsColumn::Partition, "partition"), (OffsetsColumn::Offset, "offset")]
-    {
+    for (column, name) in [
+        (OffsetsColumn::Topic, "topic"),
+        (OffsetsColumn::Partition, "partition"),
+        (OffsetsColumn::Offset, "offset"),
+    ] {
         match columns.iter().filter(|one| **one == column).count() {
             1 => {}
             0 => return Err(format!("no column is called {name}")),
@@ -88,11 +98,17 @@ fn parse_row<'a>(
         (None, 4) => &[Group, Topic, Partition, Offset][..],
         (None, _) => return Err("it is not topic,partition,offset".to_owned()),
     };
-    let cell = |column| columns.iter().zip(cells).find(|(one, _)| **one == column).map(|(_, cell)| *cell);
+    let cell =
+        |column| columns.iter().zip(cells).find(|(one, _)| **one == column).map(|(_, cell)| *cell);
     let number = |column, name: &str| {
         let text = cell(column).unwrap_or_default();
         // Some tools write 120.0 for integers in a column with empty cells.
-        let number = text.strip_suffix(".0").unwrap_or(text).parse::<i64>().ok().filter(|number| *number >= 0);
+        let number = text
+            .strip_suffix(".0")
+            .unwrap_or(text)
+            .parse::<i64>()
+            .ok()
+            .filter(|number| *number >= 0);
         number.ok_or_else(|| match text {
             "" => format!("the {name} is missing"),
             // What a spreadsheet makes of a long number.
@@ -106,7 +122,8 @@ fn parse_row<'a>(
     let topic = cell(Topic).map(|topic| topic.trim_start_matches('\''));
     let topic = topic.filter(|topic| !topic.is_empty()).ok_or("the topic is missing")?;
     let partition = number(Partition, "partition")?;
-    let partition = i32::try_from(partition).map_err(|_| format!("{partition} is not a valid partition"))?;
+    let partition =
+        i32::try_from(partition).map_err(|_| format!("{partition} is not a valid partition"))?;
     Ok((cell(Group), TopicPartition::new(topic, partition), number(Offset, "offset")?))
 }
 
@@ -119,7 +136,8 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
     let mut columns = None;
     while let Some(line) = rows.read_row(&mut row)? {
         let at_line = |reason: String| format!("line {line}: {reason}");
-        let cells = row.iter().map(kafkarium_text::decode_utf8).collect::<Result<Vec<&str>, String>>();
+        let cells =
+            row.iter().map(kafkarium_text::decode_utf8).collect::<Result<Vec<&str>, String>>();
         let mut cells = cells.map_err(at_line)?;
         // Spreadsheets give each row as many cells as the longest one has.
         while cells.last().is_some_and(|cell| cell.is_empty()) {
@@ -154,7 +172,11 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
 pub(crate) fn to_csv(offsets: &Offsets, formulas: &mut CsvFormulaEscaper) -> String {
     // No name of a topic needs quotes.
     let line = |(at, offset): (&TopicPartition, &i64)| {
-        format!("{},{},{offset}\n", String::from_utf8_lossy(&formulas.escape(at.topic.as_bytes())), at.partition)
+        format!(
+            "{},{},{offset}\n",
+            String::from_utf8_lossy(&formulas.escape(at.topic.as_bytes())),
+            at.partition
+        )
     };
     offsets.iter().map(line).collect()
 }
@@ -205,11 +227,20 @@ mod tests {
             ("orders,0\n", "line 1: it is not topic,partition,offset"),
             ("orders,0,5\norders,one,5\n", "line 2: one is not a valid partition"),
             ("orders,0,-1\n", "line 1: -1 is not a valid offset"),
-            ("orders,0,1.2E+06\n", "line 1: 1.2E+06 is a rounded offset: save the column as whole numbers"),
+            (
+                "orders,0,1.2E+06\n",
+                "line 1: 1.2E+06 is a rounded offset: save the column as whole numbers",
+            ),
             ("topic,partition\norders,0\n", "line 1: no column is called offset"),
-            ("topic,partition,offset,current offset\n", "line 1: several columns are called offset"),
+            (
+                "topic,partition,offset,current offset\n",
+                "line 1: several columns are called offset",
+            ),
             ("offset,topic,partition\n5,orders\n", "line 2: the partition is missing"),
-            ("orders,0,5\norders,0,6\n", "line 2 has another offset for orders-0 than a line before"),
+            (
+                "orders,0,5\norders,0,6\n",
+                "line 2 has another offset for orders-0 than a line before",
+            ),
             ("audit,orders,0,5\n", "it has no offsets of billing, but of audit"),
             ("orders,0,5\n\"orders,1,5\n", "line 2: a quote is opened and never closed"),
         ] {

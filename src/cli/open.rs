@@ -59,7 +59,10 @@ impl OpenTarget {
         }
         // A pipe can be read only once.
         let start = path.is_file().then(|| File::open(path))?.ok()?.take(RECORDING_HEADER_BYTES);
-        if !matches!(ClusterStateRecording::from_reader(start), Err(RecordingFileError::NotARecording)) {
+        if !matches!(
+            ClusterStateRecording::from_reader(start),
+            Err(RecordingFileError::NotARecording)
+        ) {
             return Some(OpenTarget::Recording);
         }
         let text = read_text_file(path, FileSizeLimit::COMMANDS).ok()?.text;
@@ -67,7 +70,8 @@ impl OpenTarget {
             return Some(OpenTarget::Lesson);
         }
         let has_seed = text.lines().any(|line| line.starts_with("seed "));
-        (has_seed || !text.trim().is_empty() && read_fault_plan(path).is_ok()).then_some(OpenTarget::Plan)
+        (has_seed || !text.trim().is_empty() && read_fault_plan(path).is_ok())
+            .then_some(OpenTarget::Plan)
     }
 
     /// The error of another command that was given this target.
@@ -85,13 +89,18 @@ impl OpenTarget {
 fn read_recording(path: &Path) -> Result<ClusterStateRecording, CliError> {
     let to_error = |error: RecordingFileError| {
         let exit = match &error {
-            RecordingFileError::Io(error) if error.kind() == io::ErrorKind::NotFound => ExitStatus::NoInput,
+            RecordingFileError::Io(error) if error.kind() == io::ErrorKind::NotFound => {
+                ExitStatus::NoInput
+            }
             RecordingFileError::Io(_) => ExitStatus::Io,
             _ => ExitStatus::Failed,
         };
         CliError::at_path(exit, path, error)
     };
-    File::open(path).map_err(RecordingFileError::Io).and_then(ClusterStateRecording::from_reader).map_err(to_error)
+    File::open(path)
+        .map_err(RecordingFileError::Io)
+        .and_then(ClusterStateRecording::from_reader)
+        .map_err(to_error)
 }
 
 impl OpenArgs {
@@ -107,8 +116,10 @@ impl OpenArgs {
             return Err(CliError::usage("--at is only for a recording"));
         }
         // With a folder, `play` does not take a file for the built-in lesson of that name.
-        let target = if self.file.exists() { Path::new(".").join(&self.file) } else { self.file.clone() };
-        let args: Vec<OsString> = command.into_iter().map(OsString::from).chain([target.into()]).collect();
+        let target =
+            if self.file.exists() { Path::new(".").join(&self.file) } else { self.file.clone() };
+        let args: Vec<OsString> =
+            command.into_iter().map(OsString::from).chain([target.into()]).collect();
         let mut verb = super::parse(&args).map_err(CliError::usage)?.verb;
         match &mut verb {
             CliCommand::Play(play) => play.console = self.console.clone(),

@@ -47,7 +47,9 @@ pub(crate) fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
     match (reply, format) {
         (Reply::Done { text: message, .. }, OutputFormat::Text) => print_text(&message),
         (Reply::Done { data, .. }, OutputFormat::Json) => print_json(&data),
-        (Reply::Failed { reason, exit_code, .. }, _) => Err(CliError::new(ExitStatus::from_code(exit_code), reason)),
+        (Reply::Failed { reason, exit_code, .. }, _) => {
+            Err(CliError::new(ExitStatus::from_code(exit_code), reason))
+        }
     }
 }
 
@@ -59,8 +61,12 @@ pub(crate) fn print_notice(message: &str) {
 }
 
 /// Names the zone of each time that was given without one.
-pub(crate) fn print_assumed_zone(times: impl IntoIterator<Item = kafkarium_command::time::TimeArg>) {
-    for notice in times.into_iter().filter_map(|time| time.assumed_zone_notice(kafkarium_net::wall_ms())) {
+pub(crate) fn print_assumed_zone(
+    times: impl IntoIterator<Item = kafkarium_command::time::TimeArg>,
+) {
+    for notice in
+        times.into_iter().filter_map(|time| time.assumed_zone_notice(kafkarium_net::wall_ms()))
+    {
         print_notice(&notice);
     }
 }

@@ -34,11 +34,17 @@ pub(super) fn print_cluster(cluster: &str) {
 ///
 /// # Errors
 /// If no cluster runs in the named folder.
-pub(super) fn named_cluster(socket: Option<&Path>, data: Option<&Path>) -> Result<Option<PathBuf>, CliError> {
-    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+pub(super) fn named_cluster(
+    socket: Option<&Path>,
+    data: Option<&Path>,
+) -> Result<Option<PathBuf>, CliError> {
+    let variable =
+        |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let socket_of = |folder: &Path, hint: &str| {
         let reason = format!("no kafkarium runs on {}{hint}", folder.display());
-        data_dir::control_socket_of(folder).map(Some).ok_or(CliError::new(ExitStatus::Unreachable, reason))
+        data_dir::control_socket_of(folder)
+            .map(Some)
+            .ok_or(CliError::new(ExitStatus::Unreachable, reason))
     };
     match (socket, data, variable("KAFKARIUM_SOCKET"), variable("KAFKARIUM_DATA")) {
         (Some(socket), ..) => Ok(Some(socket.to_owned())),
@@ -64,12 +70,18 @@ pub(super) struct BrokerPorts {
 impl BrokerPorts {
     /// `None` if no cluster answers at the socket.
     pub(super) fn fetch(socket: &Path) -> Option<BrokerPorts> {
-        let host = data_dir::listen_address_of(socket).filter(|ip| !ip.is_unspecified() && *ip != Ipv4Addr::LOCALHOST);
+        let host = data_dir::listen_address_of(socket)
+            .filter(|ip| !ip.is_unspecified() && *ip != Ipv4Addr::LOCALHOST);
         let mut ports = BrokerPorts { host, ..BrokerPorts::default() };
         let reason = || format!("the kafkarium at {} has not answered", socket.display());
-        let reply = progress::with_wait_notice(reason, || query_within(socket, "broker list", ANSWER_TIMEOUT))?;
+        let reply = progress::with_wait_notice(reason, || {
+            query_within(socket, "broker list", ANSWER_TIMEOUT)
+        })?;
         for broker in reply.data.as_array()? {
-            let Some(port) = broker["port"].as_u64().and_then(|port| u16::try_from(port).ok()) else { continue };
+            let Some(port) = broker["port"].as_u64().and_then(|port| u16::try_from(port).ok())
+            else {
+                continue;
+            };
             // The name of a state without fields is also its JSON.
             match BrokerState::deserialize(&broker["state"]) {
                 Ok(BrokerState::Running | BrokerState::Fenced) => ports.running.push(port),
@@ -117,23 +129,37 @@ pub(super) fn query(socket: &Path, line: &str) -> Option<Value> {
 }
 
 /// The reply to a command, if it comes in time.
-pub(super) fn query_within(socket: &Path, line: &str, timeout: Duration) -> Option<CommandReplyJson> {
+pub(super) fn query_within(
+    socket: &Path,
+    line: &str,
+    timeout: Duration,
+) -> Option<CommandReplyJson> {
     let socket = socket.to_owned();
     let line = line.to_owned();
     let (sender, receiver) = mpsc::channel();
-    let ask =
-        move || sender.send(ControlSocketClient::connect(&socket).and_then(|mut client| client.execute(&line))).is_ok();
+    let ask = move || {
+        sender
+            .send(
+                ControlSocketClient::connect(&socket).and_then(|mut client| client.execute(&line)),
+            )
+            .is_ok()
+    };
     std::thread::Builder::new().spawn(ask).ok()?;
     receiver.recv_timeout(timeout).ok()?.ok()
 }
 
 fn names_port(servers: &str, port: u16) -> bool {
     let mut addresses = servers.split(',').filter_map(|server| server.trim().rsplit_once(':'));
-    addresses.any(|(host, number)| ["localhost", "127.0.0.1", "[::1]"].contains(&host) && number.parse() == Ok(port))
+    addresses.any(|(host, number)| {
+        ["localhost", "127.0.0.1", "[::1]"].contains(&host) && number.parse() == Ok(port)
+    })
 }
 
 fn fetch_all() -> Vec<BrokerPorts> {
-    data_dir::running_control_sockets().iter().filter_map(|socket| BrokerPorts::fetch(socket)).collect()
+    data_dir::running_control_sockets()
+        .iter()
+        .filter_map(|socket| BrokerPorts::fetch(socket))
+        .collect()
 }
 
 /// The bootstrap servers of a command that has none. `None`: the default address.
@@ -149,7 +175,10 @@ pub(super) fn find_servers() -> Result<Option<String>, CliError> {
     let ports = BrokerPorts::fetch(&socket)
         .ok_or_else(|| unreachable(format!("no kafkarium answers at {}", socket.display())))?;
     if ports.is_simulated() {
-        let reason = format!("the cluster at {} is simulated, and has no ports: use `kafkarium ctl`", socket.display());
+        let reason = format!(
+            "the cluster at {} is simulated, and has no ports: use `kafkarium ctl`",
+            socket.display()
+        );
         return Err(unreachable(reason));
     }
 
@@ -159,13 +188,20 @@ pub(super) fn find_servers() -> Result<Option<String>, CliError> {
 }
 
 /// The cluster with the default port, or else the only one.
-fn choose(clusters: &[BrokerPorts], is_default_taken: impl FnOnce() -> bool) -> Option<&BrokerPorts> {
+fn choose(
+    clusters: &[BrokerPorts],
+    is_default_taken: impl FnOnce() -> bool,
+) -> Option<&BrokerPorts> {
     let listens = |ports: &&BrokerPorts| {
         ports.has_any(&format!("localhost:{DEFAULT_PORT}")) && !ports.down.contains(&DEFAULT_PORT)
     };
     clusters.iter().find(listens).or_else(|| {
         let only = clusters.first().filter(|_| clusters.len() == 1);
-        clusters.iter().find(|ports| ports.down.contains(&DEFAULT_PORT)).or(only).filter(|_| !is_default_taken())
+        clusters
+            .iter()
+            .find(|ports| ports.down.contains(&DEFAULT_PORT))
+            .or(only)
+            .filter(|_| !is_default_taken())
     })
 }
 
@@ -176,8 +212,14 @@ pub(super) fn with_running_brokers(reason: String, servers: &str, is_default: bo
             return Some(ALL_DOWN.to_owned());
         }
         // If a named broker runs, the cause is not its address.
-        let port = ports.running.first().filter(|_| !ports.running.iter().any(|port| names_port(servers, *port)))?;
-        Some(format!("a broker of your cluster runs at another address: use -b {}", ports.address(*port)))
+        let port = ports
+            .running
+            .first()
+            .filter(|_| !ports.running.iter().any(|port| names_port(servers, *port)))?;
+        Some(format!(
+            "a broker of your cluster runs at another address: use -b {}",
+            ports.address(*port)
+        ))
     };
     let meant = fetch_all().into_iter().filter(|ports| is_default || ports.has_any(servers));
     [reason].into_iter().chain(meant.filter_map(hint)).collect::<Vec<_>>().join("\n")
@@ -202,7 +244,11 @@ mod tests {
             (vec![ports(7001, 7000), ports(9093, 9092)], false, Some(9093)),
             (vec![ports(9093, 9092), ports(9092, 9091)], true, Some(9092)),
         ] {
-            assert_eq!(choose(&clusters, || is_taken).map(|ports| ports.running[0]), expected, "{clusters:?}");
+            assert_eq!(
+                choose(&clusters, || is_taken).map(|ports| ports.running[0]),
+                expected,
+                "{clusters:?}"
+            );
         }
     }
 

@@ -21,14 +21,17 @@ use kafkarium_attached::NodeCommand;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_config::data_dir::DataDir;
-use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
+use kafkarium_config::options::{
+    ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions,
+};
 use kafkarium_lessons::course::{COURSES, Course};
 use kafkarium_lessons::{LESSON_ALIASES, lessons_and_incidents, next_lesson, parse_builtin};
 use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_player::LiveLesson;
 use kafkarium_player::LiveLessonHost;
 use kafkarium_player::{
-    IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, RunLinkReplay, initial_timeline,
+    IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, RunLinkReplay,
+    initial_timeline,
 };
 use kafkarium_sim::backend::SimConsoleBackend;
 use kafkarium_sim::interactive::RunLink;
@@ -127,20 +130,32 @@ impl PlayLessonArgs {
 
         if self.check {
             // An incident takes half a minute on real brokers, so it is checked there only if it is named.
-            let all =
-                lessons_and_incidents().filter(|lesson| !self.live || lesson.is_live && lesson.incident.is_none());
-            let lessons = if lessons.is_empty() { all.map(|lesson| Lesson::clone(lesson)).collect() } else { lessons };
-            return if self.attached { self.attached_cluster()?.check(lessons) } else { self.check_lessons(lessons) };
+            let all = lessons_and_incidents()
+                .filter(|lesson| !self.live || lesson.is_live && lesson.incident.is_none());
+            let lessons = if lessons.is_empty() {
+                all.map(|lesson| Lesson::clone(lesson)).collect()
+            } else {
+                lessons
+            };
+            return if self.attached {
+                self.attached_cluster()?.check(lessons)
+            } else {
+                self.check_lessons(lessons)
+            };
         }
         if self.attached {
             let cluster = self.attached_cluster()?;
             for (index, lesson) in lessons.iter().enumerate() {
-                let console = (!self.console.is_line_mode()).then(|| self.console_options(lessons.get(index + 1)));
+                let console = (!self.console.is_line_mode())
+                    .then(|| self.console_options(lessons.get(index + 1)));
                 cluster.play(lesson.clone(), console)?;
             }
             return Ok(());
         }
-        lessons = lessons.into_iter().map(|lesson| incident::with_seed(lesson, self.seed)).collect::<Result<_, _>>()?;
+        lessons = lessons
+            .into_iter()
+            .map(|lesson| incident::with_seed(lesson, self.seed))
+            .collect::<Result<_, _>>()?;
         if !self.update && self.record_without_terminal(&lessons)? && !self.console.is_line_mode() {
             return Ok(());
         }
@@ -198,7 +213,9 @@ impl PlayLessonArgs {
             .flat_map(Lesson::command_lines)
             .any(|line| matches!(line.action, LessonScriptAction::Screenshot(_)));
         match (has_screenshots, &self.screenshots) {
-            (true, None) => output::print_notice("kafkarium: `screenshot` writes its file only with --screenshots DIR"),
+            (true, None) => output::print_notice(
+                "kafkarium: `screenshot` writes its file only with --screenshots DIR",
+            ),
             (false, Some(_)) => {
                 return Err(CliError::usage(
                     "--screenshots needs a line such as `screenshot failover.svg` in the lesson",
@@ -220,10 +237,17 @@ impl PlayLessonArgs {
 
     /// Whether the recorder plays the lessons, in place of a user at a terminal. It can do that only in the simulator.
     fn needs_recorder(&self, lessons: &[Lesson]) -> bool {
-        let is_simulated = !self.live && !self.attached && lessons.iter().all(|lesson| lesson.incident.is_none());
-        let is_unattended =
-            |path: &Path| self.console.is_line_mode() || formats::is_svg(path) || self.picture || self.size.is_some();
-        is_simulated && (self.screenshots.is_some() || self.console.record.as_deref().is_some_and(is_unattended))
+        let is_simulated =
+            !self.live && !self.attached && lessons.iter().all(|lesson| lesson.incident.is_none());
+        let is_unattended = |path: &Path| {
+            self.console.is_line_mode()
+                || formats::is_svg(path)
+                || self.picture
+                || self.size.is_some()
+        };
+        is_simulated
+            && (self.screenshots.is_some()
+                || self.console.record.as_deref().is_some_and(is_unattended))
     }
 
     /// Refuses the options that would have no effect on these lessons.
@@ -234,7 +258,10 @@ impl PlayLessonArgs {
         let varies_seed = self.seed.is_some() || self.seeds > 1;
 
         let refusals = [
-            (self.screenshots.is_some() && has_incident, "--screenshots does not apply to an incident"),
+            (
+                self.screenshots.is_some() && has_incident,
+                "--screenshots does not apply to an incident",
+            ),
             (self.picture && has_incident, "--picture does not apply to an incident"),
             (
                 self.sandbox && has_recorder,
@@ -244,7 +271,10 @@ impl PlayLessonArgs {
                 self.size.is_some() && !has_recorder,
                 "--size applies to --screenshots and to --record of a simulated lesson",
             ),
-            (self.picture && !has_recorder && !has_console, "--picture needs --record, --screenshots or a terminal"),
+            (
+                self.picture && !has_recorder && !has_console,
+                "--picture needs --record, --screenshots or a terminal",
+            ),
             (
                 self.console.record.is_some() && !has_recorder && !has_console,
                 "--record needs a terminal with --live, --attached or an incident",
@@ -262,18 +292,25 @@ impl PlayLessonArgs {
                 "--bootstrap-server needs --attached: without it, a lesson has a cluster of its own",
             ),
         ];
-        refusals.into_iter().find(|(applies, _)| *applies).map_or(Ok(()), |(_, reason)| Err(CliError::usage(reason)))
+        refusals
+            .into_iter()
+            .find(|(applies, _)| *applies)
+            .map_or(Ok(()), |(_, reason)| Err(CliError::usage(reason)))
     }
 
     /// Checks that `--http` has a cluster to serve.
     fn validate_http(&self) -> CliResult {
-        let is_over_at_once = self.check || self.update || self.attached || (self.console.is_line_mode() && !self.live);
+        let is_over_at_once = self.check
+            || self.update
+            || self.attached
+            || (self.console.is_line_mode() && !self.live);
         if self.http.is_enabled() && is_over_at_once {
             let reason = "--http answers while a lesson is read: in the console of a simulated cluster, or with --live";
             return Err(CliError::usage(reason));
         }
         if self.registry.is_enabled() && (!self.live || is_over_at_once) {
-            let reason = "--schema-registry is for your own clients, while a lesson is read with --live";
+            let reason =
+                "--schema-registry is for your own clients, while a lesson is read with --live";
             return Err(CliError::usage(reason));
         }
         Ok(())
@@ -288,7 +325,10 @@ impl PlayLessonArgs {
             });
         }
         if lesson.plan.is_some() {
-            return Err(CliError::usage(format!("{}: the run of a seed is only simulated", lesson.file)));
+            return Err(CliError::usage(format!(
+                "{}: the run of a seed is only simulated",
+                lesson.file
+            )));
         }
         let mut options = ClusterOptions {
             brokers: lesson.brokers,
@@ -298,10 +338,18 @@ impl PlayLessonArgs {
             first_port: self.port.unwrap_or(0),
             data_location: DataDirLocation::Ephemeral,
             // Faults of disks need a journal.
-            durability: if lesson.incident.is_some() { Durability::Process } else { Durability::Memory },
+            durability: if lesson.incident.is_some() {
+                Durability::Process
+            } else {
+                Durability::Memory
+            },
             demo_load: false,
             settings: lesson.settings.clone(),
-            listeners: lesson.is_secure.then(|| ExtraListenerOptions::sasl_ssl(None, 0)).into_iter().collect(),
+            listeners: lesson
+                .is_secure
+                .then(|| ExtraListenerOptions::sasl_ssl(None, 0))
+                .into_iter()
+                .collect(),
             is_secure: lesson.is_secure,
             ..ClusterOptions::default()
         };
@@ -319,8 +367,11 @@ impl PlayLessonArgs {
 
         let cluster = start_brokers(options, data)?;
         let host = Box::new(LiveLessonHost::new(cluster.clone()));
-        let mut hosted = LessonClusterHandle { host, cluster: Some(cluster.clone()), control: None };
-        hosted.control = socket.map(|socket| bind_control_socket(&socket, cluster.control_socket_api())).transpose()?;
+        let mut hosted =
+            LessonClusterHandle { host, cluster: Some(cluster.clone()), control: None };
+        hosted.control = socket
+            .map(|socket| bind_control_socket(&socket, cluster.control_socket_api()))
+            .transpose()?;
         cluster.wait_ready(READY_TIMEOUT).map_err(CliError::failed)?;
         if lesson.is_secure {
             let ready = cluster.create_users().and_then(|()| cluster.set_workload_user("app"));
@@ -340,15 +391,20 @@ impl PlayLessonArgs {
             match player.verify(&mut *self.start_cluster(&varied)?.host) {
                 Ok(refused) => shortcuts += refused.len(),
                 Err(mismatch) => {
-                    return output::print_text(&format!("NO  {}\n{mismatch}", incident.name)).map(|()| false);
+                    return output::print_text(&format!("NO  {}\n{mismatch}", incident.name))
+                        .map(|()| false);
                 }
             }
         }
         let seeds = format_counted_noun(self.seeds, "seed");
         let took = started_at.elapsed().as_secs_f64();
-        let refused = if shortcuts > 0 { format!(", {shortcuts} shortcuts refused") } else { String::new() };
-        output::print_text(&format!("ok  {:<28} an incident, {seeds} in {took:.2} s{refused}", incident.name))
-            .map(|()| true)
+        let refused =
+            if shortcuts > 0 { format!(", {shortcuts} shortcuts refused") } else { String::new() };
+        output::print_text(&format!(
+            "ok  {:<28} an incident, {seeds} in {took:.2} s{refused}",
+            incident.name
+        ))
+        .map(|()| true)
     }
 
     /// Tests a lesson with each seed, and prints with which ones it fails.
@@ -366,10 +422,19 @@ impl PlayLessonArgs {
 
         let seeds = format_counted_noun(self.seeds, "seed");
         let text = match failures.first() {
-            None => format!("ok  {:<28} {seeds} in {:.2} s", lesson.name, started_at.elapsed().as_secs_f64()),
+            None => format!(
+                "ok  {:<28} {seeds} in {:.2} s",
+                lesson.name,
+                started_at.elapsed().as_secs_f64()
+            ),
             Some((_, mismatch)) => {
                 let failed: Vec<&str> = failures.iter().map(|(seed, _)| seed.as_str()).collect();
-                format!("NO  {} fails with {} of {seeds}: {}\n{mismatch}", lesson.name, failed.len(), failed.join(", "))
+                format!(
+                    "NO  {} fails with {} of {seeds}: {}\n{mismatch}",
+                    lesson.name,
+                    failed.len(),
+                    failed.join(", ")
+                )
             }
         };
         output::print_text(&text).map(|()| failures.is_empty())
@@ -397,9 +462,13 @@ impl PlayLessonArgs {
         let host = if self.live { "on real sockets" } else { "in the simulator" };
         let took = started_at.elapsed().as_secs_f64();
         if self.lessons.is_empty() && (self.seed.is_some() || self.seeds > 1) {
-            output::print_notice("kafkarium: only the incidents had other seeds; name a lesson to vary its seed");
+            output::print_notice(
+                "kafkarium: only the incidents had other seeds; name a lesson to vary its seed",
+            );
         }
-        output::print_text(&format!("lessons {host}: {passed} passed, {failed} failed, {took:.1} s"))?;
+        output::print_text(&format!(
+            "lessons {host}: {passed} passed, {failed} failed, {took:.1} s"
+        ))?;
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
 
@@ -411,16 +480,23 @@ impl PlayLessonArgs {
         if self.live {
             let hosted = self.start_cluster(&lesson)?;
             let cluster = hosted.cluster.as_ref().expect("a live cluster");
-            let _http = listener.map(|listener| listener.serve_live_cluster(cluster)).transpose()?;
-            let _registry =
-                self.registry.bind(&self.http, None)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
+            let _http =
+                listener.map(|listener| listener.serve_live_cluster(cluster)).transpose()?;
+            let _registry = self
+                .registry
+                .bind(&self.http, None)?
+                .map(|listener| listener.serve_registry(cluster))
+                .transpose()?;
             let backend = LiveBackend::open(cluster)?
                 .with_sql(RepeatingQuery::start)
                 .with_lesson(LiveLesson::open(lesson, LiveLessonHost::new(cluster.clone()))?);
-            return run::run_console(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
+            return run::run_console(LessonBackend::new(backend), console)
+                .map(|_| ())
+                .map_err(CliError::from);
         }
         // After the lesson its reader can use the cluster.
-        let home = SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(lesson.seed)).finish())?;
+        let home =
+            SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(lesson.seed)).finish())?;
         let api = home.api();
         let mut lesson_backend = LessonBackend::new(home);
         let _http = listener
@@ -442,7 +518,8 @@ impl PlayLessonArgs {
             output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
         }
         let for_schemas = self.registry.bind(&self.http, None)?.zip(hosted.cluster.as_ref());
-        let registry = for_schemas.map(|(listener, cluster)| listener.serve_registry(cluster)).transpose()?;
+        let registry =
+            for_schemas.map(|(listener, cluster)| listener.serve_registry(cluster)).transpose()?;
         if let Some((registry, _)) = &registry {
             output::print_notice(&format!("kafkarium: schema registry at {}", registry.url()));
         }
@@ -460,14 +537,18 @@ impl PlayLessonArgs {
 pub(super) fn print_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> CliResult {
     let mut player = LessonPlayer::new(Arc::new(lesson));
     let print = |passage: &ShownLessonPart, host: &dyn LessonHost| {
-        output::print_text(&lesson::format_lesson_part(passage)).and_then(|()| ask_question(passage, host))
+        output::print_text(&lesson::format_lesson_part(passage))
+            .and_then(|()| ask_question(passage, host))
     };
     if let Some(mismatch) = play_to_end(&mut player, host, print)? {
         return Err(CliError::failed(mismatch));
     }
 
     let Some(next) = next_lesson(&player.lesson().name) else { return Ok(()) };
-    output::print_text(&format!("\nNext: {}. You learn {}.\n  kafkarium play {}", next.title, next.teaches, next.name))
+    output::print_text(&format!(
+        "\nNext: {}. You learn {}.\n  kafkarium play {}",
+        next.title, next.teaches, next.name
+    ))
 }
 
 /// The cluster on which a lesson runs.
@@ -496,7 +577,9 @@ pub(super) fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<
             let (_, steps) = player.progress();
             let passed = host.elapsed().as_secs_f64();
             let took = started_at.elapsed().as_secs_f64();
-            format!("ok  {name:<28} {steps:>3} steps, {passed:>6.1} s of cluster time in {took:.2} s")
+            format!(
+                "ok  {name:<28} {steps:>3} steps, {passed:>6.1} s of cluster time in {took:.2} s"
+            )
         }
         Some(mismatch) => format!("NO  {name}\n{mismatch}"),
     };
@@ -510,7 +593,9 @@ fn play_to_end(
     mut on_passage: impl FnMut(&ShownLessonPart, &dyn LessonHost) -> CliResult,
 ) -> Result<Option<LessonMismatch>, CliError> {
     loop {
-        let label = player.next_line().map_or_else(|| player.lesson().file.clone(), |line| format!("`{}`", line.text));
+        let label = player
+            .next_line()
+            .map_or_else(|| player.lesson().file.clone(), |line| format!("`{}`", line.text));
         match sim_progress::while_running(&label, || player.play_next(host)) {
             // The step has failed, or not, only because the user has left.
             _ if host.is_stopped() => return Err(CliError::failed("")),
@@ -541,20 +626,28 @@ fn read_lesson(name: &str) -> Result<Lesson, CliError> {
     if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
         return Ok(lesson);
     }
-    let page = read_text_file(Path::new(name), FileSizeLimit::COMMANDS).map_err(|failure| match failure.status {
-        ExitStatus::NoInput if !is_file => {
-            let hint =
-                kafkarium_lessons::nearest_lesson_name(name).map(|nearest| format!("did you mean `{nearest}`? "));
-            let reason =
-                format!("there is no lesson `{name}`: {}`kafkarium lessons` lists them", hint.unwrap_or_default());
-            CliError::new(ExitStatus::NoInput, reason)
-        }
-        _ => failure,
-    })?;
+    let page =
+        read_text_file(Path::new(name), FileSizeLimit::COMMANDS).map_err(
+            |failure| match failure.status {
+                ExitStatus::NoInput if !is_file => {
+                    let hint = kafkarium_lessons::nearest_lesson_name(name)
+                        .map(|nearest| format!("did you mean `{nearest}`? "));
+                    let reason = format!(
+                        "there is no lesson `{name}`: {}`kafkarium lessons` lists them",
+                        hint.unwrap_or_default()
+                    );
+                    CliError::new(ExitStatus::NoInput, reason)
+                }
+                _ => failure,
+            },
+        )?;
     // A file that only names the lesson that has replaced it.
-    if let Some((_, now)) = LESSON_ALIASES.iter().find(|(old, now)| is_redirect_stub(name, &page.text, old, now)) {
-        return parse_builtin(now)
-            .ok_or_else(|| CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`")));
+    if let Some((_, now)) =
+        LESSON_ALIASES.iter().find(|(old, now)| is_redirect_stub(name, &page.text, old, now))
+    {
+        return parse_builtin(now).ok_or_else(|| {
+            CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`"))
+        });
     }
     kafkarium_player::parse_lesson(name, &page.text).map_err(CliError::usage)
 }
@@ -593,7 +686,8 @@ fn ask_question(passage: &ShownLessonPart, host: &dyn LessonHost) -> CliResult {
     let mut chosen = None;
     if io::stdin().is_terminal() {
         output::print_notice(&lesson::format_answer_prompt(question));
-        chosen = read_answer(|| host.is_stopped())?.and_then(|line| lesson::parse_choice(&line, question));
+        chosen = read_answer(|| host.is_stopped())?
+            .and_then(|line| lesson::parse_choice(&line, question));
     }
     if host.is_stopped() {
         return Ok(());

@@ -10,7 +10,9 @@ use super::node_faults::{self, HealPolicy};
 use super::play::{check_lesson, print_lesson};
 use super::signals::{ShutdownSignal, exit_as_if_killed};
 use super::{attach, output};
-use kafkarium_attached::{AttachedBackend, AttachedCluster, ChangePermission, LessonRefusal, NodeCommand};
+use kafkarium_attached::{
+    AttachedBackend, AttachedCluster, ChangePermission, LessonRefusal, NodeCommand,
+};
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_lessons::parse_builtin;
 use kafkarium_player::{AttachedLessonHost, LessonBackend, LiveLesson, unplayable_reason};
@@ -50,21 +52,29 @@ impl<'a> AttachedLessonCluster<'a> {
         Ok(AttachedLessonCluster {
             connection,
             node_command: node_faults::choose_node_command(node_command, connection)?,
-            permission: if may_operate { ChangePermission::OperatingLesson } else { ChangePermission::Lesson },
+            permission: if may_operate {
+                ChangePermission::OperatingLesson
+            } else {
+                ChangePermission::Lesson
+            },
             signal: ShutdownSignal::register()?,
         })
     }
 
     /// Attaches anew, so that the ledger counts from the beginning of a lesson. `has_terminal`: no console opens.
     fn attach(&self, has_terminal: bool) -> Result<AttachedCluster, CliError> {
-        let cluster = attach::attach_cluster(self.connection, None, REQUEST_BUDGET, self.permission)?;
+        let cluster =
+            attach::attach_cluster(self.connection, None, REQUEST_BUDGET, self.permission)?;
         self.signal.set_ending(false);
         node_faults::close_on_signal(&cluster, &self.signal);
 
         let has_responded = cluster.wait_for_brokers(ATTACH_TIMEOUT);
         self.exit_if_signalled();
         if !has_responded {
-            return Err(CliError::new(ExitStatus::Unreachable, attach::reply_text(&cluster.status().1)));
+            return Err(CliError::new(
+                ExitStatus::Unreachable,
+                attach::reply_text(&cluster.status().1),
+            ));
         }
 
         if let Some(node_command) = self.node_command.clone() {
@@ -81,11 +91,19 @@ impl<'a> AttachedLessonCluster<'a> {
     }
 
     /// The host for a lesson, or why it cannot be played there.
-    fn host_for(&self, cluster: &AttachedCluster, lesson: &Lesson) -> Result<AttachedLessonHost, LessonRefusal> {
-        if let Some(reason) = unplayable_reason(lesson, cluster.broker_count(), self.node_command.as_ref()) {
+    fn host_for(
+        &self,
+        cluster: &AttachedCluster,
+        lesson: &Lesson,
+    ) -> Result<AttachedLessonHost, LessonRefusal> {
+        if let Some(reason) =
+            unplayable_reason(lesson, cluster.broker_count(), self.node_command.as_ref())
+        {
             return Err(LessonRefusal::Unsuitable(reason));
         }
-        if lesson.dedicated_controllers > 0 && cluster.dedicated_controller_count(ATTACH_TIMEOUT) == 0 {
+        if lesson.dedicated_controllers > 0
+            && cluster.dedicated_controller_count(ATTACH_TIMEOUT) == 0
+        {
             let reason = "it needs dedicated controllers, and the cluster shows none";
             return Err(LessonRefusal::Unsuitable(reason.to_owned()));
         }
@@ -117,7 +135,9 @@ impl<'a> AttachedLessonCluster<'a> {
                 }
             };
 
-            match self.play_and_clean_up(&cluster, HealPolicy::Heal, move || check_lesson(lesson, &mut host))? {
+            match self.play_and_clean_up(&cluster, HealPolicy::Heal, move || {
+                check_lesson(lesson, &mut host)
+            })? {
                 true => passed += 1,
                 false => failed += 1,
             }
@@ -142,7 +162,8 @@ impl<'a> AttachedLessonCluster<'a> {
         self.exit_if_signalled();
 
         let Some(console) = console else {
-            let needs_node_command = unplayable_reason(&lesson, cluster.broker_count(), None).is_some();
+            let needs_node_command =
+                unplayable_reason(&lesson, cluster.broker_count(), None).is_some();
             let confirmed = cluster.clone();
             return self.play_and_clean_up(&cluster, HealPolicy::AskOrHeal, move || {
                 if needs_node_command {
@@ -152,7 +173,8 @@ impl<'a> AttachedLessonCluster<'a> {
             });
         };
 
-        let mut backend = LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
+        let mut backend =
+            LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
         backend.cluster_lesson = Some(Box::new(LiveLesson::open(Arc::new(lesson), host)?));
         let exit = run::run_console(backend, console);
 
@@ -172,7 +194,9 @@ impl<'a> AttachedLessonCluster<'a> {
     ) -> Result<T, CliError> {
         let (sender, receiver) = channel();
         // After a signal the receiver is gone.
-        std::thread::Builder::new().name("lesson".to_owned()).spawn(move || drop(sender.send(play())))?;
+        std::thread::Builder::new()
+            .name("lesson".to_owned())
+            .spawn(move || drop(sender.send(play())))?;
 
         let mut printed_at = Instant::now();
         let result = loop {
@@ -186,9 +210,9 @@ impl<'a> AttachedLessonCluster<'a> {
             }
             if printed_at.elapsed() >= PROGRESS_INTERVAL {
                 printed_at = Instant::now();
-                cluster
-                    .restart_progress()
-                    .inspect(|progress| output::print_notice(&format!("The restart waits: {progress}.")));
+                cluster.restart_progress().inspect(|progress| {
+                    output::print_notice(&format!("The restart waits: {progress}."))
+                });
             }
         };
 
@@ -220,7 +244,10 @@ impl<'a> AttachedLessonCluster<'a> {
 
         let report = cluster.remove_created();
         if !report.removed.is_empty() {
-            output::print_notice(&format!("The clean-up has removed {}.", report.removed.join(", ")));
+            output::print_notice(&format!(
+                "The clean-up has removed {}.",
+                report.removed.join(", ")
+            ));
         }
         report.kept.iter().for_each(|sentence| output::print_notice(sentence));
 
@@ -235,7 +262,10 @@ impl<'a> AttachedLessonCluster<'a> {
         }
         match errors.is_empty() {
             true => Ok(()),
-            false => Err(CliError::failed(format!("the cluster is not as it was: {}", errors.join("; ")))),
+            false => Err(CliError::failed(format!(
+                "the cluster is not as it was: {}",
+                errors.join("; ")
+            ))),
         }
     }
 }

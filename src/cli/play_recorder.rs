@@ -39,7 +39,9 @@ pub(super) const DEFAULT_SIZE: (u16, u16) = (132, 32);
 
 /// Parses `COLUMNSxROWS`.
 pub(super) fn parse_size(text: &str) -> Result<(u16, u16), String> {
-    let size = text.split_once('x').and_then(|(columns, rows)| columns.parse().ok().zip(rows.parse().ok()));
+    let size = text
+        .split_once('x')
+        .and_then(|(columns, rows)| columns.parse().ok().zip(rows.parse().ok()));
     size.filter(|size| matches!(size, (60..=300, 16..=100)))
         .ok_or_else(|| "write a size from 60x16 to 300x100".to_owned())
 }
@@ -92,7 +94,8 @@ impl LessonRecorder<'_> {
             if shown_scene.replace(view.scene) != Some(view.scene) {
                 animation.add_marker(&lesson.scenes[view.scene].title)?;
             }
-            let frame = draw_for_file(&driver.model, self.console.record.as_deref().is_some_and(is_svg));
+            let frame =
+                draw_for_file(&driver.model, self.console.record.as_deref().is_some_and(is_svg));
 
             match &view.state {
                 LessonState::Broken(reason) => return Err(CliError::failed(reason)),
@@ -107,8 +110,13 @@ impl LessonRecorder<'_> {
                     }
                 },
                 state => {
-                    let earlier = std::mem::replace(&mut read_prose, learn::visible_prose(&driver.model));
-                    animation.add_frame(&frame, &theme, PAGE_MS + WORD_MS * count_new_words(&earlier, &read_prose))?;
+                    let earlier =
+                        std::mem::replace(&mut read_prose, learn::visible_prose(&driver.model));
+                    animation.add_frame(
+                        &frame,
+                        &theme,
+                        PAGE_MS + WORD_MS * count_new_words(&earlier, &read_prose),
+                    )?;
 
                     let scroll = driver.model.learn.scroll;
                     driver.dispatch_message(&mut sim, Msg::Key(KeyCode::PageDown.into()));
@@ -133,7 +141,9 @@ fn count_new_words(earlier: &[String], lines: &[String]) -> u64 {
 
     // Japanese, Chinese and Thai have no blanks between words, so their text counts by its width.
     let words = new_lines.flat_map(|line| line.split_whitespace());
-    words.map(|word| if word.is_ascii() { 1 } else { (word.width() / WORD_COLUMNS).max(1) as u64 }).sum()
+    words
+        .map(|word| if word.is_ascii() { 1 } else { (word.width() / WORD_COLUMNS).max(1) as u64 })
+        .sum()
 }
 
 fn write_file(path: &Path, content: Vec<u8>) -> CliResult {
@@ -153,6 +163,9 @@ mod tests {
     #[test]
     fn a_sentence_without_blanks_takes_as_long_as_its_translation() {
         let words = |line: &str| count_new_words(&[], &[line.to_owned()]);
-        assert_eq!((words("The leader is about to stop."), words("リーダーを停止します。")), (6, 5));
+        assert_eq!(
+            (words("The leader is about to stop."), words("リーダーを停止します。")),
+            (6, 5)
+        );
     }
 }

@@ -25,7 +25,9 @@ pub(crate) fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(
 
 /// The process that listens on a port, as far as this user can see it: `java (process 4121)`.
 pub(crate) fn describe_listening_process(port: u16) -> Option<String> {
-    let socket = procfs::tcp_sockets().into_iter().find(|socket| socket.is_listening && socket.local.port() == port)?;
+    let socket = procfs::tcp_sockets()
+        .into_iter()
+        .find(|socket| socket.is_listening && socket.local.port() == port)?;
     let is_owner = |pid: &u32| procfs::sockets_of_process(*pid).any(|inode| inode == socket.inode);
     let pid = procfs::process_ids().into_iter().rev().find(is_owner)?;
     Some(format!("{} (process {pid})", procfs::program_name(pid)))

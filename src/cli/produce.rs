@@ -11,7 +11,9 @@ use super::csv_input::DecimalSign;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
-use super::records::{InputRecordParser, KeyValueSerializers, ProduceInputFormat, substitute_record_number};
+use super::records::{
+    InputRecordParser, KeyValueSerializers, ProduceInputFormat, substitute_record_number,
+};
 use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use super::send_window::ProduceInFlightLimit;
@@ -20,7 +22,9 @@ use bytes::Bytes;
 use clap::{Arg, Args, ValueEnum};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::topic_copy;
-use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
+use kafkarium_client::producer::{
+    DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord,
+};
 use kafkarium_command::limits;
 use kafkarium_command::values::{KeyValueArg, unescape};
 use kafkarium_command::{Acks, ProduceRecordOptions};
@@ -135,7 +139,12 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "SUBJECT", conflicts_with = "schema_file", help_heading = "Records")]
     schema: Option<String>,
     /// Encode keys with the latest schema of this subject
-    #[arg(long, value_name = "SUBJECT", conflicts_with = "key_schema_file", help_heading = "Records")]
+    #[arg(
+        long,
+        value_name = "SUBJECT",
+        conflicts_with = "key_schema_file",
+        help_heading = "Records"
+    )]
     key_schema: Option<String>,
     /// The compression of record batches
     #[arg(long, value_enum, value_name = "CODEC", default_value_t = CompressionArg::None, help_heading = "Records")]
@@ -203,10 +212,13 @@ impl ProduceArgs {
     /// Writes everything, and prints the result.
     pub(crate) fn run(&self) -> CliResult {
         if self.topic == "stop" {
-            output::print_notice("This writes to the topic stop. `kafkarium ctl produce stop` stops all loads.");
+            output::print_notice(
+                "This writes to the topic stop. `kafkarium ctl produce stop` stops all loads.",
+            );
         }
-        let explained =
-            |failure| self.cluster.explain_missing_acl(failure, RequiredAcl::topic_write(&self.topic), None);
+        let explained = |failure| {
+            self.cluster.explain_missing_acl(failure, RequiredAcl::topic_write(&self.topic), None)
+        };
         self.produce_all().map_err(explained)
     }
 
@@ -237,17 +249,24 @@ impl ProduceArgs {
         if self.compression != CompressionArg::None {
             return Ok(None);
         }
-        let settings =
-            topic_copy::fetch_topic_configs(std::slice::from_ref(&self.topic), &mut self.cluster.open_transport()?);
+        let settings = topic_copy::fetch_topic_configs(
+            std::slice::from_ref(&self.topic),
+            &mut self.cluster.open_transport()?,
+        );
         // A producer need not have the right to read settings. Then the leader reports records that are too large.
-        Ok(settings.ok().and_then(|settings| settings.get(&self.topic).map(|settings| settings.max_message_bytes)))
+        Ok(settings.ok().and_then(|settings| {
+            settings.get(&self.topic).map(|settings| settings.max_message_bytes)
+        }))
     }
 
     /// The encoders for records with schemas.
     fn load_schema_encoders(&self) -> Result<KeyValueSerializers, CliError> {
-        let files = TopicSchemas { registry: None, files: self.schema_files.load_for_topic(&self.topic)? };
+        let files =
+            TopicSchemas { registry: None, files: self.schema_files.load_for_topic(&self.topic)? };
         let serializer = |part, subject: &Option<String>| {
-            let Some(subject) = subject else { return Ok(files.file_serializer(&self.topic, part).cloned()) };
+            let Some(subject) = subject else {
+                return Ok(files.file_serializer(&self.topic, part).cloned());
+            };
             let cache = self.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
                 CliError::usage(
                     "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry; \
@@ -262,8 +281,13 @@ impl ProduceArgs {
         })
     }
 
-    fn build_record_parser(&self, encoders: KeyValueSerializers, bytes_max: Option<usize>) -> InputRecordParser {
-        let header = |header: &KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
+    fn build_record_parser(
+        &self,
+        encoders: KeyValueSerializers,
+        bytes_max: Option<usize>,
+    ) -> InputRecordParser {
+        let header =
+            |header: &KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
         InputRecordParser {
             encoders,
             bytes_max,
@@ -276,7 +300,8 @@ impl ProduceArgs {
             null: self.null.clone(),
             separator: self.separator,
             decimal_sign: self.decimal_sign,
-            lookahead_timeout: (!self.input_file().is_some_and(Path::is_file)).then_some(LOOKAHEAD_TIMEOUT),
+            lookahead_timeout: (!self.input_file().is_some_and(Path::is_file))
+                .then_some(LOOKAHEAD_TIMEOUT),
             is_object: self.object,
         }
     }
@@ -291,7 +316,11 @@ impl ProduceArgs {
                 self.key_separator.is_some() && !is_text,
                 "text: in other formats the key has its own place",
             ),
-            ("--null", self.null.is_some() && !is_text && !is_csv, "text and CSV: JSON has its own null"),
+            (
+                "--null",
+                self.null.is_some() && !is_text && !is_csv,
+                "text and CSV: JSON has its own null",
+            ),
             (
                 "--separator",
                 self.separator.is_some() && !is_csv,
@@ -306,13 +335,18 @@ impl ProduceArgs {
         }
     }
 
-    fn open_input_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceInputSource, CliError> {
+    fn open_input_source(
+        &self,
+        file: Option<File>,
+        parser: InputRecordParser,
+    ) -> Result<ProduceInputSource, CliError> {
         if self.records.value.is_some()
             || self.records.tombstone
             || self.records.size.is_some()
             || self.records.count.is_some()
         {
-            let left = self.records.count.or(if self.records.rate.is_some() { None } else { Some(1) });
+            let left =
+                self.records.count.or(if self.records.rate.is_some() { None } else { Some(1) });
             return Ok(ProduceInputSource::Generated { left, parser: Box::new(parser) });
         }
         let input: Box<dyn Read + Send> = match file {
@@ -332,7 +366,11 @@ impl ProduceArgs {
         Ok(ProduceInputSource::Lines(receive))
     }
 
-    fn generate_record(&self, number: u64, parser: &InputRecordParser) -> Result<ProducerRecord, CliError> {
+    fn generate_record(
+        &self,
+        number: u64,
+        parser: &InputRecordParser,
+    ) -> Result<ProducerRecord, CliError> {
         let value = match (&self.records.value, self.records.size) {
             (Some(value), _) => substitute_record_number(value, number),
             (None, Some(size)) => {
@@ -378,13 +416,15 @@ impl ProduceArgs {
     async fn produce_loop(&self, mut source: ProduceInputSource) -> CliResult {
         // It reports a stall itself, with its timeout.
         let config = ConnectionConfig { on_stall: None, ..self.cluster.connection_config()? };
-        let mut driver = TcpClientDriver::from_config(Producer::new(self.producer_options()), config);
+        let mut driver =
+            TcpClientDriver::from_config(Producer::new(self.producer_options()), config);
         let mut stats = ProduceCommandProgress::default();
         let started_at = Instant::now();
         let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
         // The progress line would erase what a person types.
-        let is_typed =
-            matches!(source, ProduceInputSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
+        let is_typed = matches!(source, ProduceInputSource::Lines(_))
+            && self.input_file().is_none()
+            && io::stdin().is_terminal();
         let mut next_at = tokio::time::Instant::now();
         let mut ended = None;
         let interrupted = tokio::signal::ctrl_c();
@@ -392,7 +432,8 @@ impl ProduceArgs {
         // After an interruption what is on its way gets a moment, and no more.
         let mut leave_at: Option<Instant> = None;
         loop {
-            let has_capacity = driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity();
+            let has_capacity =
+                driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity();
             let is_over = leave_at.is_some_and(|at| Instant::now() >= at);
             if ended.is_some() && (driver.client.pending_count() == 0 || is_over) {
                 break;
@@ -423,7 +464,9 @@ impl ProduceArgs {
                 && self.records.rate.is_none()
                 && ended.is_none()
             {
-                output::print_notice("Records have timed out, so the rest of the input is not sent.");
+                output::print_notice(
+                    "Records have timed out, so the rest of the input is not sent.",
+                );
                 ended = Some(Ok(()));
             }
             if let Some(error) = driver.other_cluster_error() {
@@ -433,7 +476,11 @@ impl ProduceArgs {
             if !is_typed {
                 progress.print_if_due(|elapsed| {
                     let rate = format_rate(stats.written as f64 / elapsed.as_secs_f64());
-                    format!("{} records ({}), {rate}", stats.written, bytesize::ByteSize(stats.written_bytes))
+                    format!(
+                        "{} records ({}), {rate}",
+                        stats.written,
+                        bytesize::ByteSize(stats.written_bytes)
+                    )
                 });
             }
         }
@@ -456,7 +503,9 @@ impl ProduceArgs {
             let last_error = driver.client.last_error().map(|error| error.to_string());
             self.report_stall(last_error.as_deref().or(driver.last_error()));
         }
-        Ok(deliveries.iter().any(|delivery| matches!(delivery.outcome, Err(DeliveryError::TimedOut(_)))))
+        Ok(deliveries
+            .iter()
+            .any(|delivery| matches!(delivery.outcome, Err(DeliveryError::TimedOut(_)))))
     }
 
     fn send_record(
@@ -506,8 +555,13 @@ impl ProduceArgs {
         }
     }
 
-    fn on_delivery(&self, delivery: &DeliveryReport, stats: &mut ProduceCommandProgress) -> Result<(), CliError> {
-        let (size, since) = stats.in_flight.remove(&delivery.record).unwrap_or_else(|| (0, Instant::now()));
+    fn on_delivery(
+        &self,
+        delivery: &DeliveryReport,
+        stats: &mut ProduceCommandProgress,
+    ) -> Result<(), CliError> {
+        let (size, since) =
+            stats.in_flight.remove(&delivery.record).unwrap_or_else(|| (0, Instant::now()));
         stats.window.on_completed(size, since.elapsed());
         let partition = delivery.partition.as_ref().map(|partition| partition.partition);
         match &delivery.outcome {
@@ -517,16 +571,21 @@ impl ProduceArgs {
                 stats.written_bytes += size as u64;
                 if self.output == OutputFormat::Json {
                     let offset = Some(*offset).filter(|offset| *offset >= 0);
-                    output::print_json(&json!({"record": delivery.record, "partition": partition, "offset": offset}))?;
+                    output::print_json(
+                        &json!({"record": delivery.record, "partition": partition, "offset": offset}),
+                    )?;
                 }
             }
             Err(reason) => {
                 stats.failed += 1;
                 stats.unconfirmed += u64::from(delivery.may_be_written);
-                let at = delivery.partition.as_ref().map(|at| format!("{at}: ")).unwrap_or_default();
+                let at =
+                    delivery.partition.as_ref().map(|at| format!("{at}: ")).unwrap_or_default();
                 let message = || match reason {
                     DeliveryError::Rejected(ErrorCode::MessageTooLarge) => {
-                        format!("{at}{reason}: a record of {size} bytes, and the topic's max.message.bytes is less")
+                        format!(
+                            "{at}{reason}: a record of {size} bytes, and the topic's max.message.bytes is less"
+                        )
                     }
                     _ => format!("{at}{reason}"),
                 };
@@ -564,7 +623,9 @@ impl ProduceArgs {
             stats.written, stats.sent, self.topic
         ));
         if self.records.acks == Acks::None && stats.written > 0 {
-            output::print_notice("With --acks 0 that means sent: no broker confirms that it has them");
+            output::print_notice(
+                "With --acks 0 that means sent: no broker confirms that it has them",
+            );
         }
         if stats.unconfirmed > 0 {
             output::print_notice(&format!(
@@ -575,16 +636,26 @@ impl ProduceArgs {
         ended?;
         let unknown = stats.sent - stats.written - stats.failed;
         if unknown > 0 {
-            return Err(CliError::failed(format!("{unknown} records were not acknowledged when it was interrupted")));
+            return Err(CliError::failed(format!(
+                "{unknown} records were not acknowledged when it was interrupted"
+            )));
         }
         if stats.failed == 0 {
             return Ok(());
         }
-        let (reason, code) = stats.first_failure.as_ref().map_or(("unknown", None), |(reason, code)| (reason, *code));
-        let last_error =
-            last_error.filter(|_| code.is_none()).map(|reason| format!(" (last: {reason})")).unwrap_or_default();
-        Err(CliError::failed(format!("{} records failed; the first: {reason}{last_error}", stats.failed))
-            .with_code(code))
+        let (reason, code) = stats
+            .first_failure
+            .as_ref()
+            .map_or(("unknown", None), |(reason, code)| (reason, *code));
+        let last_error = last_error
+            .filter(|_| code.is_none())
+            .map(|reason| format!(" (last: {reason})"))
+            .unwrap_or_default();
+        Err(CliError::failed(format!(
+            "{} records failed; the first: {reason}{last_error}",
+            stats.failed
+        ))
+        .with_code(code))
     }
 }
 
@@ -611,7 +682,11 @@ async fn next_record(
 type RecordChannel = mpsc::Sender<Result<ProducerRecord, CliError>>;
 
 /// Reads records until the input ends, a record is invalid, or the receiver has closed.
-fn read_records(input: impl Read + Send + 'static, parser: &InputRecordParser, send: &RecordChannel) {
+fn read_records(
+    input: impl Read + Send + 'static,
+    parser: &InputRecordParser,
+    send: &RecordChannel,
+) {
     let read = match parser.format {
         ProduceInputFormat::Csv => {
             let take = |record| send.blocking_send(Ok(record)).is_ok();
@@ -634,13 +709,19 @@ fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel
         line.clear();
         let wrong = |reason| CliError::failed(format!("line {number}: {reason}"));
         let read = input.by_ref().take(LINE_BYTES_MAX + 1).read_until(b'\n', &mut line);
-        if read.map_err(|error| CliError::new(ExitStatus::Io, format!("line {number}: {error}")))? == 0 {
+        if read.map_err(|error| CliError::new(ExitStatus::Io, format!("line {number}: {error}")))?
+            == 0
+        {
             break;
         }
         if line.len() as u64 > LINE_BYTES_MAX {
-            return Err(wrong(format!("it has more than {LINE_BYTES_MAX} bytes, and a line is a record")));
+            return Err(wrong(format!(
+                "it has more than {LINE_BYTES_MAX} bytes, and a line is a record"
+            )));
         }
-        let end = line.strip_suffix(b"\n").map_or(line.len(), |line| line.strip_suffix(b"\r").unwrap_or(line).len());
+        let end = line
+            .strip_suffix(b"\n")
+            .map_or(line.len(), |line| line.strip_suffix(b"\r").unwrap_or(line).len());
         let line = &line[..end];
         // In text it is an empty value.
         if parser.format == ProduceInputFormat::Json && line.trim_ascii().is_empty() {
@@ -683,7 +764,8 @@ mod tests {
         let read = |input: Box<dyn Read + Send>| {
             let (send, mut receive) = mpsc::channel(10);
             std::thread::scope(|scope| {
-                let parser = scope.spawn(|| read_lines(input, &InputRecordParser::default(), &send));
+                let parser =
+                    scope.spawn(|| read_lines(input, &InputRecordParser::default(), &send));
                 parser.join().expect("it does not panic").map_err(|failure| failure.reason)
             })?;
             let next = receive.try_recv().expect("a record").expect("one that is read");
@@ -703,7 +785,9 @@ mod tests {
     #[test]
     fn a_stall_is_reported_once_however_many_records_fail() {
         let mut stats = ProduceCommandProgress::default();
-        let long_ago = Instant::now().checked_sub(STALL_TIMEOUT * 2).expect("the machine has run for some seconds");
+        let long_ago = Instant::now()
+            .checked_sub(STALL_TIMEOUT * 2)
+            .expect("the machine has run for some seconds");
         stats.in_flight.insert(1, (1, long_ago));
         assert!(stats.take_unreported_stall());
         stats.in_flight.clear();

@@ -52,7 +52,10 @@ pub(crate) fn print_wait(reason: &str) {
 }
 
 /// Runs a blocking call, and prints the reason once if the call takes long.
-pub(crate) fn with_wait_notice<T>(reason: impl FnOnce() -> String + Send, call: impl FnOnce() -> T) -> T {
+pub(crate) fn with_wait_notice<T>(
+    reason: impl FnOnce() -> String + Send,
+    call: impl FnOnce() -> T,
+) -> T {
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::channel::<()>();
         scope.spawn(move || {
@@ -85,6 +88,9 @@ mod tests {
 
     #[test]
     fn an_eta_is_rounded() {
-        assert_eq!([3.4, 89.0, 600.0, 11_100.0].map(format_eta), ["3 s", "89 s", "10 min", "3 h 5 min"]);
+        assert_eq!(
+            [3.4, 89.0, 600.0, 11_100.0].map(format_eta),
+            ["3 s", "89 s", "10 min", "3 h 5 min"]
+        );
     }
 }

@@ -41,8 +41,14 @@ impl ReadyFile {
 
     /// Writes the addresses, the bootstrap servers first, a line each. `secured`: the secured bootstrap servers, and the folder with the settings of
     /// clients.
-    pub(crate) fn write(&self, addresses: &[String], secured: Option<(String, PathBuf)>) -> Result<(), CliError> {
-        let put = |path: &Path, text: String| replace_file(path, text).map_err(|error| self.io_error(&error));
+    pub(crate) fn write(
+        &self,
+        addresses: &[String],
+        secured: Option<(String, PathBuf)>,
+    ) -> Result<(), CliError> {
+        let put = |path: &Path, text: String| {
+            replace_file(path, text).map_err(|error| self.io_error(&error))
+        };
         if let Some((servers, folder)) = secured {
             put(&self.secure_file_path(), format!("{}\n{servers}\n", folder.display()))?;
         }
@@ -56,7 +62,9 @@ impl ReadyFile {
 
     fn remove_unless_locked(&self) -> io::Result<()> {
         let Some(path) = regular_file_path(&self.path) else { return Ok(()) };
-        if File::open(&path).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock))) {
+        if File::open(&path)
+            .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+        {
             return Ok(());
         }
         [path, self.secure_file_path()].iter().try_for_each(|path| match fs::remove_file(path) {
@@ -100,10 +108,14 @@ mod tests {
         drop(ReadyFile::prepare(&path).expect("a second start, which is refused later"));
         assert!(path.exists(), "its cluster runs");
         let secured = Some(("127.0.0.1:9192".to_owned(), PathBuf::from("/data/secure")));
-        file.write(&["127.0.0.1:9092".to_owned(), "http://127.0.0.1:9308".to_owned()], secured).expect("written");
+        file.write(&["127.0.0.1:9092".to_owned(), "http://127.0.0.1:9308".to_owned()], secured)
+            .expect("written");
         let temp_path = fs::read_to_string(folder.path().join("ready.secure")).expect("there");
         assert_eq!(temp_path, "/data/secure\n127.0.0.1:9192\n");
-        assert_eq!(fs::read_to_string(&path).expect("there"), "127.0.0.1:9092\nhttp://127.0.0.1:9308\n");
+        assert_eq!(
+            fs::read_to_string(&path).expect("there"),
+            "127.0.0.1:9092\nhttp://127.0.0.1:9308\n"
+        );
         drop(file);
         assert_eq!(fs::read_dir(folder.path()).expect("read").count(), 0);
     }

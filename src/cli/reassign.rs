@@ -52,7 +52,8 @@ impl DrainArgs {
     /// Runs the command.
     pub(crate) fn run(&self) -> CliResult {
         let DrainArgs { place, who, leaders, moving } = self;
-        let command = Command::Drain { who: who.clone(), leaders: *leaders, moving: moving.clone() };
+        let command =
+            Command::Drain { who: who.clone(), leaders: *leaders, moving: moving.clone() };
         place.cluster.execute_command(&command, place.output)
     }
 }

@@ -77,10 +77,14 @@ impl KeyValueSerializers {
     /// # Errors
     /// Which of them does not fit, and why.
     pub(crate) fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
-        let parts =
-            [(KeyOrValue::Key, &self.key, &mut record.key), (KeyOrValue::Value, &self.value, &mut record.value)];
+        let parts = [
+            (KeyOrValue::Key, &self.key, &mut record.key),
+            (KeyOrValue::Value, &self.value, &mut record.value),
+        ];
         parts.into_iter().try_for_each(|(part, serializer, bytes)| {
-            serializer.as_ref().map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
+            serializer
+                .as_ref()
+                .map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
         })
     }
 }
@@ -107,11 +111,18 @@ impl InputRecordParser {
     ///
     /// # Errors
     /// Why it is none.
-    pub(crate) fn parse_line(&self, line: &[u8], number: u64, timestamp_ms: i64) -> Result<ProducerRecord, String> {
+    pub(crate) fn parse_line(
+        &self,
+        line: &[u8],
+        number: u64,
+        timestamp_ms: i64,
+    ) -> Result<ProducerRecord, String> {
         let mut record = self.default_record(number, timestamp_ms);
         match self.format {
             ProduceInputFormat::Json => parse_json_line(line, &mut record)?,
-            ProduceInputFormat::Text | ProduceInputFormat::Csv => self.parse_text_line(line, &mut record)?,
+            ProduceInputFormat::Text | ProduceInputFormat::Csv => {
+                self.parse_text_line(line, &mut record)?
+            }
         }
         self.encoders.encode(&mut record)?;
         self.check_size(&record)?;
@@ -135,7 +146,8 @@ impl InputRecordParser {
 
     fn parse_text_line(&self, line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
         let mut value = line;
-        if let Some(separator) = self.key_separator.as_ref().map(String::as_bytes).filter(|between| !between.is_empty())
+        if let Some(separator) =
+            self.key_separator.as_ref().map(String::as_bytes).filter(|between| !between.is_empty())
         {
             let at = line.windows(separator.len()).position(|window| window == separator);
             let at = at.ok_or_else(|| "no separator between key and value".to_owned())?;
@@ -158,7 +170,8 @@ fn min_batch_size(record: &ProducerRecord) -> usize {
     /// Lengths and times take one byte or more each.
     const RECORD_LEAST: usize = 7;
     let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-    let headers = record.headers.iter().map(|(name, value)| 2 + name.len() + of(value)).sum::<usize>();
+    let headers =
+        record.headers.iter().map(|(name, value)| 2 + name.len() + of(value)).sum::<usize>();
     batch::HEADER_SIZE + RECORD_LEAST + of(&record.key) + of(&record.value) + headers
 }
 
@@ -167,7 +180,8 @@ fn format_json_error(error: &serde_json::Error) -> String {
     let line = error.line();
     let column = error.column();
     let message = error.to_string();
-    let message = message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
+    let message =
+        message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
     if column > 0 { format!("{message} (character {column})") } else { message.to_owned() }
 }
 
@@ -186,13 +200,16 @@ fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), Strin
             "headers" => record.headers.extend(parse_headers(field)?),
             "partition" => {
                 let partition = field.get().parse().ok().filter(|number| *number >= 0);
-                record.partition = Some(partition.ok_or("`partition` is not the number of a partition")?);
+                record.partition =
+                    Some(partition.ok_or("`partition` is not the number of a partition")?);
             }
             "timestamp" => {
                 let text = serde_json::from_str::<String>(field.get()).ok();
-                let at = text.map_or_else(|| field.get().parse().ok(), |text| parse_timestamp(&text));
-                record.timestamp_ms =
-                    at.ok_or("`timestamp` is neither a number of milliseconds nor as 2026-01-31T12:00:00Z")?;
+                let at =
+                    text.map_or_else(|| field.get().parse().ok(), |text| parse_timestamp(&text));
+                record.timestamp_ms = at.ok_or(
+                    "`timestamp` is neither a number of milliseconds nor as 2026-01-31T12:00:00Z",
+                )?;
             }
             // What `consume` writes besides, so that its output can be read.
             "topic" | "offset" | "leader_epoch" | "key_error" | "value_error" => {}
@@ -206,7 +223,9 @@ fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), Strin
 fn json_value_to_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
     match value.get() {
         "null" => Ok(None),
-        text if text.starts_with('"') => deserialize_json::<String>(text).map(|text| Some(Bytes::from(text))),
+        text if text.starts_with('"') => {
+            deserialize_json::<String>(text).map(|text| Some(Bytes::from(text)))
+        }
         other => Ok(Some(Bytes::copy_from_slice(other.as_bytes()))),
     }
 }
@@ -216,16 +235,22 @@ fn parse_headers(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, Strin
     match value.get().as_bytes().first() {
         Some(b'{') => {
             let OrderedJsonFields(fields) = deserialize_json(value.get())?;
-            fields.into_iter().map(|(name, value)| Ok((name, json_value_to_bytes(value)?))).collect()
+            fields
+                .into_iter()
+                .map(|(name, value)| Ok((name, json_value_to_bytes(value)?)))
+                .collect()
         }
-        Some(b'[') => deserialize_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect(),
+        Some(b'[') => {
+            deserialize_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect()
+        }
         _ => Err("`headers` is neither an object nor a list of pairs".to_owned()),
     }
 }
 
 fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
     let wrong = || "a header is a pair of name and value".to_owned();
-    let (name, value) = serde_json::from_str::<(String, &RawValue)>(pair.get()).map_err(|_| wrong())?;
+    let (name, value) =
+        serde_json::from_str::<(String, &RawValue)>(pair.get()).map_err(|_| wrong())?;
     if !value.get().starts_with('{') {
         return Ok((name, json_value_to_bytes(value)?));
     }
@@ -241,8 +266,12 @@ pub(crate) fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes
         return parse_headers(deserialize_json(cell)?);
     }
     let header = |part: &str| match part.split_once('=') {
-        Some((name, value)) => Ok((name.trim().to_owned(), Some(Bytes::copy_from_slice(value.as_bytes())))),
-        None => Err(format!("`{part}` is not a header: write NAME=VALUE, separated by commas, or a JSON object")),
+        Some((name, value)) => {
+            Ok((name.trim().to_owned(), Some(Bytes::copy_from_slice(value.as_bytes()))))
+        }
+        None => Err(format!(
+            "`{part}` is not a header: write NAME=VALUE, separated by commas, or a JSON object"
+        )),
     };
     cell.split(',').filter(|part| !part.trim().is_empty()).map(header).collect()
 }
@@ -268,14 +297,26 @@ pub(crate) enum PrintedRecordField {
 }
 
 /// A record as a line of text: the parts asked for, in that order, and the value. Without its newline.
-pub(crate) fn record_to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], separator: &str) -> Vec<u8> {
+pub(crate) fn record_to_text(
+    record: &ConsumerRecord,
+    parts: &[PrintedRecordField],
+    separator: &str,
+) -> Vec<u8> {
     let mut line = Vec::new();
     for part in parts {
         match part {
-            PrintedRecordField::Partition => line.extend_from_slice(record.partition.partition.to_string().as_bytes()),
-            PrintedRecordField::Offset => line.extend_from_slice(record.record.offset.to_string().as_bytes()),
-            PrintedRecordField::Timestamp => line.extend_from_slice(record.record.timestamp.to_string().as_bytes()),
-            PrintedRecordField::Key => line.extend_from_slice(record.record.key.as_deref().unwrap_or_default()),
+            PrintedRecordField::Partition => {
+                line.extend_from_slice(record.partition.partition.to_string().as_bytes())
+            }
+            PrintedRecordField::Offset => {
+                line.extend_from_slice(record.record.offset.to_string().as_bytes())
+            }
+            PrintedRecordField::Timestamp => {
+                line.extend_from_slice(record.record.timestamp.to_string().as_bytes())
+            }
+            PrintedRecordField::Key => {
+                line.extend_from_slice(record.record.key.as_deref().unwrap_or_default())
+            }
             PrintedRecordField::Headers => {
                 for (index, (name, value)) in record.record.headers.iter().enumerate() {
                     line.extend_from_slice(if index == 0 { b"" } else { b"," });
@@ -321,7 +362,11 @@ mod tests {
     fn text_is_a_value_or_key_and_value() {
         let plain = parser(ProduceInputFormat::Text);
         assert_eq!(
-            plain.parse_line(b"a:b", 0, 5).map(|record| (record.key, record.value, record.timestamp_ms)),
+            plain.parse_line(b"a:b", 0, 5).map(|record| (
+                record.key,
+                record.value,
+                record.timestamp_ms
+            )),
             Ok((None, bytes("a:b"), 5))
         );
         let keyed = InputRecordParser { key_separator: Some("::".to_owned()), ..plain };
@@ -335,8 +380,11 @@ mod tests {
     #[test]
     fn json_is_an_object_with_nothing_unknown() {
         let json = parser(ProduceInputFormat::Json);
-        let record =
-            json.parse_line(br#"{"key":"k","value":{"a":1},"headers":{"h":"x"},"partition":2,"timestamp":9}"#, 0, 5);
+        let record = json.parse_line(
+            br#"{"key":"k","value":{"a":1},"headers":{"h":"x"},"partition":2,"timestamp":9}"#,
+            0,
+            5,
+        );
         let record = record.expect("a record");
         assert_eq!((record.key, record.value), (bytes("k"), bytes(r#"{"a":1}"#)));
         assert_eq!((record.partition, record.timestamp_ms), (Some(2), 9));
@@ -369,27 +417,43 @@ mod tests {
             r#"{"z": 1, "a":[18446744073709551616]}"#,
             "true",
         ] {
-            let line = format!(r#"{{"key": {value} ,"headers":{{"h":{value},"a":"é"}},"value":{value}}}"#);
-            let record = json.parse_line(line.as_bytes(), 0, 5).unwrap_or_else(|reason| panic!("{value}: {reason}"));
+            let line =
+                format!(r#"{{"key": {value} ,"headers":{{"h":{value},"a":"é"}},"value":{value}}}"#);
+            let record = json
+                .parse_line(line.as_bytes(), 0, 5)
+                .unwrap_or_else(|reason| panic!("{value}: {reason}"));
             assert_eq!((record.key, record.value), (bytes(value), bytes(value)));
-            assert_eq!(record.headers, [("h".to_owned(), bytes(value)), ("a".to_owned(), bytes("é"))]);
+            assert_eq!(
+                record.headers,
+                [("h".to_owned(), bytes(value)), ("a".to_owned(), bytes("é"))]
+            );
         }
-        let record = json.parse_line(br#"{"key":null,"value":null,"timestamp":"1970-01-01T01:00:01+01:00"}"#, 0, 5);
+        let record = json.parse_line(
+            br#"{"key":null,"value":null,"timestamp":"1970-01-01T01:00:01+01:00"}"#,
+            0,
+            5,
+        );
         let record = record.expect("a record");
         assert_eq!((record.key, record.value, record.timestamp_ms), (None, None, 1_000));
     }
 
     #[test]
     fn errors_name_their_position() {
-        let reason = |line: &[u8]| parser(ProduceInputFormat::Json).parse_line(line, 0, 5).expect_err("no record");
-        assert_eq!(reason(b"[1]"), "invalid type: sequence, expected an object: {\"key\":…,\"value\":…}");
+        let reason = |line: &[u8]| {
+            parser(ProduceInputFormat::Json).parse_line(line, 0, 5).expect_err("no record")
+        };
+        assert_eq!(
+            reason(b"[1]"),
+            "invalid type: sequence, expected an object: {\"key\":…,\"value\":…}"
+        );
         assert_eq!(reason(b"{\"value\":1} x"), "trailing characters (character 13)");
         assert_eq!(reason(b"{\"value\":\"\xE9\"}"), "it is not UTF-8 text: save it as UTF-8");
     }
 
     #[test]
     fn keys_are_numbered_and_the_null_marker_means_null() {
-        let expand_template = InputRecordParser { key: Some("k%n".to_owned()), ..parser(ProduceInputFormat::Text) };
+        let expand_template =
+            InputRecordParser { key: Some("k%n".to_owned()), ..parser(ProduceInputFormat::Text) };
         assert_eq!(
             expand_template.parse_line(b"%n", 7, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k7"), bytes("%n")))
@@ -397,7 +461,8 @@ mod tests {
         let null = Some("NULL".to_owned());
         let key_separator = Some(":".to_owned());
         let marked = InputRecordParser { null, key_separator, ..parser(ProduceInputFormat::Text) };
-        let read = |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
+        let read =
+            |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
         assert_eq!(read(b"alice:NULL"), Ok((bytes("alice"), None)));
         assert_eq!(read(b"NULL:"), Ok((None, bytes(""))));
     }

@@ -79,19 +79,27 @@ impl SimReplayArgs {
     pub(crate) fn run(&self) -> CliResult {
         let (options, plan, which) = match (&self.run, &self.plan) {
             (Some(SeedOrLink::Link(link)), _) => return self.open_link(link),
-            (Some(SeedOrLink::Seed(seed)), _) => (SimOptions::for_seed(*seed), None, seed.to_string()),
+            (Some(SeedOrLink::Seed(seed)), _) => {
+                (SimOptions::for_seed(*seed), None, seed.to_string())
+            }
             (None, path) => {
                 let path = path.as_ref().expect("clap requires a seed or a plan");
                 let file = read_fault_plan(path)?;
                 (file.options, Some(file.plan), format!("--plan {}", path.display()))
             }
         };
-        let mut sim = InteractiveSim::new_paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
+        let mut sim = InteractiveSim::new_paused(
+            SimRun::new(self.world.apply_to(options), plan),
+            options.seed,
+        );
         if self.plan.is_none() && self.world.to_flags().is_empty() {
             sim = sim.with_origin(SimOrigin::RandomFaults { seed: options.seed });
         }
         if self.at == SimReplayStart::Violation && !sim.seek_and_report_violation() {
-            return Err(CliError::failed(format!("every rule holds in the run of seed {}", options.seed)));
+            return Err(CliError::failed(format!(
+                "every rule holds in the run of seed {}",
+                options.seed
+            )));
         }
         run_sim_console(
             sim,
@@ -105,7 +113,9 @@ impl SimReplayArgs {
 
     fn open_link(&self, text: &str) -> CliResult {
         if !self.world.to_flags().is_empty() || self.at != SimReplayStart::Start {
-            return Err(CliError::usage("a link names its cluster and its moment: it takes no options for them"));
+            return Err(CliError::usage(
+                "a link names its cluster and its moment: it takes no options for them",
+            ));
         }
         let link: RunLink = text.parse().map_err(CliError::usage)?;
         let warning = link.version_warning();
@@ -120,15 +130,25 @@ impl SimReplayArgs {
             }
         }
         if !is_lesson || self.console.is_line_mode() {
-            return run_sim_console(sim, &self.console, self.socket.as_deref(), None, &repro_command, screen_name);
+            return run_sim_console(
+                sim,
+                &self.console,
+                self.socket.as_deref(),
+                None,
+                &repro_command,
+                screen_name,
+            );
         }
-        let home = SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(random_seed())).finish())?;
+        let home =
+            SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(random_seed())).finish())?;
         let api = home.api();
         let mut backend = LessonBackend::new(home);
         let api = backend.install_forwarding_api(api);
-        let _control = self.socket.as_deref().map(|path| bind_control_socket(path, api)).transpose()?;
+        let _control =
+            self.socket.as_deref().map(|path| bind_control_socket(path, api)).transpose()?;
         backend.open_lesson_sim(sim)?;
-        let console = ConsoleOptions { starts_in_lesson: true, screen_name, ..self.console.options() };
+        let console =
+            ConsoleOptions { starts_in_lesson: true, screen_name, ..self.console.options() };
         run::run_console(backend, console).map(|_| ()).map_err(CliError::from)
     }
 }
@@ -162,13 +182,15 @@ pub(super) fn run_sim_console(
         Some(shutdown) => console.run_line_mode(&mut backend, &shutdown, is_paused),
         None => {
             let options = ConsoleOptions { screen_name, ..console.options() };
-            run::run_console(LessonBackend::new(backend), options).map(|_| ()).map_err(CliError::from)
+            run::run_console(LessonBackend::new(backend), options)
+                .map(|_| ())
+                .map_err(CliError::from)
         }
     };
     match panic_slot.message() {
         None => result,
-        Some(panic) => {
-            Err(CliError::failed(format!("the simulated run panicked: {panic}\nit runs again with: {repro_command}")))
-        }
+        Some(panic) => Err(CliError::failed(format!(
+            "the simulated run panicked: {panic}\nit runs again with: {repro_command}"
+        ))),
     }
 }

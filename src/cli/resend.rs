@@ -21,7 +21,8 @@ use kafkarium_command::time::LocalTimeZone;
 use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
 use kafkarium_tasks::transfer::resend::{
-    self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats, ResentDeadLetter,
+    self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats,
+    ResentDeadLetter,
 };
 use kafkarium_tasks::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
 use serde_json::json;
@@ -83,7 +84,9 @@ impl DeadLetterResendArgs {
         if !self.dry_run {
             self.cluster.check_writable()?;
         }
-        let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?).map_err(CliError::failed)?.topics;
+        let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?)
+            .map_err(CliError::failed)?
+            .topics;
         for name in [Some(&self.topic), self.to.as_ref()].into_iter().flatten() {
             if !topics.contains_key(name) {
                 return Err(unknown_name("topic", name, topics.keys()));
@@ -92,7 +95,8 @@ impl DeadLetterResendArgs {
         if self.to.as_ref() == Some(&self.topic) {
             return Err(CliError::usage(format!("they are in {} already", self.topic)));
         }
-        let partitions = |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
+        let partitions =
+            |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
         let options = DeadLetterResendOptions {
             connection: self.cluster.connection_config()?,
             from: self.topic.clone(),
@@ -111,25 +115,33 @@ impl DeadLetterResendArgs {
                 .collect(),
         };
         let mut by_topic: BTreeMap<String, u64> = BTreeMap::new();
-        let stats = self
-            .resend_dead_letters(&options, &mut by_topic)
-            .map_err(|failure| self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(&self.group)]))?;
+        let stats = self.resend_dead_letters(&options, &mut by_topic).map_err(|failure| {
+            self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(&self.group)])
+        })?;
         self.print_summary(&stats, &by_topic)
     }
 
     /// The records already resent from each partition, and its current end offset.
-    fn fetch_partition_states(&self) -> Result<BTreeMap<TopicPartition, DeadLetterResendProgress>, CliError> {
+    fn fetch_partition_states(
+        &self,
+    ) -> Result<BTreeMap<TopicPartition, DeadLetterResendProgress>, CliError> {
         let names = [self.topic.clone()];
         let list_offsets = |which| {
-            topic_copy::list_offsets(&names, which, &mut self.cluster.open_transport()?).map_err(CliError::failed)
+            topic_copy::list_offsets(&names, which, &mut self.cluster.open_transport()?)
+                .map_err(CliError::failed)
         };
         let starts = list_offsets(OffsetSpec::Earliest)?;
         let ends = list_offsets(OffsetSpec::LastStable)?;
         let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
-        let committed = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.open_transport()?)
-            .map_err(CliError::failed)?;
-        let committed =
-            committed.ok_or_else(|| CliError::failed(format!("{}: a transaction is under way", self.group)))?;
+        let committed = offsets::fetch_stable_offsets(
+            &self.group,
+            &partitions,
+            &mut self.cluster.open_transport()?,
+        )
+        .map_err(CliError::failed)?;
+        let committed = committed.ok_or_else(|| {
+            CliError::failed(format!("{}: a transaction is under way", self.group))
+        })?;
         let resend_partition = |(at, start): (TopicPartition, i64)| {
             let known = committed.get(&at).map_or_else(
                 || Some(ResentDeadLetterOffsets::default()),
@@ -156,13 +168,17 @@ impl DeadLetterResendArgs {
             OffsetSpec::Earliest,
             &mut self.cluster.open_transport()?,
         );
-        let partitions: Vec<TopicPartition> = starts.map_err(CliError::failed)?.into_keys().collect();
-        GroupBackedTopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(|error| {
-            CliError::failed(match error {
-                TopicLockAcquireError::HeldByOthers => format!("another `resend` is at work on {}", self.topic),
-                TopicLockAcquireError::Other(reason) => reason,
+        let partitions: Vec<TopicPartition> =
+            starts.map_err(CliError::failed)?.into_keys().collect();
+        GroupBackedTopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions)
+            .map_err(|error| {
+                CliError::failed(match error {
+                    TopicLockAcquireError::HeldByOthers => {
+                        format!("another `resend` is at work on {}", self.topic)
+                    }
+                    TopicLockAcquireError::Other(reason) => reason,
+                })
             })
-        })
     }
 
     fn resend_dead_letters(
@@ -195,8 +211,12 @@ impl DeadLetterResendArgs {
                 }
                 // An earlier process may still have a transaction open.
                 let mut transport = self.cluster.open_transport()?;
-                topic_copy::fence_producers(&[&options.transactional_id], TRANSACTION_TIMEOUT_MS, &mut transport)
-                    .map_err(CliError::failed)?;
+                topic_copy::fence_producers(
+                    &[&options.transactional_id],
+                    TRANSACTION_TIMEOUT_MS,
+                    &mut transport,
+                )
+                .map_err(CliError::failed)?;
             }
             let states = self.fetch_partition_states()?;
             match runtime.block_on(resend::run_resend(
@@ -227,21 +247,36 @@ impl DeadLetterResendArgs {
         Ok(stats)
     }
 
-    fn print_summary(&self, stats: &DeadLetterResendStats, by_topic: &BTreeMap<String, u64>) -> CliResult {
+    fn print_summary(
+        &self,
+        stats: &DeadLetterResendStats,
+        by_topic: &BTreeMap<String, u64>,
+    ) -> CliResult {
         if self.output == OutputFormat::Text {
-            let rows: Vec<Vec<String>> =
-                by_topic.iter().map(|(topic, count)| vec![topic.clone(), count.to_string()]).collect();
+            let rows: Vec<Vec<String>> = by_topic
+                .iter()
+                .map(|(topic, count)| vec![topic.clone(), count.to_string()])
+                .collect();
             if !rows.is_empty() {
-                output::print_text(&kafkarium_base::format::format_table(&["TOPIC", "RECORDS"], &rows))?;
+                output::print_text(&kafkarium_base::format::format_table(
+                    &["TOPIC", "RECORDS"],
+                    &rows,
+                ))?;
             }
         }
         let done = if self.dry_run { "would be sent; without --dry-run they are" } else { "sent" };
-        output::print_notice(&format!("{} of {} records that were not sent before {done}.", stats.sent, stats.checked));
+        output::print_notice(&format!(
+            "{} of {} records that were not sent before {done}.",
+            stats.sent, stats.checked
+        ));
         match &stats.without_origin {
             None => Ok(()),
             Some((first, count)) => {
-                let (left, them) =
-                    if *count == 1 { ("1 record is", "it") } else { (&*format!("{count} records are"), "them") };
+                let (left, them) = if *count == 1 {
+                    ("1 record is", "it")
+                } else {
+                    (&*format!("{count} records are"), "them")
+                };
                 Err(CliError::failed(format!("{left} left: {first}; --to TOPIC sends {them}")))
             }
         }

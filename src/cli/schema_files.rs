@@ -32,7 +32,12 @@ pub(crate) struct SchemaFileArgs {
 #[group(skip)]
 pub(crate) struct SchemaPathArgs {
     /// Search this folder first for the imports, types and references of a schema file; repeat the option for more
-    #[arg(long, visible_alias = "schema-path", value_name = "FOLDER", help_heading = "Schema files")]
+    #[arg(
+        long,
+        visible_alias = "schema-path",
+        value_name = "FOLDER",
+        help_heading = "Schema files"
+    )]
     proto_path: Vec<PathBuf>,
 }
 
@@ -43,7 +48,9 @@ impl SchemaPathArgs {
     /// If one does not exist.
     pub(crate) fn folders(&self) -> Result<&[PathBuf], CliError> {
         match self.proto_path.iter().find(|path| !path.is_dir()) {
-            Some(path) => Err(CliError::at_path(ExitStatus::NoInput, path, "there is no such folder")),
+            Some(path) => {
+                Err(CliError::at_path(ExitStatus::NoInput, path, "there is no such folder"))
+            }
             None => Ok(&self.proto_path),
         }
     }
@@ -60,24 +67,36 @@ struct SchemaFileArg {
 
 fn parse_schema_file(text: &str) -> Result<SchemaFileArg, String> {
     let is_name = |text: &str, signs: &str| {
-        !text.is_empty() && text.chars().all(|sign| sign.is_ascii_alphanumeric() || signs.contains(sign))
+        !text.is_empty()
+            && text.chars().all(|sign| sign.is_ascii_alphanumeric() || signs.contains(sign))
     };
-    let (topics, file) = text.split_once('=').filter(|(topics, _)| is_name(topics, "._-*")).unwrap_or(("*", text));
-    let (path, message) = match file.rsplit_once(':').filter(|(_, message)| is_name(message, "._")) {
+    let (topics, file) =
+        text.split_once('=').filter(|(topics, _)| is_name(topics, "._-*")).unwrap_or(("*", text));
+    let (path, message) = match file.rsplit_once(':').filter(|(_, message)| is_name(message, "._"))
+    {
         Some((path, message)) => (path, Some(message.to_owned())),
         None => (file, None),
     };
     if path.is_empty() || topics.strip_suffix('*').unwrap_or(topics).contains('*') {
-        return Err("write it as order.avsc, orders=shop.proto:Order or 'orders-*=shop.proto:Order'".to_owned());
+        return Err(
+            "write it as order.avsc, orders=shop.proto:Order or 'orders-*=shop.proto:Order'"
+                .to_owned(),
+        );
     }
     // A shell does not expand it after an equals sign.
     let in_home = path.strip_prefix("~/").and_then(|rest| Some(std::env::home_dir()?.join(rest)));
-    Ok(SchemaFileArg { topics: topics.to_owned(), path: in_home.unwrap_or_else(|| path.into()), message })
+    Ok(SchemaFileArg {
+        topics: topics.to_owned(),
+        path: in_home.unwrap_or_else(|| path.into()),
+        message,
+    })
 }
 
 pub(super) fn to_cli_error(error: &SchemaFileError) -> CliError {
     let status = match error {
-        SchemaFileError::Unreadable { error, .. } if error.kind() == ErrorKind::NotFound => ExitStatus::NoInput,
+        SchemaFileError::Unreadable { error, .. } if error.kind() == ErrorKind::NotFound => {
+            ExitStatus::NoInput
+        }
         SchemaFileError::Unreadable { .. } => ExitStatus::Io,
         SchemaFileError::Invalid { .. } => ExitStatus::Usage,
     };
@@ -98,14 +117,24 @@ impl SchemaFileArgs {
     pub(crate) fn load(&self) -> Result<Vec<TopicSchemaFile>, CliError> {
         let folders = self.schema_path.folders()?;
         let mut files = Vec::new();
-        for (part, args) in [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)] {
+        for (part, args) in
+            [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)]
+        {
             for (index, SchemaFileArg { topics, path, message }) in args.iter().enumerate() {
                 if args[..index].iter().any(|earlier| earlier.topics == *topics) {
-                    let topics = if topics == "*" { "all topics: write TOPIC=FILE" } else { topics };
-                    return Err(CliError::usage(format!("two schema files are for the {}s of {topics}", part.name())));
+                    let topics =
+                        if topics == "*" { "all topics: write TOPIC=FILE" } else { topics };
+                    return Err(CliError::usage(format!(
+                        "two schema files are for the {}s of {topics}",
+                        part.name()
+                    )));
                 }
                 let schema = LocalSchema::load(path, message.as_deref(), folders);
-                files.push(TopicSchemaFile::new(topics.clone(), part, schema.map_err(|error| to_cli_error(&error))?));
+                files.push(TopicSchemaFile::new(
+                    topics.clone(),
+                    part,
+                    schema.map_err(|error| to_cli_error(&error))?,
+                ));
             }
         }
         Ok(files)
@@ -117,8 +146,12 @@ impl SchemaFileArgs {
     /// Also if an option names only other topics: its records would be written without their schema.
     pub(crate) fn load_for_topic(&self, topic: &str) -> Result<Vec<TopicSchemaFile>, CliError> {
         let files = self.load()?;
-        for (part, args) in [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)] {
-            if let Some(first) = args.first().filter(|_| !files.iter().any(|file| file.applies_to(topic, part))) {
+        for (part, args) in
+            [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)]
+        {
+            if let Some(first) =
+                args.first().filter(|_| !files.iter().any(|file| file.applies_to(topic, part)))
+            {
                 let part = part.name();
                 let topics = &first.topics;
                 return Err(CliError::usage(format!(
@@ -142,8 +175,11 @@ mod tests {
             ("eu.orders-*=a.desc", "eu.orders-*", "a.desc", None),
             ("./v=1/12:00/a.proto", "*", "./v=1/12:00/a.proto", None),
         ] {
-            let expected =
-                SchemaFileArg { topics: topics.into(), path: path.into(), message: message.map(str::to_owned) };
+            let expected = SchemaFileArg {
+                topics: topics.into(),
+                path: path.into(),
+                message: message.map(str::to_owned),
+            };
             assert_eq!(parse_schema_file(text), Ok(expected));
         }
         for wrong in ["", "orders=", ":Order", "*-eu=a.proto"] {

@@ -20,7 +20,12 @@ pub(crate) struct RegistryUrlArgs {
     /// Decode and encode records with the schemas of this registry [default: schema.registry.url of the cluster's
     /// configuration; without URL: http://localhost:8081]
     #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = DEFAULT_URL)]
-    #[arg(env = "KAFKARIUM_SCHEMA_REGISTRY", hide_env_values = true, global = true, help_heading = "Connection")]
+    #[arg(
+        env = "KAFKARIUM_SCHEMA_REGISTRY",
+        hide_env_values = true,
+        global = true,
+        help_heading = "Connection"
+    )]
     schema_registry: Option<String>,
 }
 
@@ -29,13 +34,17 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub(crate) fn config_with_registry(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
+    pub(crate) fn config_with_registry(
+        &self,
+        cluster: &ConnectionArgs,
+    ) -> Result<ConnectionConfig, CliError> {
         let mut config = cluster.connection_config()?;
         if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
             let named = SchemaRegistryClientConfig::from_url(url).map_err(CliError::usage)?;
             let known = config.registry.as_ref().and_then(|known| known.as_ref().ok());
             // The login in an entry is for the registry in that entry.
-            let is_known = known.is_some_and(|known| known.url == named.url && named.authorization.is_none());
+            let is_known =
+                known.is_some_and(|known| known.url == named.url && named.authorization.is_none());
             if !is_known {
                 config.registry = Some(Ok(Arc::new(named)));
             }
@@ -50,7 +59,10 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub(crate) fn build_schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
+    pub(crate) fn build_schema_cache(
+        &self,
+        cluster: &ConnectionArgs,
+    ) -> Result<Option<Arc<SchemaCache>>, CliError> {
         SchemaCache::for_cluster(&self.config_with_registry(cluster)?).map_err(CliError::config)
     }
 
@@ -71,8 +83,15 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub(crate) fn build_schema_cache_or_default(&self, cluster: &ConnectionArgs) -> Result<Arc<SchemaCache>, CliError> {
-        let default = || SchemaRegistryClientConfig::from_url(DEFAULT_URL).map(Arc::new).and_then(SchemaCache::new);
+    pub(crate) fn build_schema_cache_or_default(
+        &self,
+        cluster: &ConnectionArgs,
+    ) -> Result<Arc<SchemaCache>, CliError> {
+        let default = || {
+            SchemaRegistryClientConfig::from_url(DEFAULT_URL)
+                .map(Arc::new)
+                .and_then(SchemaCache::new)
+        };
         self.build_schema_cache(cluster)?.map_or_else(|| default().map_err(CliError::config), Ok)
     }
 }

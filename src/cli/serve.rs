@@ -78,11 +78,16 @@ impl LiveClusterWithServers {
     pub(crate) fn initialize(&self, shutdown: &AtomicBool) -> Result<Vec<String>, CliError> {
         self.cluster.wait_for_leaders();
         // The console stays open after this error, so clients must not wait for ever.
-        self.cluster.create_users().map_err(CliError::failed).inspect_err(|_| self.cluster.admit_all())?;
+        self.cluster
+            .create_users()
+            .map_err(CliError::failed)
+            .inspect_err(|_| self.cluster.admit_all())?;
         let topics = self.cluster.create_initial_topics()?;
         topics.notices.iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
         if let Some((registry, level)) = &self.default_compatibility {
-            registry.set_default_compatibility(*level).map_err(|error| CliError::failed(error.message))?;
+            registry
+                .set_default_compatibility(*level)
+                .map_err(|error| CliError::failed(error.message))?;
         }
         if let Some((file, target)) = &self.init {
             file.run(target, &self.cluster, shutdown)?;
@@ -104,10 +109,13 @@ impl LiveClusterWithServers {
     /// The addresses besides the bootstrap servers, each after a comma.
     pub(crate) fn format_extra_addresses(&self) -> String {
         let http = self.http_url().map(|url| format!(", HTTP at {url}")).unwrap_or_default();
-        let registry = self.registry_url().map(|url| format!(", schema registry at {url}")).unwrap_or_default();
-        let secured = self
-            .secure_endpoint()
-            .map(|(servers, folder)| format!(", secured at {servers} with the settings in {}", folder.display()));
+        let registry = self
+            .registry_url()
+            .map(|url| format!(", schema registry at {url}"))
+            .unwrap_or_default();
+        let secured = self.secure_endpoint().map(|(servers, folder)| {
+            format!(", secured at {servers} with the settings in {}", folder.display())
+        });
         http + &registry + &secured.unwrap_or_default()
     }
 
@@ -118,7 +126,10 @@ impl LiveClusterWithServers {
 
     /// The lines of the ready file.
     pub(crate) fn ready_file_lines(&self) -> Vec<String> {
-        [Some(self.cluster.bootstrap_servers()), self.http_url(), self.registry_url()].into_iter().flatten().collect()
+        [Some(self.cluster.bootstrap_servers()), self.http_url(), self.registry_url()]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 }
 
@@ -131,13 +142,17 @@ pub(crate) fn start_cluster(
     mut options: ClusterOptions,
 ) -> Result<LiveClusterWithServers, CliError> {
     let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
-    let needs_initialization = args.has_project(&options) || options.is_secure || !options.users.is_empty();
+    let needs_initialization =
+        args.has_project(&options) || options.is_secure || !options.users.is_empty();
     options.holds_clients = needs_initialization;
     let imported = options.registry.clone();
     let keeps_data = options.durability != Durability::Memory;
-    let level = imported.as_ref().and_then(|registry| CompatibilityLevel::from_name(registry.compatibility.as_ref()?));
+    let level = imported
+        .as_ref()
+        .and_then(|registry| CompatibilityLevel::from_name(registry.compatibility.as_ref()?));
     let listener = args.http.bind()?;
-    let registry_listener = args.registry.bind(&args.http, imported.map(|registry| registry.port))?;
+    let registry_listener =
+        args.registry.bind(&args.http, imported.map(|registry| registry.port))?;
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
     data.register_running();
     let socket = args.socket.clone().unwrap_or_else(|| data.default_socket_path());
@@ -145,14 +160,18 @@ pub(crate) fn start_cluster(
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     let cluster = start_brokers(options, data)?;
     cluster.set_initializing(needs_initialization);
-    let control = bind_control_socket(&socket, cluster.control_socket_api()).inspect_err(|_| cluster.shut_down())?;
+    let control = bind_control_socket(&socket, cluster.control_socket_api())
+        .inspect_err(|_| cluster.shut_down())?;
     let http_server = listener
         .map(|listener| listener.serve_live_cluster(&cluster))
         .transpose()
         .inspect_err(|_| cluster.shut_down())?;
     let registry = registry_listener.map(|listener| listener.serve_registry(&cluster)).transpose();
     let (registry, schemas) = registry.inspect_err(|_| cluster.shut_down())?.unzip();
-    cluster.start_notices().iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
+    cluster
+        .start_notices()
+        .iter()
+        .for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
     let target = InitTarget {
         bootstrap_servers: cluster.internal_bootstrap_servers(),
         socket: std::path::absolute(&socket)?,
@@ -190,42 +209,62 @@ pub(crate) fn bind_control_socket(
 ///
 /// # Errors
 /// Why they cannot start, with what the user can do.
-pub(crate) fn start_brokers(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, CliError> {
+pub(crate) fn start_brokers(
+    options: ClusterOptions,
+    data: DataDir,
+) -> Result<LiveCluster, CliError> {
     let has_configured_listeners = options.has_configured_listeners;
     let is_of_compose = options.project.is_some();
-    LiveCluster::start(options, data).map_err(|error| to_cli_error(error, has_configured_listeners, is_of_compose))
+    LiveCluster::start(options, data)
+        .map_err(|error| to_cli_error(error, has_configured_listeners, is_of_compose))
 }
 
-fn to_cli_error(error: ClusterStartError, has_configured_listeners: bool, is_of_compose: bool) -> CliError {
-    let owner =
-        |port| ports::describe_listening_process(port).map(|process| format!(" by {process}")).unwrap_or_default();
+fn to_cli_error(
+    error: ClusterStartError,
+    has_configured_listeners: bool,
+    is_of_compose: bool,
+) -> CliError {
+    let owner = |port| {
+        ports::describe_listening_process(port)
+            .map(|process| format!(" by {process}"))
+            .unwrap_or_default()
+    };
     let port_in_use = match &error {
         ClusterStartError::PortInUse { address, .. } => Some(address.port()),
-        ClusterStartError::Listen { address, error } if error.kind() == io::ErrorKind::AddrInUse => {
+        ClusterStartError::Listen { address, error }
+            if error.kind() == io::ErrorKind::AddrInUse =>
+        {
             Some(address.port())
         }
         _ => None,
     };
     if let Some(port) = port_in_use.filter(|_| is_of_compose) {
         let remedy = "stop that program, or the file's own brokers with `docker compose stop`";
-        return CliError::new(ExitStatus::PortInUse, format!("port {port} is in use{}: {remedy}", owner(port)));
+        return CliError::new(
+            ExitStatus::PortInUse,
+            format!("port {port} is in use{}: {remedy}", owner(port)),
+        );
     }
     match &error {
         ClusterStartError::PortInUse { address, free, port_count: needed, .. } => {
             let port = address.port();
             // The same ports that the console's page offers.
             let count = u8::try_from(*needed).unwrap_or(u8::MAX);
-            let free = ports::find_free_range(address.ip(), port, count).map_or(*free, |(first, _)| first);
+            let free =
+                ports::find_free_range(address.ip(), port, count).map_or(*free, |(first, _)| first);
             let owner = owner(port);
             let remedy = match has_configured_listeners {
                 true => "change the port in listeners and advertised.listeners".to_owned(),
                 false => format!("--port {free}"),
             };
-            let reason = format!("port {port} is in use{owner}; free ports begin at {free}: {remedy}");
+            let reason =
+                format!("port {port} is in use{owner}; free ports begin at {free}: {remedy}");
             CliError::new(ExitStatus::PortInUse, reason)
         }
         _ if port_in_use.is_some() => CliError::new(ExitStatus::PortInUse, error.to_string()),
-        ClusterStartError::Setting { .. } | ClusterStartError::Settings(_) => CliError::usage(error),
+        ClusterStartError::Setting { .. } | ClusterStartError::Settings(_) => {
+            CliError::usage(error)
+        }
         _ => CliError::new(ExitStatus::Io, error.to_string()),
     }
 }
@@ -249,10 +288,14 @@ impl ServeArgs {
         // On a teacher's terminal, events would bury the symptom and show the cause.
         let output = match incident.is_some() && io::stdout().is_terminal() {
             true => BackgroundOutputWriter::spawn(io::sink(), Arc::clone(&shutdown))?,
-            false => BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(&shutdown))?,
+            false => {
+                BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(&shutdown))?
+            }
         };
-        let mut printer = EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
-        let ready_event = with_start_notice(cluster, || await_ready(cluster, &mut printer, &shutdown));
+        let mut printer =
+            EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
+        let ready_event =
+            with_start_notice(cluster, || await_ready(cluster, &mut printer, &shutdown));
         if ready_event.is_err() || shutdown.load(Ordering::Acquire) {
             cluster.shut_down();
             return ready_event;
@@ -262,7 +305,9 @@ impl ServeArgs {
             // A script that waits for the ready file finds them in the output.
             printer.print_new_events();
         }
-        let started = incident.as_ref().map(|incident| incident::start_on_live_cluster(incident, cluster, &shutdown));
+        let started = incident
+            .as_ref()
+            .map(|incident| incident::start_on_live_cluster(incident, cluster, &shutdown));
         let class = started.transpose().inspect_err(|_| cluster.shut_down())?.flatten();
         match &incident {
             Some(incident) if class.is_some() => incident::announce(incident, cluster),
@@ -274,7 +319,8 @@ impl ServeArgs {
             return Ok(());
         }
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
-        for (name, url) in [("http", hosted.http_url()), ("schema_registry", hosted.registry_url())] {
+        for (name, url) in [("http", hosted.http_url()), ("schema_registry", hosted.registry_url())]
+        {
             if let Some(url) = url {
                 ready_event[name] = json!(url);
             }
@@ -282,7 +328,10 @@ impl ServeArgs {
         if let Some((servers, folder)) = hosted.secure_endpoint() {
             ready_event["secure"] = json!({ "bootstrap_servers": servers, "folder": folder });
         }
-        output::print_notice(&format!("kafkarium: ready at {bootstrap}{}", hosted.format_extra_addresses()));
+        output::print_notice(&format!(
+            "kafkarium: ready at {bootstrap}{}",
+            hosted.format_extra_addresses()
+        ));
         if let Some(ready) = &ready {
             ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint())?;
         }
@@ -310,13 +359,20 @@ fn stop_on_stdin_close(shutdown: Arc<AtomicBool>) -> io::Result<()> {
 
 /// Runs a call that waits for the brokers, and prints their states if it takes long.
 pub(crate) fn with_start_notice<T>(cluster: &LiveCluster, wait: impl FnOnce() -> T) -> T {
-    let reason =
-        || cluster.wait_ready(Duration::ZERO).map_or_else(|error| error.reason, |()| "the brokers start".to_owned());
+    let reason = || {
+        cluster
+            .wait_ready(Duration::ZERO)
+            .map_or_else(|error| error.reason, |()| "the brokers start".to_owned())
+    };
     progress::with_wait_notice(reason, wait)
 }
 
 /// Waits until the cluster is ready or has to stop, and prints events meanwhile.
-fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, shutdown: &AtomicBool) -> CliResult {
+fn await_ready(
+    cluster: &LiveCluster,
+    printer: &mut EventPrinter,
+    shutdown: &AtomicBool,
+) -> CliResult {
     let mut until = Instant::now() + READY_TIMEOUT;
     let mut version = 0;
     loop {

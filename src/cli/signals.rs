@@ -95,8 +95,13 @@ impl ShutdownSignal {
         self.flag.store(true, Ordering::Release);
 
         // A terminal that closes is no request to hurry.
-        let is_repeated = state.ending_since.get_or_insert_with(Instant::now).elapsed() > DUPLICATE_WINDOW;
-        let urgency = if is_repeated && kind != SignalKind::hangup() { Urgency::AtOnce } else { Urgency::Clean };
+        let is_repeated =
+            state.ending_since.get_or_insert_with(Instant::now).elapsed() > DUPLICATE_WINDOW;
+        let urgency = if is_repeated && kind != SignalKind::hangup() {
+            Urgency::AtOnce
+        } else {
+            Urgency::Clean
+        };
         if let Some(listener) = &state.listener {
             listener(urgency);
         }

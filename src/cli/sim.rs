@@ -28,7 +28,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 const SEEDS_DEFAULT: u64 = 100;
 
 /// The options that conflict with `--mutants`.
-const MUTANTS_CONFLICTS: [&str; 8] = ["mutant", "plan", "twice", "log", "hashes", "shrink", "emit_plan", "emit_demo"];
+const MUTANTS_CONFLICTS: [&str; 8] =
+    ["mutant", "plan", "twice", "log", "hashes", "shrink", "emit_plan", "emit_demo"];
 
 /// Run simulated clusters with random faults, and check every rule after every step.
 #[derive(Debug, Clone, Args)]
@@ -79,7 +80,8 @@ pub(crate) struct SimArgs {
 impl SimArgs {
     /// Runs the seeds; fails if a rule was broken.
     pub(crate) fn run(&self) -> CliResult {
-        let seed_range = self.seed.unwrap_or(1)..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
+        let seed_range = self.seed.unwrap_or(1)
+            ..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
         match (&self.write, &self.plan, self.world.mutant) {
             (Some(table), ..) => {
                 return mutant_search::search_all_mutants(
@@ -91,12 +93,16 @@ impl SimArgs {
             }
             _ if self.mutants => return mutant_search::list_mutants(),
             (_, Some(file), _) => return self.run_plan(file),
-            (_, _, Some(mutant)) if self.seed.is_none() => return self.search_mutant(mutant, &seed_range),
+            (_, _, Some(mutant)) if self.seed.is_none() => {
+                return self.search_mutant(mutant, &seed_range);
+            }
             _ => {}
         }
         let summary = run_seeds(self)?;
         match summary.failed.first() {
-            None if self.seeds == Some(1) || self.seed.is_some() => self.shrink_and_save_seed(summary.last, None),
+            None if self.seeds == Some(1) || self.seed.is_some() => {
+                self.shrink_and_save_seed(summary.last, None)
+            }
             None => Ok(()),
             Some((seed, rule)) => {
                 self.shrink_and_save_seed(*seed, Some(rule))?;
@@ -128,7 +134,10 @@ impl SimArgs {
         let mut file = read_fault_plan(path)?;
         file.options = self.world.apply_to(SimOptions { prints_trace: self.log, ..file.options });
         let report = file.to_run().run_and_report();
-        let mut text = format!("seed {} hash {:016x} happenings {}\n", report.seed, report.hash, report.trace_lines);
+        let mut text = format!(
+            "seed {} hash {:016x} happenings {}\n",
+            report.seed, report.hash, report.trace_lines
+        );
         text.push_str(&format_event_counts(&report.counts));
         if file.options.may_lose_records {
             text.push_str(&report.ledger.as_ref().map(format_ledger_counts).unwrap_or_default());
@@ -140,13 +149,19 @@ impl SimArgs {
         output::print_text(&format!("{text}{failure}"))?;
         let path = path.display();
         let flags = self.world.to_flags();
-        output::print_text(&format!("look at it: kafkarium replay --plan {path}{flags} --at violation"))?;
+        output::print_text(&format!(
+            "look at it: kafkarium replay --plan {path}{flags} --at violation"
+        ))?;
         self.shrink_and_save_plan(file, Some(failure.violation.rule))?;
         Err(CliError::failed(format!("{path}: {} is broken", failure.violation.rule)))
     }
 
     /// Shrinks the plan of a run and writes it, as the options request.
-    fn shrink_and_save_plan(&self, mut file: FaultPlanFile, violated_rule: Option<&'static str>) -> CliResult {
+    fn shrink_and_save_plan(
+        &self,
+        mut file: FaultPlanFile,
+        violated_rule: Option<&'static str>,
+    ) -> CliResult {
         file.options.prints_trace = false;
         if let Some(rule) = violated_rule.filter(|_| self.shrink) {
             let fails = |plan: &_| shrink::find_broken_rule(file.options, plan) == Some(rule);
@@ -156,7 +171,8 @@ impl SimArgs {
             let after = small.faults.len();
             let seconds = started_at.elapsed().as_secs_f64();
             file.plan = small;
-            let message = format!("{after} of {before} faults are needed ({tries} runs, {seconds:.1} s):\n");
+            let message =
+                format!("{after} of {before} faults are needed ({tries} runs, {seconds:.1} s):\n");
             output::print_text(&(message + &file.to_text()))?;
         }
         let write = |path: &Path, text: String| {
@@ -179,7 +195,10 @@ impl SimArgs {
             return Ok(());
         }
         self.shrink_and_save_plan(
-            FaultPlanFile::from_seed(SimOptions { prints_trace: false, ..self.options_for_seed(seed) }),
+            FaultPlanFile::from_seed(SimOptions {
+                prints_trace: false,
+                ..self.options_for_seed(seed)
+            }),
             violated_rule,
         )
     }
@@ -239,7 +258,12 @@ struct SimSummary {
 
 impl SimSummary {
     /// Adds a run, and prints its failure; `is_deterministic`: a second run was the same.
-    fn add_run(&mut self, args: &SimArgs, report: &SimRunReport, is_deterministic: bool) -> CliResult {
+    fn add_run(
+        &mut self,
+        args: &SimArgs,
+        report: &SimRunReport,
+        is_deterministic: bool,
+    ) -> CliResult {
         self.done += 1;
         self.last = report.seed;
         self.virtual_ms += report.virtual_ms;
@@ -251,7 +275,10 @@ impl SimSummary {
         let seed = report.seed;
         let event_count = report.trace_lines;
         if args.hashes || args.log {
-            output::print_text(&format!("seed {seed} hash {:016x} happenings {event_count}", report.hash))?;
+            output::print_text(&format!(
+                "seed {seed} hash {:016x} happenings {event_count}",
+                report.hash
+            ))?;
         }
         if !is_deterministic {
             output::print_text(&format!("seed {seed}: two runs differ"))?;
@@ -264,7 +291,9 @@ impl SimSummary {
             } else {
                 args.repro_commands(seed)
             };
-            output::print_text(&format!("seed {seed} failed after {event_count} happenings:\n{failure}\n{again}\n"))?;
+            output::print_text(&format!(
+                "seed {seed} failed after {event_count} happenings:\n{failure}\n{again}\n"
+            ))?;
         }
         Ok(())
     }
@@ -273,7 +302,8 @@ impl SimSummary {
     fn to_text(&self, started_at: Instant) -> String {
         let seconds = started_at.elapsed().as_secs_f64();
         let per_minute = f64::from(u32::try_from(self.done).unwrap_or(u32::MAX)) * 60.0 / seconds;
-        let per_second = f64::from(u32::try_from(self.virtual_ms / 1_000).unwrap_or(u32::MAX)) / seconds;
+        let per_second =
+            f64::from(u32::try_from(self.virtual_ms / 1_000).unwrap_or(u32::MAX)) / seconds;
         let done = self.done;
         let acked = self.acked;
         let hash = self.hash;
@@ -304,7 +334,9 @@ fn run_seeds(args: &SimArgs) -> Result<SimSummary, CliError> {
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= first.saturating_add(count) || sender.send(run_seed(args, seed)).is_err() {
+                    if seed >= first.saturating_add(count)
+                        || sender.send(run_seed(args, seed)).is_err()
+                    {
                         return;
                     }
                 }
@@ -354,7 +386,9 @@ fn sort_by_seed(
 /// Runs a seed, or twice; whether both runs were the same.
 fn run_seed(args: &SimArgs, seed: u64) -> (SimRunReport, bool) {
     let run = |options| match args.assess {
-        true => kafkarium_sim::assessment::assess_seed(options, kafkarium_tui::scene::scene_log_cells),
+        true => {
+            kafkarium_sim::assessment::assess_seed(options, kafkarium_tui::scene::scene_log_cells)
+        }
         false => run::run_seed(options),
     };
     let report = run(args.options_for_seed(seed));

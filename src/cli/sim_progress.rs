@@ -27,7 +27,10 @@ pub(super) fn report(now: Instant) {
         let Some((line, printer)) = running else { return };
         printer.print_if_due(|elapsed| {
             let simulated = format_eta(now.as_millis() as f64 / 1_000.0);
-            format!("Simulating {line}: at {simulated} of cluster time, after {}", format_eta(elapsed.as_secs_f64()))
+            format!(
+                "Simulating {line}: at {simulated} of cluster time, after {}",
+                format_eta(elapsed.as_secs_f64())
+            )
         });
     });
 }

@@ -38,7 +38,12 @@ pub(crate) struct StatusArgs {
 impl StatusArgs {
     /// Checks the cluster once and prints the result.
     pub(crate) fn run(&self) -> CliResult {
-        let cluster = attach::attach_cluster(&self.cluster, None, self.looks.budget, ChangePermission::ReadOnly)?;
+        let cluster = attach::attach_cluster(
+            &self.cluster,
+            None,
+            self.looks.budget,
+            ChangePermission::ReadOnly,
+        )?;
         let reason = if self.why {
             "--why observes the cluster, and --for says how long"
         } else {
@@ -46,7 +51,11 @@ impl StatusArgs {
         };
         let observe = || {
             cluster.wait_for_brokers(self.within);
-            if self.why { cluster.status_with_diagnosis(self.observe_for) } else { cluster.status() }
+            if self.why {
+                cluster.status_with_diagnosis(self.observe_for)
+            } else {
+                cluster.status()
+            }
         };
         let (health, reply) = with_wait_notice(|| reason.to_owned(), observe);
         match (&reply, self.output) {
@@ -63,7 +72,9 @@ impl StatusArgs {
             ClusterHealth::Unreachable if self.output == OutputFormat::Json => {
                 Err(CliError::new(ExitStatus::Unreachable, ""))
             }
-            ClusterHealth::Unreachable => Err(self.cluster.no_answer_error(attach::reply_text(&reply))),
+            ClusterHealth::Unreachable => {
+                Err(self.cluster.no_answer_error(attach::reply_text(&reply)))
+            }
         }
     }
 }

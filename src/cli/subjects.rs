@@ -83,8 +83,11 @@ struct ReferenceArg {
 }
 
 fn parse_reference(text: &str) -> Result<ReferenceArg, String> {
-    let (name, target) = text.split_once('=').ok_or("write NAME=SUBJECT, as customer.proto=customer")?;
-    let numbered = target.rsplit_once(':').and_then(|(subject, version)| Some((subject, Some(version.parse().ok()?))));
+    let (name, target) =
+        text.split_once('=').ok_or("write NAME=SUBJECT, as customer.proto=customer")?;
+    let numbered = target
+        .rsplit_once(':')
+        .and_then(|(subject, version)| Some((subject, Some(version.parse().ok()?))));
     let (subject, version) = numbered.unwrap_or((target, None));
     Ok(ReferenceArg { name: name.to_owned(), subject: subject.to_owned(), version })
 }
@@ -106,7 +109,10 @@ fn describe_version(version: &Json) -> String {
 impl SchemasArgs {
     /// Sends the requests and prints the result.
     pub(crate) fn run(&self) -> CliResult {
-        with_wait_notice(|| "the schema registry has not answered every request".to_owned(), || self.send_requests())
+        with_wait_notice(
+            || "the schema registry has not answered every request".to_owned(),
+            || self.send_requests(),
+        )
     }
 
     fn send_requests(&self) -> CliResult {
@@ -118,18 +124,22 @@ impl SchemasArgs {
                     output::print_notice("The registry has no subjects.");
                 }
                 subjects.iter().try_for_each(|subject| {
-                    let version = registry.fetch_version(subject, None).map_err(CliError::failed)?;
+                    let version =
+                        registry.fetch_version(subject, None).map_err(CliError::failed)?;
                     self.print(&version, &describe_version(&version))
                 })
             }
             SchemasCommand::Show { subject, version } => {
-                let version = registry.fetch_version(subject, *version).map_err(CliError::failed)?;
+                let version =
+                    registry.fetch_version(subject, *version).map_err(CliError::failed)?;
                 self.print(&version, version.get_str("schema").unwrap_or_default())
             }
             SchemasCommand::Register { subject, file, kind, references, schema_path } => {
                 self.cluster.check_writable()?;
-                let files = read_schema(file, *kind, references, schema_path.folders()?, &registry)?;
-                let versions = registry.register_files(subject, &files).map_err(CliError::failed)?;
+                let files =
+                    read_schema(file, *kind, references, schema_path.folders()?, &registry)?;
+                let versions =
+                    registry.register_files(subject, &files).map_err(CliError::failed)?;
                 for import in &files.removed_imports {
                     output::print_notice(&format!(
                         "The import {import} is not found, so the schema has no custom options: --proto-path names its folder."
@@ -161,8 +171,9 @@ fn read_schema(
         Some(SchemaTypeArg::Avro) => SchemaType::Avro,
         Some(SchemaTypeArg::Json) => SchemaType::Json,
         Some(SchemaTypeArg::Protobuf) => SchemaType::Protobuf,
-        None => (type_of_file(file))
-            .ok_or_else(|| CliError::usage("the schema's format is unknown: use --type avro, json or protobuf"))?,
+        None => (type_of_file(file)).ok_or_else(|| {
+            CliError::usage("the schema's format is unknown: use --type avro, json or protobuf")
+        })?,
     };
     if references.is_empty() && file.is_file() {
         return SchemaFiles::load(file, Some(kind), import_paths).map_err(|error| match error {

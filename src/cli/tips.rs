@@ -14,7 +14,11 @@ const TIPS: &[(&str, &[&str], &str)] = &[
     ("consume", &["--timeout", "--within"], "consume TOPIC"),
     ("produce", &["--property", "--reader-property"], "produce TOPIC --key-separator :"),
     ("produce", &["-f", "-l"], "produce TOPIC --file FILE"),
-    ("produce", &["--throughput", "--record-size"], "produce TOPIC --count 10 --size 100 --rate 100/s"),
+    (
+        "produce",
+        &["--throughput", "--record-size"],
+        "produce TOPIC --count 10 --size 100 --rate 100/s",
+    ),
     ("topics", &["--under-", "--unavailable-"], "status --why"),
     ("topics", &["--zookeeper"], "topics list -b HOST:PORT"),
     ("topics", &["<TOPIC>", "--if-"], "topics list"),
@@ -33,9 +37,12 @@ const TIPS: &[(&str, &[&str], &str)] = &[
 /// Replaces clap's tip for `words`, which follow the program's name.
 pub(super) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error {
     let wrong = error.get(ContextKind::InvalidArg).or(error.get(ContextKind::InvalidSubcommand));
-    let (Some(wrong), Some(verb)) = (wrong.map(ToString::to_string), words.first()) else { return error };
-    let listed =
-        TIPS.iter().find(|(name, starts, _)| name == verb && starts.iter().any(|start| wrong.starts_with(start)));
+    let (Some(wrong), Some(verb)) = (wrong.map(ToString::to_string), words.first()) else {
+        return error;
+    };
+    let listed = TIPS.iter().find(|(name, starts, _)| {
+        name == verb && starts.iter().any(|start| wrong.starts_with(start))
+    });
     let line = match (listed, kafkarium_command::parse_words(words)) {
         (Some((.., line)), _) => {
             error.remove(ContextKind::SuggestedArg);
@@ -60,8 +67,10 @@ pub(super) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
     } else {
         ""
     };
-    error
-        .insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`{next}").into()]));
+    error.insert(
+        ContextKind::Suggested,
+        ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`{next}").into()]),
+    );
     error
 }
 
@@ -79,13 +88,17 @@ pub(super) fn conflict_of_forms(
     };
     let (of_cluster, of_process) = unknown(own).zip(unknown(of_ctl))?;
     let has = |command: &clap::Command, option: &str| {
-        command
-            .get_arguments()
-            .any(|known| known.get_long().is_some_and(|long| option.strip_prefix("--") == Some(long)))
+        command.get_arguments().any(|known| {
+            known.get_long().is_some_and(|long| option.strip_prefix("--") == Some(long))
+        })
     };
     let is_conflict = has(command, &of_process)
-        && has(kafkarium_command::build_grammar().find_subcommand(command.get_name())?, &of_cluster);
-    let text =
-        format!("{of_cluster} runs a client inside the cluster, which has no {of_process}: leave out one of the two");
+        && has(
+            kafkarium_command::build_grammar().find_subcommand(command.get_name())?,
+            &of_cluster,
+        );
+    let text = format!(
+        "{of_cluster} runs a client inside the cluster, which has no {of_process}: leave out one of the two"
+    );
     is_conflict.then(|| clap::Error::raw(ErrorKind::ArgumentConflict, text))
 }

@@ -88,11 +88,13 @@ fn announce_when_ready(
 ) {
     let cluster = &hosted.cluster;
     while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.has_serving_brokers()) {
+        if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.has_serving_brokers())
+        {
             // The console shows why users cannot log in. Commands of `--init` have run before it opened.
             let _ = hosted.initialize(&AtomicBool::new(false));
             // That it can be written was tried before.
-            let _ = ready.map(|ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()));
+            let _ = ready
+                .map(|ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()));
             if has_demo {
                 cluster.start_demo_load();
             }
@@ -104,11 +106,15 @@ fn announce_when_ready(
 impl UpArgs {
     /// Shows the cluster until the user quits.
     pub(crate) fn run(&self) -> CliResult {
-        let console = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
+        let console = ConsoleOptions {
+            schema_file_topics: self.schema_files.topics(),
+            ..self.console.options()
+        };
         if self.sim {
             return self.run_simulated();
         }
-        let shutdown = if self.console.is_line_mode() { register_shutdown_flag()? } else { Arc::default() };
+        let shutdown =
+            if self.console.is_line_mode() { register_shutdown_flag()? } else { Arc::default() };
         if let Some(incident) = self.class.load(self.seed)? {
             return self.run_incident(&incident, console, &shutdown);
         }
@@ -118,10 +124,15 @@ impl UpArgs {
         let Some(hosted) = self.start_on_free_ports(&mut options, &console)? else { return Ok(()) };
         let cluster = &hosted.cluster;
         cluster.use_schema_files(schema_files);
-        let print_warning = |warning: &String| output::print_notice(&format!("kafkarium: warning: {warning}"));
+        let print_warning =
+            |warning: &String| output::print_notice(&format!("kafkarium: warning: {warning}"));
         let mut warnings = cluster.start_warnings();
         warnings.iter().for_each(print_warning);
-        if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_line_mode()) {
+        if let Some(also) = hosted
+            .format_extra_addresses()
+            .strip_prefix(", ")
+            .filter(|_| self.console.is_line_mode())
+        {
             output::print_notice(&format!("kafkarium: {also}"));
         }
         // What keeps a broker from it, the console shows.
@@ -136,7 +147,9 @@ impl UpArgs {
         let must_announce = ready.is_some() || hosted.needs_initialization;
         if must_announce && is_ready {
             warnings.extend(hosted.initialize(&shutdown)?.into_iter().inspect(print_warning));
-            ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
+            ready.as_ref().map_or(Ok(()), |ready| {
+                ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint())
+            })?;
         }
         cluster.spawn_preferred_leader_restore();
         let mut backend = LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start);
@@ -157,7 +170,9 @@ impl UpArgs {
             if self.console.is_line_mode() {
                 self.console.run_line_mode(&mut backend, &shutdown, false)
             } else {
-                run::run_console(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from)
+                run::run_console(LessonBackend::new(backend), console)
+                    .map(|_| ())
+                    .map_err(CliError::from)
             }
         });
         cluster.shut_down();
@@ -173,8 +188,12 @@ impl UpArgs {
     ) -> Result<Option<LiveClusterWithServers>, CliError> {
         loop {
             match serve::start_cluster(&self.host, options.clone()) {
-                Err(failure) if failure.status == ExitStatus::PortInUse && !self.console.is_line_mode() => {
-                    let Some(first_port) = self.prompt_for_port(options, console, failure)? else { return Ok(None) };
+                Err(failure)
+                    if failure.status == ExitStatus::PortInUse && !self.console.is_line_mode() =>
+                {
+                    let Some(first_port) = self.prompt_for_port(options, console, failure)? else {
+                        return Ok(None);
+                    };
                     options.first_port = first_port;
                 }
                 started => return started.map(Some),
@@ -183,17 +202,28 @@ impl UpArgs {
     }
 
     /// The teacher's console, on the real brokers of an incident.
-    fn run_incident(&self, incident: &Arc<Lesson>, console: ConsoleOptions, shutdown: &Arc<AtomicBool>) -> CliResult {
+    fn run_incident(
+        &self,
+        incident: &Arc<Lesson>,
+        console: ConsoleOptions,
+        shutdown: &Arc<AtomicBool>,
+    ) -> CliResult {
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
-        let hosted = serve::start_cluster(&self.host, incident::cluster_options(&self.host, incident)?)?;
+        let hosted =
+            serve::start_cluster(&self.host, incident::cluster_options(&self.host, incident)?)?;
         let cluster = &hosted.cluster;
         let show = || {
             cluster.wait_ready(serve::READY_TIMEOUT).map_err(CliError::failed)?;
             hosted.initialize(shutdown)?;
-            let mut backend = LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
-            let Some(class) = incident::start_on_live_cluster(incident, cluster, shutdown)? else { return Ok(()) };
+            let mut backend =
+                LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
+            let Some(class) = incident::start_on_live_cluster(incident, cluster, shutdown)? else {
+                return Ok(());
+            };
             backend.cluster_lesson = Some(Box::new(class));
-            ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
+            ready.as_ref().map_or(Ok(()), |ready| {
+                ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint())
+            })?;
             match self.console.is_line_mode() {
                 true => self.console.run_line_mode(&mut backend, shutdown, false),
                 false => run::run_console(backend, console).map(|_| ()).map_err(CliError::from),
@@ -212,7 +242,9 @@ impl UpArgs {
             return Err(CliError::usage("--timing kafka cannot be used with --sim"));
         }
         if self.host.init.is_some() {
-            return Err(CliError::usage("--init needs brokers with ports: a simulated cluster has none"));
+            return Err(CliError::usage(
+                "--init needs brokers with ports: a simulated cluster has none",
+            ));
         }
         let brokers = self.host.brokers.unwrap_or(LiveClusterArgs::DEFAULT_BROKERS);
         let dedicated_controllers = self.host.dedicated_controllers.unwrap_or(0);
@@ -231,17 +263,27 @@ impl UpArgs {
                 return Err(CliError::usage(reason));
             }
         }
-        let racks = self.host.racks.as_ref().map(|racks| format!(" --racks {racks}")).unwrap_or_default();
-        let log_dirs = self.host.log_dirs.map(|count| format!(" --log-dirs {count}")).unwrap_or_default();
+        let racks =
+            self.host.racks.as_ref().map(|racks| format!(" --racks {racks}")).unwrap_or_default();
+        let log_dirs =
+            self.host.log_dirs.map(|count| format!(" --log-dirs {count}")).unwrap_or_default();
         let controllers = self
             .host
             .dedicated_controllers
             .map(|count| format!(" --dedicated-controllers {count}"))
             .unwrap_or_default();
-        let repro_command =
-            format!("kafkarium up --sim --seed {seed} --brokers {brokers}{controllers}{racks}{log_dirs}");
+        let repro_command = format!(
+            "kafkarium up --sim --seed {seed} --brokers {brokers}{controllers}{racks}{log_dirs}"
+        );
         let http = self.host.http.bind()?;
-        replay::run_sim_console(sim, &self.console, self.host.socket.as_deref(), http, &repro_command, None)
+        replay::run_sim_console(
+            sim,
+            &self.console,
+            self.host.socket.as_deref(),
+            http,
+            &repro_command,
+            None,
+        )
     }
 
     /// Opens the page for a port in use, with its process and free ports.
@@ -259,7 +301,8 @@ impl UpArgs {
             return Err(failure);
         };
         let free = ports::find_free_range(options.listen, options.first_port, options.brokers);
-        let page = PortInUseErrorPage { port, holder: ports::describe_listening_process(port), free };
+        let page =
+            PortInUseErrorPage { port, holder: ports::describe_listening_process(port), free };
         match run::prompt_for_port(&page, console)? {
             PortInUseChoice::UseFrom(first) => Ok(Some(first)),
             PortInUseChoice::TryAgain => Ok(Some(options.first_port)),

@@ -67,10 +67,12 @@ impl ScramMechanismArg {
 /// The password, without the end of its line.
 fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
     let text = match file {
-        Some(path) => read_utf8_file(path, FileSizeLimit::SETTINGS).map_err(|error| match error.kind() {
-            ErrorKind::FileTooLarge => input::read_error(path, &error),
-            _ => CliError::at_path(ExitStatus::NoInput, path, error),
-        })?,
+        Some(path) => {
+            read_utf8_file(path, FileSizeLimit::SETTINGS).map_err(|error| match error.kind() {
+                ErrorKind::FileTooLarge => input::read_error(path, &error),
+                _ => CliError::at_path(ExitStatus::NoInput, path, error),
+            })?
+        }
         None if std::io::stdin().is_terminal() => {
             let how = "the password is read from standard input or --password-file: `pass show app | kafkarium users add app`";
             return Err(CliError::usage(how));
@@ -89,9 +91,10 @@ impl UsersArgs {
     pub(crate) fn run(&self) -> CliResult {
         let (name, password_file, mechanism, iterations) = match &self.verb {
             UsersSubcommand::Spoken(verb) => {
-                return self
-                    .cluster
-                    .execute_command(&Command::User(UserLoginFaultCommand::Scram(verb.clone())), self.output);
+                return self.cluster.execute_command(
+                    &Command::User(UserLoginFaultCommand::Scram(verb.clone())),
+                    self.output,
+                );
             }
             UsersSubcommand::Add { name, password_file, mechanism, iterations } => {
                 (name, password_file, mechanism, iterations)
@@ -99,7 +102,11 @@ impl UsersArgs {
         };
         self.cluster.check_writable()?;
         let password = read_password(password_file.as_ref())?;
-        let new = NewScramCredential { user: name.clone(), mechanism: mechanism.mechanism(), password };
-        output::print_reply(self.cluster.connect()?.set_scram_password(&new, *iterations), self.output)
+        let new =
+            NewScramCredential { user: name.clone(), mechanism: mechanism.mechanism(), password };
+        output::print_reply(
+            self.cluster.connect()?.set_scram_password(&new, *iterations),
+            self.output,
+        )
     }
 }

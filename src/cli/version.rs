@@ -13,8 +13,11 @@ const REDB: &str = "4.6.0";
 
 /// The text of `--version`, after the program's name.
 pub(crate) fn long_version() -> String {
-    let build =
-        if cfg!(debug_assertions) { "\nbuild: debug; `cargo run --release` is several times faster" } else { "" };
+    let build = if cfg!(debug_assertions) {
+        "\nbuild: debug; `cargo run --release` is several times faster"
+    } else {
+        ""
+    };
     format!(
         "{}\nengine: the rules of {ENGINE_LEVEL}, {} APIs\n\
          messages: Apache Kafka {PROTOCOL_VERSION} (kafka-protocol {KAFKA_PROTOCOL})\nstorage: redb {REDB}{build}",
@@ -31,7 +34,10 @@ mod tests {
     fn the_reported_versions_are_those_of_the_lock_file() {
         let lock = include_str!("../../Cargo.lock");
         for (name, version) in [("kafka-protocol", KAFKA_PROTOCOL), ("redb", REDB)] {
-            assert!(lock.contains(&format!("name = \"{name}\"\nversion = \"{version}\"")), "{name} {version}");
+            assert!(
+                lock.contains(&format!("name = \"{name}\"\nversion = \"{version}\"")),
+                "{name} {version}"
+            );
         }
     }
 }

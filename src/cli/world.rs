@@ -82,7 +82,8 @@ impl SimWorldArgs {
 /// If there is no such file, or it is none.
 pub(crate) fn read_fault_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
     let page = read_text_file(path, FileSizeLimit::COMMANDS)?;
-    FaultPlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
+    FaultPlanFile::parse(&page.text)
+        .map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 
 fn parse_broker_count(text: &str) -> Result<i32, String> {

@@ -1,7 +1,8 @@
 //! One admin request and its response, repeated while the error is retriable.
 
 use crate::{
-    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
+    OutgoingClientRequest,
 };
 use kafkarium_protocol::codec::{Request, Response};
 
@@ -26,7 +27,15 @@ pub struct RetryingAdminRequest {
 impl RetryingAdminRequest {
     /// A request that is repeated until a moment.
     pub fn new(to: DestinationBroker, request: Request, deadline_ms: u64) -> RetryingAdminRequest {
-        RetryingAdminRequest { request, to, deadline_ms, not_before_ms: 0, call: 0, is_in_flight: false, outcome: None }
+        RetryingAdminRequest {
+            request,
+            to,
+            deadline_ms,
+            not_before_ms: 0,
+            call: 0,
+            is_in_flight: false,
+            outcome: None,
+        }
     }
 }
 
@@ -59,7 +68,9 @@ impl Client for RetryingAdminRequest {
         self.is_in_flight = false;
         match result {
             ClientRequestResult::Response(response) => self.outcome = Some(Ok(*response)),
-            ClientRequestResult::Failed(reason) if now_ms >= self.deadline_ms => self.outcome = Some(Err(reason)),
+            ClientRequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
+                self.outcome = Some(Err(reason))
+            }
             ClientRequestResult::Failed(_) => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
         }
     }

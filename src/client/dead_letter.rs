@@ -32,7 +32,12 @@ const FRAMEWORK_HEADERS: [DeadLetterHeaderNames; 6] = [
     DeadLetterHeaderNames {
         topic: "kafka_original-topic",
         partition: "kafka_original-partition",
-        prefixes: &["kafka_original-", "kafka_exception-", "kafka_key-exception-", "springDeserializerException"],
+        prefixes: &[
+            "kafka_original-",
+            "kafka_exception-",
+            "kafka_key-exception-",
+            "springDeserializerException",
+        ],
     },
     DeadLetterHeaderNames {
         topic: "kafka_dlt-original-topic",
@@ -61,17 +66,27 @@ pub struct DeadLetterOrigin {
 
 impl DeadLetterOrigin {
     /// The origin in a record's headers. The first match counts, because it was there before a later failure.
-    pub fn from_headers<'a>(headers: impl Iterator<Item = (&'a str, &'a [u8])> + Clone) -> Option<DeadLetterOrigin> {
-        let find = |name: &str| headers.clone().find(|(known, _)| *known == name).map(|(_, value)| value);
-        let (names, topic) = FRAMEWORK_HEADERS.iter().find_map(|names| Some((names, find(names.topic)?)))?;
+    pub fn from_headers<'a>(
+        headers: impl Iterator<Item = (&'a str, &'a [u8])> + Clone,
+    ) -> Option<DeadLetterOrigin> {
+        let find =
+            |name: &str| headers.clone().find(|(known, _)| *known == name).map(|(_, value)| value);
+        let (names, topic) =
+            FRAMEWORK_HEADERS.iter().find_map(|names| Some((names, find(names.topic)?)))?;
         let topic = std::str::from_utf8(topic).ok().filter(|topic| !topic.is_empty())?;
-        Some(DeadLetterOrigin { topic: topic.to_owned(), partition: find(names.partition).and_then(parse_partition) })
+        Some(DeadLetterOrigin {
+            topic: topic.to_owned(),
+            partition: find(names.partition).and_then(parse_partition),
+        })
     }
 
     /// The origin of a record.
     pub fn from_record(record: &Record) -> Option<DeadLetterOrigin> {
         DeadLetterOrigin::from_headers(
-            record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default())),
+            record
+                .headers
+                .iter()
+                .map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default())),
         )
     }
 }
@@ -80,7 +95,8 @@ impl DeadLetterOrigin {
 fn parse_partition(value: &[u8]) -> Option<i32> {
     let digits = std::str::from_utf8(value).ok().and_then(|text| text.parse().ok());
     // No topic has so many partitions that the first byte is used, so four letters are not a number.
-    let integer = || value.try_into().ok().filter(|bytes: &[u8; 4]| bytes[0] == 0).map(i32::from_be_bytes);
+    let integer =
+        || value.try_into().ok().filter(|bytes: &[u8; 4]| bytes[0] == 0).map(i32::from_be_bytes);
     digits.or_else(integer).filter(|partition| *partition >= 0)
 }
 
@@ -122,7 +138,8 @@ impl ResentDeadLetterOffsets {
 
     /// Whether the record at this offset was processed.
     pub fn contains(&self, offset: i64) -> bool {
-        offset < self.before || self.ranges.iter().any(|(first, end)| (*first..*end).contains(&offset))
+        offset < self.before
+            || self.ranges.iter().any(|(first, end)| (*first..*end).contains(&offset))
     }
 
     /// Adds a range of offsets that are processed or have no records.
@@ -173,7 +190,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     fn origin(headers: &[(&str, &[u8])]) -> Option<(String, Option<i32>)> {
-        DeadLetterOrigin::from_headers(headers.iter().copied()).map(|origin| (origin.topic, origin.partition))
+        DeadLetterOrigin::from_headers(headers.iter().copied())
+            .map(|origin| (origin.topic, origin.partition))
     }
 
     #[test]
@@ -181,17 +199,38 @@ mod tests {
         let orders = |partition| Some(("orders".to_owned(), partition));
         type Headers<'a> = &'a [(&'a str, &'a [u8])];
         let cases: [(Headers<'_>, _); 10] = [
-            (&[("__connect.errors.topic", b"orders"), ("__connect.errors.partition", b"12")], orders(Some(12))),
             (
-                &[("kafka_dlt-original-partition", &[0, 0, 1, 3]), ("kafka_dlt-original-topic", b"orders")],
+                &[("__connect.errors.topic", b"orders"), ("__connect.errors.partition", b"12")],
+                orders(Some(12)),
+            ),
+            (
+                &[
+                    ("kafka_dlt-original-partition", &[0, 0, 1, 3]),
+                    ("kafka_dlt-original-topic", b"orders"),
+                ],
                 orders(Some(259)),
             ),
-            (&[("__streams.errors.topic", b"orders"), ("__streams.errors.partition", b"3")], orders(Some(3))),
-            (&[("kafka_original-topic", b"orders"), ("kafka_original-partition", &[0, 0, 0, 2])], orders(Some(2))),
-            (&[("kafka_dlt-original-topic", b"orders-retry-1"), ("kafka_original-topic", b"orders")], orders(None)),
+            (
+                &[("__streams.errors.topic", b"orders"), ("__streams.errors.partition", b"3")],
+                orders(Some(3)),
+            ),
+            (
+                &[("kafka_original-topic", b"orders"), ("kafka_original-partition", &[0, 0, 0, 2])],
+                orders(Some(2)),
+            ),
+            (
+                &[
+                    ("kafka_dlt-original-topic", b"orders-retry-1"),
+                    ("kafka_original-topic", b"orders"),
+                ],
+                orders(None),
+            ),
             (&[("dead-letter-topic", b"orders"), ("dead-letter-partition", b"0")], orders(Some(0))),
             (&[("x-original-topic", b"orders"), ("x-original-partition", b"many")], orders(None)),
-            (&[("x-original-topic", b"orders"), ("x-original-topic", b"orders-retry")], orders(None)),
+            (
+                &[("x-original-topic", b"orders"), ("x-original-topic", b"orders-retry")],
+                orders(None),
+            ),
             (&[("source", b"web")], None),
             (&[("__connect.errors.topic", b"")], None),
         ];
@@ -200,14 +239,20 @@ mod tests {
         }
         let headers = vec![("dead-letter-topic".to_owned(), Some(Bytes::from_static(b"orders")))];
         let record = Record { headers, ..Record::default() };
-        assert_eq!(DeadLetterOrigin::from_record(&record).map(|origin| origin.topic), Some("orders".to_owned()));
+        assert_eq!(
+            DeadLetterOrigin::from_record(&record).map(|origin| origin.topic),
+            Some("orders".to_owned())
+        );
     }
 
     #[test]
     fn original_headers_are_not_error_headers() {
-        for name in
-            ["__connect.errors.exception.stacktrace", "kafka_dlt-exception-fqcn", "x-exception-message", "x-error"]
-        {
+        for name in [
+            "__connect.errors.exception.stacktrace",
+            "kafka_dlt-exception-fqcn",
+            "x-exception-message",
+            "x-error",
+        ] {
             assert!(is_error_header(name), "{name}");
         }
         for name in ["source", "traceparent", "__TypeId__", "x-request-id", "kafka_correlationId"] {
@@ -237,7 +282,9 @@ mod tests {
 
     #[test]
     fn foreign_commit_metadata_is_not_read() {
-        for metadata in ["hello", "kafkarium-done-1 5", "kafkarium-done-1 x,1", "kafkarium-done-1 1,-1"] {
+        for metadata in
+            ["hello", "kafkarium-done-1 5", "kafkarium-done-1 x,1", "kafkarium-done-1 1,-1"]
+        {
             assert_eq!(ResentDeadLetterOffsets::new(5, metadata), None, "{metadata}");
         }
     }

@@ -69,10 +69,17 @@ impl ConsumerError {
 
     /// A broker's error code for a topic, partition or group.
     pub(crate) fn from_code(resource: impl Display, code: ErrorCode) -> ConsumerError {
-        ConsumerError { kind: ConsumerErrorKind::Broker(code), message: format!("{resource}: {code}") }
+        ConsumerError {
+            kind: ConsumerErrorKind::Broker(code),
+            message: format!("{resource}: {code}"),
+        }
     }
 
-    pub(crate) fn corrupt_batch(partition: impl Display, base_offset: i64, cause: impl Display) -> ConsumerError {
+    pub(crate) fn corrupt_batch(
+        partition: impl Display,
+        base_offset: i64,
+        cause: impl Display,
+    ) -> ConsumerError {
         ConsumerError {
             kind: ConsumerErrorKind::CorruptBatch,
             message: format!("{partition} at {base_offset}: {cause}"),

@@ -7,8 +7,12 @@
 //!
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
-use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
-use crate::member::{GroupMember, GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch};
+use crate::consumer::{
+    Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset,
+};
+use crate::member::{
+    GroupMember, GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch,
+};
 use crate::metadata::TopicPartition;
 use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use std::collections::{BTreeMap, VecDeque};
@@ -52,10 +56,14 @@ impl GroupConsumer {
     /// ones first.
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         self.buffered.extend(self.consumer.take_records());
-        let records: Vec<ConsumerRecord> = self.buffered.drain(..limit.min(self.buffered.len())).collect();
+        let records: Vec<ConsumerRecord> =
+            self.buffered.drain(..limit.min(self.buffered.len())).collect();
         let mut ahead: BTreeMap<&TopicPartition, OffsetAndEpoch> = BTreeMap::new();
         for waiting in self.buffered.iter().rev() {
-            let position = OffsetAndEpoch { offset: waiting.record.offset, leader_epoch: waiting.leader_epoch };
+            let position = OffsetAndEpoch {
+                offset: waiting.record.offset,
+                leader_epoch: waiting.leader_epoch,
+            };
             ahead.insert(&waiting.partition, position);
         }
         for partition in self.member.owned_partitions() {
@@ -121,7 +129,8 @@ impl GroupConsumer {
         for event in self.member.take_events() {
             match &event {
                 GroupMemberClientEvent::Assigned(assigned) => self.assign_partitions(assigned),
-                GroupMemberClientEvent::Revoked(partitions) | GroupMemberClientEvent::Lost(partitions) => {
+                GroupMemberClientEvent::Revoked(partitions)
+                | GroupMemberClientEvent::Lost(partitions) => {
                     self.buffered.extend(self.consumer.take_records());
                     self.buffered.retain(|read| !partitions.contains(&read.partition));
                     partitions.iter().for_each(|partition| self.consumer.revoke(partition));
@@ -157,7 +166,11 @@ impl Client for GroupConsumer {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = self.member.poll(now_ms);
         self.handle_member_events();
-        let mut reading = if self.is_paused { ClientStateMachineOutput::default() } else { self.consumer.poll(now_ms) };
+        let mut reading = if self.is_paused {
+            ClientStateMachineOutput::default()
+        } else {
+            self.consumer.poll(now_ms)
+        };
         // Each has numbers of its own for its calls: even ones are the member's.
         output.requests.iter_mut().for_each(|call| call.id *= 2);
         reading.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);

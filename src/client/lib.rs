@@ -107,7 +107,13 @@ impl<P> InFlightRequests<P> {
         let id = self.last_id;
         let expects_response = purpose.is_some();
         self.pending.extend(purpose.map(|purpose| (id, purpose)));
-        output.requests.push(OutgoingClientRequest { id, to, request, timeout_ms, expects_response });
+        output.requests.push(OutgoingClientRequest {
+            id,
+            to,
+            request,
+            timeout_ms,
+            expects_response,
+        });
     }
 
     fn any(&self, matches: impl Fn(&P) -> bool) -> bool {
@@ -124,7 +130,12 @@ pub trait Client {
     /// The connection to a broker has closed, or could not be opened. Requests without a response have no other sign of that.
     fn on_disconnect(&mut self, _broker: BrokerId) {}
     /// A connection to a broker has opened. `versions` has the oldest and the newest version of each API key that the broker supports.
-    fn on_api_versions(&mut self, _broker: BrokerId, _versions: &std::collections::BTreeMap<i16, (i16, i16)>) {}
+    fn on_api_versions(
+        &mut self,
+        _broker: BrokerId,
+        _versions: &std::collections::BTreeMap<i16, (i16, i16)>,
+    ) {
+    }
 }
 
 /// The newest version of an API for our state machines' requests: the last one with topic names.

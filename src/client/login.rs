@@ -9,8 +9,8 @@
 use super::sasl::{SaslClient, SaslCredentials, SaslError, SaslMechanism};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{
-    ApiKey, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
-    SaslHandshakeResponse,
+    ApiKey, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse,
+    SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use kafkarium_protocol::error::ErrorCode;
@@ -97,7 +97,13 @@ impl SaslClientExchange {
     ) -> Result<SaslClientExchange, LoginError> {
         let exchange = SaslClient::new(mechanism, credentials, nonce)?;
         let version = newest_version.clamp(0, AUTHENTICATE_VERSION);
-        Ok(SaslClientExchange { mechanism, exchange, client_id: client_id.to_owned(), version, next_message: None })
+        Ok(SaslClientExchange {
+            mechanism,
+            exchange,
+            client_id: client_id.to_owned(),
+            version,
+            next_message: None,
+        })
     }
 
     /// The next request, with its length and correlation id.
@@ -112,16 +118,21 @@ impl SaslClientExchange {
             .with_correlation_id(correlation_id)
             .with_client_id(Some(StrBytes::from_string(self.client_id.clone())));
         let mut body = BytesMut::new();
-        let encoded = header.encode(&mut body, REQUEST_HEADER).and_then(|()| match &self.next_message {
-            None => {
-                let mechanism = StrBytes::from_static_str(self.mechanism.name());
-                SaslHandshakeRequest::default().with_mechanism(mechanism).encode(&mut body, version)
-            }
-            Some(auth_bytes) => {
-                let auth_bytes = Bytes::copy_from_slice(auth_bytes);
-                SaslAuthenticateRequest::default().with_auth_bytes(auth_bytes).encode(&mut body, version)
-            }
-        });
+        let encoded =
+            header.encode(&mut body, REQUEST_HEADER).and_then(|()| match &self.next_message {
+                None => {
+                    let mechanism = StrBytes::from_static_str(self.mechanism.name());
+                    SaslHandshakeRequest::default()
+                        .with_mechanism(mechanism)
+                        .encode(&mut body, version)
+                }
+                Some(auth_bytes) => {
+                    let auth_bytes = Bytes::copy_from_slice(auth_bytes);
+                    SaslAuthenticateRequest::default()
+                        .with_auth_bytes(auth_bytes)
+                        .encode(&mut body, version)
+                }
+            });
         encoded.expect("texts of less than 32 KiB in versions that are known");
         let mut frame = BytesMut::with_capacity(body.len() + 4);
         frame.put_u32(u32::try_from(body.len()).expect("a small request"));
@@ -133,11 +144,17 @@ impl SaslClientExchange {
     ///
     /// # Errors
     /// Why the login failed.
-    pub fn on_response(&mut self, mut frame: Bytes) -> Result<Option<SaslSessionLifetime>, LoginError> {
-        let broken = |_| LoginError::InvalidResponse("the broker's answer to a login cannot be read".to_owned());
+    pub fn on_response(
+        &mut self,
+        mut frame: Bytes,
+    ) -> Result<Option<SaslSessionLifetime>, LoginError> {
+        let broken = |_| {
+            LoginError::InvalidResponse("the broker's answer to a login cannot be read".to_owned())
+        };
         ResponseHeader::decode(&mut frame, RESPONSE_HEADER).map_err(broken)?;
         if self.next_message.is_none() {
-            let response = SaslHandshakeResponse::decode(&mut frame, HANDSHAKE_VERSION).map_err(broken)?;
+            let response =
+                SaslHandshakeResponse::decode(&mut frame, HANDSHAKE_VERSION).map_err(broken)?;
             return match ErrorCode::from_code(response.error_code) {
                 ErrorCode::None => {
                     self.next_message = Some(self.exchange.first_message().to_vec());
@@ -150,17 +167,22 @@ impl SaslClientExchange {
                 error => Err(LoginError::InvalidResponse(error.to_string())),
             };
         }
-        let response = SaslAuthenticateResponse::decode(&mut frame, self.version).map_err(broken)?;
+        let response =
+            SaslAuthenticateResponse::decode(&mut frame, self.version).map_err(broken)?;
         let error = ErrorCode::from_code(response.error_code);
         if !error.is_none() {
-            let message =
-                response.error_message.map(|message| message.to_string()).filter(|message| !message.is_empty());
+            let message = response
+                .error_message
+                .map(|message| message.to_string())
+                .filter(|message| !message.is_empty());
             let message = message.unwrap_or_else(|| error.to_string());
-            let reason = self.exchange.rejection_reason().map(|reason| format!("{message} ({reason})"));
+            let reason =
+                self.exchange.rejection_reason().map(|reason| format!("{message} ({reason})"));
             return Err(LoginError::Denied(reason.unwrap_or(message)));
         }
         self.next_message = self.exchange.evaluate_challenge(&response.auth_bytes)?;
-        let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok().filter(|lifetime_ms| *lifetime_ms > 0);
+        let lifetime_ms =
+            u64::try_from(response.session_lifetime_ms).ok().filter(|lifetime_ms| *lifetime_ms > 0);
         Ok(self.next_message.is_none().then_some(SaslSessionLifetime { lifetime_ms }))
     }
 }
@@ -190,7 +212,11 @@ mod tests {
     fn the_handshake_comes_before_the_exchange() {
         let mut login = login(SaslMechanism::Plain);
         let request = login.next_request(7);
-        assert_eq!(&request[4..12], [0, 17, 0, 1, 0, 0, 0, 7], "SaslHandshake, version 1, number 7");
+        assert_eq!(
+            &request[4..12],
+            [0, 17, 0, 1, 0, 0, 0, 7],
+            "SaslHandshake, version 1, number 7"
+        );
         assert!(request.ends_with(b"\0\x05PLAIN"));
         assert_eq!(login.on_response(response(&SaslHandshakeResponse::default(), 1)), Ok(None));
         assert!(login.next_request(8).ends_with(b"\0ada\0hunter2"));
@@ -204,16 +230,22 @@ mod tests {
     #[test]
     fn login_errors_have_the_brokers_message_and_no_secret() {
         let mut first = login(SaslMechanism::ScramSha256);
-        let offered = SaslHandshakeResponse::default().with_error_code(33).with_mechanisms(vec!["PLAIN".into()]);
+        let offered = SaslHandshakeResponse::default()
+            .with_error_code(33)
+            .with_mechanisms(vec!["PLAIN".into()]);
         let refused = first.on_response(response(&offered, 1)).expect_err("not offered");
         assert_eq!(refused.to_string(), "it does not offer SCRAM-SHA-256, but PLAIN");
         let mut second = login(SaslMechanism::Plain);
         second.on_response(response(&SaslHandshakeResponse::default(), 1)).expect("agreed");
         let message = Some(StrBytes::from_static_str("Authentication failed"));
-        let denied = SaslAuthenticateResponse::default().with_error_code(58).with_error_message(message);
+        let denied =
+            SaslAuthenticateResponse::default().with_error_code(58).with_error_message(message);
         let refused = second.on_response(response(&denied, 1)).expect_err("denied");
         assert_eq!(refused.to_string(), "login refused: Authentication failed");
         assert_eq!(format!("{second:?}"), "Login { mechanism: Plain, .. }");
-        assert!(matches!(login(SaslMechanism::Plain).on_response(Bytes::new()), Err(LoginError::InvalidResponse(_))));
+        assert!(matches!(
+            login(SaslMechanism::Plain).on_response(Bytes::new()),
+            Err(LoginError::InvalidResponse(_))
+        ));
     }
 }

@@ -58,9 +58,12 @@ impl ClientMetadataCache {
 
     /// Requests topics; `None` for all.
     pub fn build_request(topics: Option<&[String]>, create: bool) -> Request {
-        let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(to_topic_name(name)));
+        let topic =
+            |name: &String| MetadataRequestTopic::default().with_name(Some(to_topic_name(name)));
         let topics = topics.map(|names| names.iter().map(topic).collect());
-        Request::Metadata(MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(create))
+        Request::Metadata(
+            MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(create),
+        )
     }
 
     /// Applies a response, and returns the brokers' addresses.
@@ -69,16 +72,23 @@ impl ClientMetadataCache {
         for topic in &response.topics {
             let Some(name) = topic.name.as_ref().map(|name| name.0.to_string()) else { continue };
             self.errors.insert(name.clone(), ErrorCode::from_code(topic.error_code));
-            if self.pins_topic_ids && self.topic_id(&name).is_some_and(|pinned| pinned != topic.topic_id) {
+            if self.pins_topic_ids
+                && self.topic_id(&name).is_some_and(|pinned| pinned != topic.topic_id)
+            {
                 self.leaders.retain(|partition, _| partition.topic != name);
                 continue;
             }
-            if self.ids.insert(name.clone(), topic.topic_id).is_some_and(|known| known != topic.topic_id) {
+            if self
+                .ids
+                .insert(name.clone(), topic.topic_id)
+                .is_some_and(|known| known != topic.topic_id)
+            {
                 // Another topic with the same name: its epochs start again.
                 self.leaders.retain(|partition, _| partition.topic != name);
             }
             for partition in &topic.partitions {
-                let leader = (partition.leader_id.0 >= 0).then_some(BrokerId(partition.leader_id.0));
+                let leader =
+                    (partition.leader_id.0 >= 0).then_some(BrokerId(partition.leader_id.0));
                 let key = TopicPartition::new(&name, partition.partition_index);
                 let known = self.leaders.get(&key).map_or(-1, |(_, epoch)| *epoch);
                 // A broker that is cut off has old metadata: a leader epoch never decreases (KIP-320).
@@ -87,9 +97,14 @@ impl ClientMetadataCache {
                 }
             }
         }
-        let address = |broker: &kafka_protocol::messages::metadata_response::MetadataResponseBroker| {
-            (BrokerId(broker.node_id.0), broker.host.to_string(), u16::try_from(broker.port).unwrap_or(0))
-        };
+        let address =
+            |broker: &kafka_protocol::messages::metadata_response::MetadataResponseBroker| {
+                (
+                    BrokerId(broker.node_id.0),
+                    broker.host.to_string(),
+                    u16::try_from(broker.port).unwrap_or(0),
+                )
+            };
         response.brokers.iter().map(address).collect()
     }
 
@@ -104,7 +119,12 @@ impl ClientMetadataCache {
     }
 
     /// Applies a leader from an error response (KIP-951); true if it is newer than the known one.
-    pub(crate) fn apply_leader_hint(&mut self, partition: &TopicPartition, leader: BrokerId, epoch: i32) -> bool {
+    pub(crate) fn apply_leader_hint(
+        &mut self,
+        partition: &TopicPartition,
+        leader: BrokerId,
+        epoch: i32,
+    ) -> bool {
         match self.leaders.get_mut(partition) {
             Some(known) if epoch > known.1 => {
                 *known = (Some(leader), epoch);
@@ -121,7 +141,10 @@ impl ClientMetadataCache {
 
     /// The name of a topic that has an id.
     pub(crate) fn topic_name_by_id(&self, id: uuid::Uuid) -> Option<&str> {
-        self.ids.iter().find(|(_, known)| **known == id && !id.is_nil()).map(|(name, _)| name.as_str())
+        self.ids
+            .iter()
+            .find(|(_, known)| **known == id && !id.is_nil())
+            .map(|(name, _)| name.as_str())
     }
 
     /// The id of a topic, as far as it has one.
@@ -138,7 +161,8 @@ impl ClientMetadataCache {
 /// The partition of a key: Kafka's default (murmur2 of the key, without its sign, by the number of partitions).
 pub fn partition_for_key(key: &[u8], partitions: i32) -> i32 {
     let hash = murmur2(key) & 0x7FFF_FFFF;
-    i32::try_from(hash % u32::try_from(partitions.max(1)).expect("a positive count")).expect("below the count")
+    i32::try_from(hash % u32::try_from(partitions.max(1)).expect("a positive count"))
+        .expect("below the count")
 }
 
 /// MurmurHash2 with the seed that Kafka's `Utils.murmur2` uses.

@@ -58,13 +58,19 @@ pub enum SaslError {
 impl fmt::Display for SaslError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            SaslError::WrongCredentials(SaslMechanism::OauthBearer) => f.write_str("OAUTHBEARER needs a token"),
-            SaslError::WrongCredentials(mechanism) => write!(f, "{mechanism} needs a name and a password"),
-            SaslError::UnexpectedMessage(what) => write!(f, "the broker's answer does not fit the mechanism: {what}"),
-            SaslError::Rejected(reason) => f.write_str(reason),
-            SaslError::InvalidServerProof => {
-                f.write_str("the broker did not prove that it knows the password: it may be an impostor")
+            SaslError::WrongCredentials(SaslMechanism::OauthBearer) => {
+                f.write_str("OAUTHBEARER needs a token")
             }
+            SaslError::WrongCredentials(mechanism) => {
+                write!(f, "{mechanism} needs a name and a password")
+            }
+            SaslError::UnexpectedMessage(what) => {
+                write!(f, "the broker's answer does not fit the mechanism: {what}")
+            }
+            SaslError::Rejected(reason) => f.write_str(reason),
+            SaslError::InvalidServerProof => f.write_str(
+                "the broker did not prove that it knows the password: it may be an impostor",
+            ),
         }
     }
 }
@@ -108,15 +114,22 @@ impl SaslClient {
     ///
     /// # Errors
     /// If the mechanism needs another type of credentials.
-    pub fn new(mechanism: SaslMechanism, credentials: &SaslCredentials, nonce: &str) -> Result<SaslClient, SaslError> {
+    pub fn new(
+        mechanism: SaslMechanism,
+        credentials: &SaslCredentials,
+        nonce: &str,
+    ) -> Result<SaslClient, SaslError> {
         let (first_message, state) = match (mechanism, credentials) {
-            (SaslMechanism::Plain, SaslCredentials::Password { user, password, .. }) => {
-                (format!("\0{user}\0{}", password.reveal()).into_bytes(), SaslClientState::PasswordSent)
-            }
+            (SaslMechanism::Plain, SaslCredentials::Password { user, password, .. }) => (
+                format!("\0{user}\0{}", password.reveal()).into_bytes(),
+                SaslClientState::PasswordSent,
+            ),
             (SaslMechanism::OauthBearer, SaslCredentials::Token { token, extensions }) => {
-                let extensions = extensions.iter().map(|(name, value)| format!("\u{1}{name}={value}"));
+                let extensions =
+                    extensions.iter().map(|(name, value)| format!("\u{1}{name}={value}"));
                 let extensions = extensions.collect::<String>();
-                let first_message = format!("n,,\u{1}auth=Bearer {}{extensions}\u{1}\u{1}", token.reveal());
+                let first_message =
+                    format!("n,,\u{1}auth=Bearer {}{extensions}\u{1}\u{1}", token.reveal());
                 (first_message.into_bytes(), SaslClientState::TokenSent)
             }
             (_, SaslCredentials::Password { user, password, is_delegation_token }) => {
@@ -135,7 +148,9 @@ impl SaslClient {
                     },
                 )
             }
-            (_, SaslCredentials::Token { .. }) => return Err(SaslError::WrongCredentials(mechanism)),
+            (_, SaslCredentials::Token { .. }) => {
+                return Err(SaslError::WrongCredentials(mechanism));
+            }
         };
         Ok(SaslClient { first_message, state })
     }
@@ -148,17 +163,24 @@ impl SaslClient {
     ///
     /// # Errors
     /// Why the authentication failed.
-    pub(crate) fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
+    pub(crate) fn evaluate_challenge(
+        &mut self,
+        challenge: &[u8],
+    ) -> Result<Option<Vec<u8>>, SaslError> {
         match std::mem::replace(&mut self.state, SaslClientState::Done) {
-            SaslClientState::PasswordSent | SaslClientState::TokenSent if challenge.is_empty() => Ok(None),
+            SaslClientState::PasswordSent | SaslClientState::TokenSent if challenge.is_empty() => {
+                Ok(None)
+            }
             SaslClientState::TokenSent => {
                 // RFC 7628, 3.2.3: the client answers the reason with one byte, and then gets the refusal.
-                self.state = SaslClientState::TokenRejected(String::from_utf8_lossy(challenge).into_owned());
+                self.state =
+                    SaslClientState::TokenRejected(String::from_utf8_lossy(challenge).into_owned());
                 Ok(Some(vec![1]))
             }
             SaslClientState::TokenRejected(reason) => Err(SaslError::Rejected(reason)),
             SaslClientState::ScramFirstSent { hash, password, nonce, first_bare } => {
-                let (last, state) = scram_client_final(hash, &password, &nonce, &first_bare, challenge)?;
+                let (last, state) =
+                    scram_client_final(hash, &password, &nonce, &first_bare, challenge)?;
                 self.state = state;
                 Ok(Some(last))
             }
@@ -166,9 +188,12 @@ impl SaslClient {
                 if let Some(reason) = field(challenge, "e") {
                     return Err(SaslError::Rejected(reason.to_owned()));
                 }
-                let signature = field(challenge, "v").and_then(|text| BASE64_STANDARD.decode(text).ok());
-                let signature = signature.ok_or(SaslError::UnexpectedMessage("it lacks its proof"))?;
-                hmac::verify(&server, messages.as_bytes(), &signature).map_err(|_| SaslError::InvalidServerProof)?;
+                let signature =
+                    field(challenge, "v").and_then(|text| BASE64_STANDARD.decode(text).ok());
+                let signature =
+                    signature.ok_or(SaslError::UnexpectedMessage("it lacks its proof"))?;
+                hmac::verify(&server, messages.as_bytes(), &signature)
+                    .map_err(|_| SaslError::InvalidServerProof)?;
                 Ok(None)
             }
             SaslClientState::PasswordSent | SaslClientState::Done => {
@@ -194,24 +219,29 @@ fn scram_client_final(
     if let Some(reason) = field(challenge, "e") {
         return Err(SaslError::Rejected(reason.to_owned()));
     }
-    let both = field(challenge, "r").filter(|both| both.len() > nonce.len() && both.starts_with(nonce));
-    let both = both.ok_or(SaslError::UnexpectedMessage("its nonce does not begin with the client's"))?;
+    let both =
+        field(challenge, "r").filter(|both| both.len() > nonce.len() && both.starts_with(nonce));
+    let both =
+        both.ok_or(SaslError::UnexpectedMessage("its nonce does not begin with the client's"))?;
     let salt = field(challenge, "s").and_then(|text| BASE64_STANDARD.decode(text).ok());
     let salt = salt.ok_or(SaslError::UnexpectedMessage("it has no salt"))?;
     let iterations = field(challenge, "i").and_then(|text| text.parse::<u32>().ok());
     let iterations = iterations.filter(|rounds| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(rounds));
     let iterations = iterations.and_then(NonZeroU32::new);
-    let iterations =
-        iterations.ok_or(SaslError::UnexpectedMessage("its number of iterations is not from 4096 to 1000000"))?;
+    let iterations = iterations.ok_or(SaslError::UnexpectedMessage(
+        "its number of iterations is not from 4096 to 1000000",
+    ))?;
     let salted = hash.salted_password(password.reveal(), &salt, iterations);
     // `biws` is the header `n,,` of the first message.
     let without_proof = format!("c=biws,r={both}");
-    let challenge = std::str::from_utf8(challenge).map_err(|_| SaslError::UnexpectedMessage("it is not text"))?;
+    let challenge = std::str::from_utf8(challenge)
+        .map_err(|_| SaslError::UnexpectedMessage("it is not text"))?;
     let messages = format!("{first_bare},{challenge},{without_proof}");
     let client_key = hash.hmac(&salted, b"Client Key");
     let stored_key = hash.digest(client_key.as_ref());
     let signature = hash.hmac(stored_key.as_ref(), messages.as_bytes());
-    let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, sign)| key ^ sign).collect();
+    let proof: Vec<u8> =
+        client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, sign)| key ^ sign).collect();
     let last = format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes();
     let server = hash.hmac_key(hash.hmac(&salted, b"Server Key").as_ref());
     Ok((last, SaslClientState::ProofSent { server, messages }))
@@ -231,7 +261,11 @@ mod tests {
     use super::*;
 
     fn password(user: &str, password: &str) -> SaslCredentials {
-        SaslCredentials::Password { user: user.to_owned(), password: password.into(), is_delegation_token: false }
+        SaslCredentials::Password {
+            user: user.to_owned(),
+            password: password.into(),
+            is_delegation_token: false,
+        }
     }
 
     fn text(bytes: &[u8]) -> &str {
@@ -240,22 +274,30 @@ mod tests {
 
     /// The exchange of RFC 7677, section 3.
     const NONCE: &str = "rOprNGfwEbeRWgbNEkqO";
-    const CHALLENGE: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
+    const CHALLENGE: &str =
+        "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
 
     fn scram() -> SaslClient {
-        SaslClient::new(SaslMechanism::ScramSha256, &password("user", "pencil"), NONCE).expect("the right credentials")
+        SaslClient::new(SaslMechanism::ScramSha256, &password("user", "pencil"), NONCE)
+            .expect("the right credentials")
     }
 
     #[test]
     fn scram_messages_match_the_rfc() {
         let mut exchange = scram();
         assert_eq!(text(exchange.first_message()), format!("n,,n=user,r={NONCE}"));
-        let last = exchange.evaluate_challenge(CHALLENGE.as_bytes()).expect("a challenge").expect("a proof");
+        let last = exchange
+            .evaluate_challenge(CHALLENGE.as_bytes())
+            .expect("a challenge")
+            .expect("a proof");
         assert_eq!(
             text(&last),
             "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
         );
-        assert_eq!(exchange.evaluate_challenge(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(None));
+        assert_eq!(
+            exchange.evaluate_challenge(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="),
+            Ok(None)
+        );
     }
 
     #[test]
@@ -263,10 +305,16 @@ mod tests {
         let mut exchange = scram();
         exchange.evaluate_challenge(CHALLENGE.as_bytes()).expect("a challenge");
         let other = format!("v={}", BASE64_STANDARD.encode([7; 32]));
-        assert_eq!(exchange.evaluate_challenge(other.as_bytes()), Err(SaslError::InvalidServerProof));
+        assert_eq!(
+            exchange.evaluate_challenge(other.as_bytes()),
+            Err(SaslError::InvalidServerProof)
+        );
         let mut exchange = scram();
         exchange.evaluate_challenge(CHALLENGE.as_bytes()).expect("a challenge");
-        assert_eq!(exchange.evaluate_challenge(b""), Err(SaslError::UnexpectedMessage("it lacks its proof")));
+        assert_eq!(
+            exchange.evaluate_challenge(b""),
+            Err(SaslError::UnexpectedMessage("it lacks its proof"))
+        );
     }
 
     #[test]
@@ -286,17 +334,22 @@ mod tests {
 
     #[test]
     fn names_are_escaped_and_delegation_tokens_are_marked() {
-        let exchange = SaslClient::new(SaslMechanism::ScramSha512, &password("a=b,c", "x"), "n").expect("fits");
+        let exchange = SaslClient::new(SaslMechanism::ScramSha512, &password("a=b,c", "x"), "n")
+            .expect("fits");
         assert_eq!(text(exchange.first_message()), "n,,n=a=3Db=2Cc,r=n");
-        let token =
-            SaslCredentials::Password { user: "id".to_owned(), password: "hmac".into(), is_delegation_token: true };
+        let token = SaslCredentials::Password {
+            user: "id".to_owned(),
+            password: "hmac".into(),
+            is_delegation_token: true,
+        };
         let exchange = SaslClient::new(SaslMechanism::ScramSha512, &token, "n").expect("fits");
         assert_eq!(text(exchange.first_message()), "n,,n=id,r=n,tokenauth=true");
     }
 
     #[test]
     fn plain_sends_the_password_and_debug_output_hides_it() {
-        let mut exchange = SaslClient::new(SaslMechanism::Plain, &password("ada", "hunter2"), "").expect("fits");
+        let mut exchange =
+            SaslClient::new(SaslMechanism::Plain, &password("ada", "hunter2"), "").expect("fits");
         assert_eq!(exchange.first_message(), b"\0ada\0hunter2");
         assert!(!format!("{exchange:?} {:?}", password("ada", "hunter2")).contains("hunter2"));
         assert_eq!(exchange.evaluate_challenge(b""), Ok(None));
@@ -307,10 +360,17 @@ mod tests {
         let extensions = vec![("logicalCluster".to_owned(), "lkc-1".to_owned())];
         let token = SaslCredentials::Token { token: "abc".into(), extensions };
         let mut exchange = SaslClient::new(SaslMechanism::OauthBearer, &token, "").expect("fits");
-        assert_eq!(exchange.first_message(), b"n,,\x01auth=Bearer abc\x01logicalCluster=lkc-1\x01\x01");
-        assert_eq!(exchange.evaluate_challenge(br#"{"status":"invalid_token"}"#), Ok(Some(vec![1])));
+        assert_eq!(
+            exchange.first_message(),
+            b"n,,\x01auth=Bearer abc\x01logicalCluster=lkc-1\x01\x01"
+        );
+        assert_eq!(
+            exchange.evaluate_challenge(br#"{"status":"invalid_token"}"#),
+            Ok(Some(vec![1]))
+        );
         assert_eq!(exchange.rejection_reason(), Some(r#"{"status":"invalid_token"}"#));
-        let unfit = SaslClient::new(SaslMechanism::ScramSha256, &token, "").expect_err("no password");
+        let unfit =
+            SaslClient::new(SaslMechanism::ScramSha256, &token, "").expect_err("no password");
         assert_eq!(unfit.to_string(), "SCRAM-SHA-256 needs a name and a password");
     }
 }

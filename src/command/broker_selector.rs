@@ -5,10 +5,12 @@
 //!
 //! Not here: the broker at this moment, which the host finds when the command runs.
 
-use super::values::{LinkSelector, PartitionArg, RackBrokersArg, join_ids, parse_broker_id, split_rack};
+use super::values::{
+    LinkSelector, PartitionArg, RackBrokersArg, join_ids, parse_broker_id, split_rack,
+};
 use super::{
-    BrokerCommand, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg, DiskFaultCommand, LinkFaultCommand,
-    ReassignCommand,
+    BrokerCommand, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg, DiskFaultCommand,
+    LinkFaultCommand, ReassignCommand,
 };
 use crate::DropMessageCommand;
 use crate::client_faults::{ClientFaultCommand, FailRequestsArgs};
@@ -66,7 +68,9 @@ pub fn choose_coordinator(
 ) -> Result<BrokerId, String> {
     use CoordinatorLookup::{Known, NoTopic, Unknown};
     match (group, transaction) {
-        (Known(broker), _) | (_, Known(broker)) | (Unknown(broker), NoTopic | Unknown(_)) => Ok(broker),
+        (Known(broker), _) | (_, Known(broker)) | (Unknown(broker), NoTopic | Unknown(_)) => {
+            Ok(broker)
+        }
         _ => Err(format!("{name} has no coordinator now")),
     }
 }
@@ -94,8 +98,11 @@ impl ReplicaSelector {
         partition: &PartitionArg,
         cluster: &dyn ClusterPredicateValueSource,
     ) -> Result<Vec<BrokerId>, String> {
-        let list =
-            |kind| cluster.replica_list(kind, partition).ok_or_else(|| format!("there is no partition {partition}"));
+        let list = |kind| {
+            cluster
+                .replica_list(kind, partition)
+                .ok_or_else(|| format!("there is no partition {partition}"))
+        };
         let replicas = list(ReplicaListKind::Replicas)?;
         let isr = list(ReplicaListKind::Isr)?;
         let leader = cluster.leader(partition).flatten();
@@ -103,11 +110,15 @@ impl ReplicaSelector {
         let ids = match self {
             ReplicaSelector::Follower => {
                 let down = cluster.select_brokers(&BrokerSelector::Killed).unwrap_or_default();
-                Vec::from_iter(followers.filter(|id| !down.contains(id)).min_by_key(|id| !isr.contains(id)))
+                Vec::from_iter(
+                    followers.filter(|id| !down.contains(id)).min_by_key(|id| !isr.contains(id)),
+                )
             }
             ReplicaSelector::Followers => followers.collect(),
             ReplicaSelector::MetadataLeader => Vec::from_iter(cluster.metadata_leader(partition)),
-            ReplicaSelector::Position(position) => Vec::from_iter(replicas.get(position.get() - 1).copied()),
+            ReplicaSelector::Position(position) => {
+                Vec::from_iter(replicas.get(position.get() - 1).copied())
+            }
         };
         if ids.is_empty() { Err(format!("{partition} has no {self} now")) } else { Ok(ids) }
     }
@@ -164,8 +175,13 @@ impl FromStr for BrokerSelector {
             return Ok(BrokerSelector::Rack(rack));
         }
         match words.as_slice() {
-            ["rack" | "outside", ..] => Err("name one rack: write rack a, or outside rack a".to_owned()),
-            [] => Err("the broker is missing: write 2, leader of orders-0, controller, rack a or killed".to_owned()),
+            ["rack" | "outside", ..] => {
+                Err("name one rack: write rack a, or outside rack a".to_owned())
+            }
+            [] => Err(
+                "the broker is missing: write 2, leader of orders-0, controller, rack a or killed"
+                    .to_owned(),
+            ),
             ["controller"] => Ok(BrokerSelector::Controller),
             ["controllers"] => Ok(BrokerSelector::Controllers),
             ["killed" | "stopped"] => Ok(BrokerSelector::Killed),
@@ -178,14 +194,20 @@ impl FromStr for BrokerSelector {
                 Ok(BrokerSelector::ReplicasOf(ReplicaSelector::Followers, partition.parse()?))
             }
             ["replica", position, "of", partition] => {
-                let position = position.parse().map_err(|_| "replicas count from 1: write replica 1 of orders-0")?;
-                Ok(BrokerSelector::ReplicasOf(ReplicaSelector::Position(position), partition.parse()?))
+                let position = position
+                    .parse()
+                    .map_err(|_| "replicas count from 1: write replica 1 of orders-0")?;
+                Ok(BrokerSelector::ReplicasOf(
+                    ReplicaSelector::Position(position),
+                    partition.parse()?,
+                ))
             }
             ["replica", ..] => Err("write replica 1 of orders-0".to_owned()),
             ["leader", "of", partition] => partition.parse().map(BrokerSelector::LeaderOf),
             ["coordinator", "of", group] => Ok(BrokerSelector::CoordinatorOf((*group).to_owned())),
             ["coordinator", ..] => {
-                Err("the group or transactional id is missing: write coordinator of GROUP".to_owned())
+                Err("the group or transactional id is missing: write coordinator of GROUP"
+                    .to_owned())
             }
             [role @ ("leader" | "follower" | "followers"), ..] => {
                 Err(format!("the partition is missing: write {role} of orders-0"))
@@ -219,7 +241,9 @@ impl fmt::Display for BrokerSelector {
             BrokerSelector::Ids(ids) => f.write_str(&join_ids(ids)),
             BrokerSelector::LeaderOf(partition) => write!(f, "leader of {partition}"),
             BrokerSelector::Controller => f.write_str("controller"),
-            BrokerSelector::ReplicasOf(replicas, partition) => write!(f, "{replicas} of {partition}"),
+            BrokerSelector::ReplicasOf(replicas, partition) => {
+                write!(f, "{replicas} of {partition}")
+            }
             BrokerSelector::Nodes => f.write_str("nodes"),
             BrokerSelector::CoordinatorOf(group) => write!(f, "coordinator of {group}"),
             BrokerSelector::Rack(rack) => rack.fmt(f),
@@ -290,20 +314,31 @@ pub fn resolve_selector(
     ) = &mut command
     {
         let ids = BrokerSelector::Ids(resolve(selector)?);
-        *selector = ids.single_id().ok_or_else(|| format!("--broker takes one broker, not `{selector}`"))?.into();
+        *selector = ids
+            .single_id()
+            .ok_or_else(|| format!("--broker takes one broker, not `{selector}`"))?
+            .into();
     }
     // These commands take ids that the host does not know: Kafka decides whether it has such a broker.
     let mut resolve_role = |selector: &BrokerSelector| match selector {
         BrokerSelector::Ids(ids) => Ok(ids.clone()),
         role => resolve(role),
     };
-    if let Command::Config(ConfigCommand::Describe { entity, .. } | ConfigCommand::Alter { entity, .. }) = &mut command
+    if let Command::Config(
+        ConfigCommand::Describe { entity, .. } | ConfigCommand::Alter { entity, .. },
+    ) = &mut command
         && let ConfigResourceArg::Broker(selector) = entity
     {
         let ids = BrokerSelector::Ids(resolve_role(selector)?);
-        *selector = ids.single_id().ok_or_else(|| format!("config takes one broker, not `{selector}`"))?.into();
+        *selector = ids
+            .single_id()
+            .ok_or_else(|| format!("config takes one broker, not `{selector}`"))?
+            .into();
     }
-    if let Command::Reassign(ReassignCommand::Start { to, .. } | ReassignCommand::Topic { to, .. }) = &mut command {
+    if let Command::Reassign(
+        ReassignCommand::Start { to, .. } | ReassignCommand::Topic { to, .. },
+    ) = &mut command
+    {
         let ids: Vec<Vec<BrokerId>> = to.iter().map(resolve_role).collect::<Result<_, _>>()?;
         *to = ids.into_iter().flatten().map(BrokerSelector::from).collect();
     }
@@ -328,7 +363,9 @@ mod tests {
 
     #[test]
     fn a_rack_stands_wherever_brokers_do() {
-        let racks = || ["a", "b", "c", "a"].into_iter().zip(1..).map(|(rack, id)| (BrokerId(id), Some(rack)));
+        let racks = || {
+            ["a", "b", "c", "a"].into_iter().zip(1..).map(|(rack, id)| (BrokerId(id), Some(rack)))
+        };
         let resolve = |line: &str| {
             let command = crate::parse_line(line).map_err(|error| error.to_string())?;
             assert_eq!(crate::parse_line(&command.to_string()).as_ref(), Ok(&command));
@@ -351,8 +388,14 @@ mod tests {
         ] {
             assert_eq!(resolve(line).as_deref(), Ok(resolved));
         }
-        assert_eq!(resolve("config describe broker rack a"), Err("config takes one broker, not `rack a`".to_owned()));
-        assert_eq!(resolve("kill rack d"), Err("there is no rack d: the racks are a, b, c".to_owned()));
+        assert_eq!(
+            resolve("config describe broker rack a"),
+            Err("config takes one broker, not `rack a`".to_owned())
+        );
+        assert_eq!(
+            resolve("kill rack d"),
+            Err("there is no rack d: the racks are a, b, c".to_owned())
+        );
         assert!(
             resolve("kill rack").is_err()
                 && resolve("link cut rack").is_err()

@@ -130,7 +130,9 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
 /// Parses the name of an API of clients, whatever its case.
 pub(crate) fn parse_client_api(text: &str) -> Result<ApiKey, String> {
     let found = ApiKey::ALL.iter().copied().find(|api| api.name().eq_ignore_ascii_case(text));
-    found.ok_or_else(|| format!("`{text}` is not an API of clients: Produce, Fetch, OffsetCommit, JoinGroup, …"))
+    found.ok_or_else(|| {
+        format!("`{text}` is not an API of clients: Produce, Fetch, OffsetCommit, JoinGroup, …")
+    })
 }
 
 fn parse_injectable_api(text: &str) -> Result<ApiKey, String> {
@@ -144,9 +146,13 @@ fn parse_injectable_api(text: &str) -> Result<ApiKey, String> {
 
 fn parse_error_code(text: &str) -> Result<ErrorCode, String> {
     let normalize = |name: &str| name.replace(['_', '-'], "").to_ascii_uppercase();
-    let is_named = |error: &&ErrorCode| normalize(error.name()) == normalize(text) || text.parse() == Ok(error.code());
+    let is_named = |error: &&ErrorCode| {
+        normalize(error.name()) == normalize(text) || text.parse() == Ok(error.code())
+    };
     let found = ErrorCode::ALL.iter().find(is_named).copied();
-    found.ok_or_else(|| format!("`{text}` is not an error of Kafka: NOT_ENOUGH_REPLICAS, REQUEST_TIMED_OUT, …"))
+    found.ok_or_else(|| {
+        format!("`{text}` is not an error of Kafka: NOT_ENOUGH_REPLICAS, REQUEST_TIMED_OUT, …")
+    })
 }
 
 /// Whether an id equals a pattern, or starts with the part of it before a final `*`.
@@ -156,7 +162,9 @@ pub fn matches_id(pattern: &str, id: &str) -> bool {
 
 impl ClientFaultCommand {
     pub(crate) fn to_line(&self) -> CommandLine {
-        let unless_all = |line: CommandLine, pattern: &str| if pattern == "*" { line } else { line.arg(pattern) };
+        let unless_all = |line: CommandLine, pattern: &str| {
+            if pattern == "*" { line } else { line.arg(pattern) }
+        };
         match self {
             ClientFaultCommand::Fail(args) => CommandLine::new("fail")
                 .arg(args.api.name())
@@ -167,12 +175,16 @@ impl ClientFaultCommand {
                 .optional_flag("--count", args.count)
                 .optional_flag("--for", args.lasts.map(format_duration_arg))
                 .optional_flag("--share", args.share),
-            ClientFaultCommand::Disconnect { client, broker } => {
-                CommandLine::new("disconnect").arg(client).optional_flag("--broker", broker.as_ref())
-            }
+            ClientFaultCommand::Disconnect { client, broker } => CommandLine::new("disconnect")
+                .arg(client)
+                .optional_flag("--broker", broker.as_ref()),
             ClientFaultCommand::Rebalance { group } => CommandLine::new("rebalance").arg(group),
-            ClientFaultCommand::Evict { group, member } => unless_all(CommandLine::new("evict").arg(group), member),
-            ClientFaultCommand::Requests { client } => unless_all(CommandLine::new("requests"), client),
+            ClientFaultCommand::Evict { group, member } => {
+                unless_all(CommandLine::new("evict").arg(group), member)
+            }
+            ClientFaultCommand::Requests { client } => {
+                unless_all(CommandLine::new("requests"), client)
+            }
         }
     }
 
@@ -192,7 +204,16 @@ impl FailRequestsArgs {
     /// `fail API NONE`, which ends the errors of an API.
     pub fn none(api: ApiKey) -> FailRequestsArgs {
         let error = ErrorCode::None;
-        FailRequestsArgs { api, error, client: None, topic: None, broker: None, count: None, lasts: None, share: None }
+        FailRequestsArgs {
+            api,
+            error,
+            client: None,
+            topic: None,
+            broker: None,
+            count: None,
+            lasts: None,
+            share: None,
+        }
     }
 
     /// How many requests fail; `None`: no limit.
@@ -229,11 +250,16 @@ impl ClientRequestCounts {
     /// The counts of the clients that match a pattern.
     pub fn matching(&self, pattern: &str) -> impl Iterator<Item = (&str, ApiKey, u64)> {
         let clients = self.0.iter().filter(move |(id, _)| matches_id(pattern, id));
-        clients.flat_map(|(id, counts)| counts.iter().map(move |(api, count)| (id.as_str(), *api, *count)))
+        clients.flat_map(|(id, counts)| {
+            counts.iter().map(move |(api, count)| (id.as_str(), *api, *count))
+        })
     }
 
     /// The number of requests of an API from the clients that match a pattern.
     pub fn sum(&self, pattern: &str, api: ApiKey) -> u64 {
-        self.matching(pattern).filter(|(_, other, _)| *other == api).map(|(_, _, count)| count).sum()
+        self.matching(pattern)
+            .filter(|(_, other, _)| *other == api)
+            .map(|(_, _, count)| count)
+            .sum()
     }
 }

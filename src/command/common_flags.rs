@@ -7,8 +7,14 @@
 use clap::{Arg, Command};
 
 /// The letters that the help shows.
-const LETTERS: [(&str, char); 6] =
-    [("topic", 't'), ("topics", 't'), ("max", 'n'), ("count", 'n'), ("follow", 'f'), ("output", 'o')];
+const LETTERS: [(&str, char); 6] = [
+    ("topic", 't'),
+    ("topics", 't'),
+    ("max", 'n'),
+    ("count", 'n'),
+    ("follow", 'f'),
+    ("output", 'o'),
+];
 
 /// The letters of kcat and similar tools.
 const HIDDEN_LETTERS: [(&str, char); 8] = [
@@ -42,10 +48,13 @@ const ALIASES: [(&str, &[&str]); 14] = [
 
 /// Adds the letters and aliases to a command and to all commands below it.
 pub fn add_common_flags(command: Command) -> Command {
-    let taken: Vec<String> = command.get_arguments().filter_map(Arg::get_long).map(str::to_owned).collect();
+    let taken: Vec<String> =
+        command.get_arguments().filter_map(Arg::get_long).map(str::to_owned).collect();
     let add = |option: Arg| {
         let Some(long) = option.get_long().map(str::to_owned) else { return option };
-        let aliases = values_of(&ALIASES, &long).flatten().filter(|alias| !taken.iter().any(|name| name == *alias));
+        let aliases = values_of(&ALIASES, &long)
+            .flatten()
+            .filter(|alias| !taken.iter().any(|name| name == *alias));
         let option = option.aliases(aliases).short_aliases(values_of(&HIDDEN_LETTERS, &long));
         values_of(&LETTERS, &long).fold(option, Arg::short)
     };

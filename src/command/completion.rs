@@ -60,7 +60,9 @@ pub trait CommandCompletionSource {
 
 /// Completes the last word of a line.
 pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompletion {
-    let from = line.rfind(char::is_whitespace).map_or(0, |at| at + line[at..].chars().next().map_or(1, char::len_utf8));
+    let from = line
+        .rfind(char::is_whitespace)
+        .map_or(0, |at| at + line[at..].chars().next().map_or(1, char::len_utf8));
     let typed = &line[from..];
     let before: Vec<&str> = line[..from].split_whitespace().collect();
     let (argument, values) = line_candidates(&before, typed, names);
@@ -93,8 +95,11 @@ fn line_candidates(
         }
     }
     if verb.has_subcommands() && arguments.is_empty() {
-        let mut values: Vec<_> =
-            verb.get_subcommands().filter(|verb| verb.get_name() != "help").map(verb_candidate).collect();
+        let mut values: Vec<_> = verb
+            .get_subcommands()
+            .filter(|verb| verb.get_name() != "help")
+            .map(verb_candidate)
+            .collect();
         if verb.get_positionals().next().is_some() {
             values.extend(complete_last_argument(verb, arguments, typed, names).1);
         }
@@ -120,7 +125,10 @@ fn complete_last_argument(
     typed: &str,
     names: &dyn CommandCompletionSource,
 ) -> (String, Vec<CompletionCandidate>) {
-    let flags = || verb.get_arguments().filter(|argument| argument.get_long().is_some() && argument.get_id() != "help");
+    let flags = || {
+        verb.get_arguments()
+            .filter(|argument| argument.get_long().is_some() && argument.get_id() != "help")
+    };
     if typed.starts_with('-') {
         let value = |flag: &clap::Arg| CompletionCandidate {
             text: format!("--{}", flag.get_long().unwrap_or_default()),
@@ -140,10 +148,12 @@ fn complete_last_argument(
         );
     }
     // Positional words typed so far; a flag ends the words of BROKER and CONDITION.
-    let typed_words: Vec<&str> = before.iter().copied().take_while(|word| !word.starts_with('-')).collect();
+    let typed_words: Vec<&str> =
+        before.iter().copied().take_while(|word| !word.starts_with('-')).collect();
     let mut positionals = verb.get_positionals();
     let Some(first) = positionals.next() else { return (String::new(), Vec::new()) };
-    let takes_many = |argument: &clap::Arg| argument.get_num_args().is_some_and(|range| range.max_values() > 1);
+    let takes_many =
+        |argument: &clap::Arg| argument.get_num_args().is_some_and(|range| range.max_values() > 1);
     // The first positional that is still open: one that takes several words takes all that follow.
     let mut index = 0;
     let argument = std::iter::once(first).chain(positionals).find(|argument| {
@@ -154,7 +164,8 @@ fn complete_last_argument(
     match argument {
         Some(argument) => {
             let name = argument_placeholder(argument);
-            let typed_words = if takes_many(argument) { &typed_words[index..] } else { &typed_words };
+            let typed_words =
+                if takes_many(argument) { &typed_words[index..] } else { &typed_words };
             let values = argument_candidates(verb, argument, typed_words, typed, names);
             (name, values)
         }
@@ -204,22 +215,41 @@ fn argument_candidates(
     match (argument_placeholder(argument).as_str(), typed_words) {
         ("KEY" | "KEY=NUMBER", _) if is_quota => words(&QUOTA_KEYS),
         ("CONDITION", _) if argument.get_long() == Some("where") => Vec::new(),
-        ("KEY" | "KEY=VALUE", _) if matches!(argument.get_long(), Some("key" | "header")) => Vec::new(),
-        ("NAME", _) if verb.get_name() == "theme" => words(&["dark", "light", "high-contrast", "mono"]),
+        ("KEY" | "KEY=VALUE", _) if matches!(argument.get_long(), Some("key" | "header")) => {
+            Vec::new()
+        }
+        ("NAME", _) if verb.get_name() == "theme" => {
+            words(&["dark", "light", "high-contrast", "mono"])
+        }
         ("NAME", _) if verb.get_name() == "stop" => names.load_candidates(),
         ("READER", _) if argument.is_positional() => names.consumer_candidates(),
         ("BROKER", []) => {
             let mut values = names.broker_candidates();
-            values.extend(words(&["leader", "follower", "controller", "coordinator", "rack", "killed", "suspended"]));
+            values.extend(words(&[
+                "leader",
+                "follower",
+                "controller",
+                "coordinator",
+                "rack",
+                "killed",
+                "suspended",
+            ]));
             values
         }
         ("BROKER", ["coordinator"]) => words(&["of"]),
         ("BROKER", ["coordinator", "of"]) => names.group_candidates(typed),
-        ("BROKER" | "LINK", [.., "leader" | "follower" | "followers"] | [.., "replica", _]) => words(&["of"]),
-        ("BROKER" | "LINK", [.., "leader" | "follower" | "followers", "of"] | [.., "replica", _, "of"]) => {
-            names.partition_candidates(typed)
+        ("BROKER" | "LINK", [.., "leader" | "follower" | "followers"] | [.., "replica", _]) => {
+            words(&["of"])
         }
-        ("BROKER", [first, ..]) if first.starts_with(char::is_alphabetic) && !first.starts_with("broker") => Vec::new(),
+        (
+            "BROKER" | "LINK",
+            [.., "leader" | "follower" | "followers", "of"] | [.., "replica", _, "of"],
+        ) => names.partition_candidates(typed),
+        ("BROKER", [first, ..])
+            if first.starts_with(char::is_alphabetic) && !first.starts_with("broker") =>
+        {
+            Vec::new()
+        }
         ("BROKER" | "BROKERS" | "IDS", _) => names.broker_candidates(),
         ("BUG", _) => MutantArg::names().map(plain_candidate).collect(),
         ("LINK", _) => {
@@ -230,8 +260,12 @@ fn argument_candidates(
         ("CONDITION", _) => condition_candidates(typed_words, typed, names),
         ("MESSAGE", []) => words(&["request", "response"]),
         ("MESSAGE", [_]) => words(&["of"]),
-        ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_candidate(&format!("{key:?}"))).collect(),
-        ("API", _) if argument.is_required_set() => injectable_apis().map(|api| plain_candidate(api.name())).collect(),
+        ("MESSAGE", [_, "of"]) => {
+            ApiKey::iter().map(|key| plain_candidate(&format!("{key:?}"))).collect()
+        }
+        ("API", _) if argument.is_required_set() => {
+            injectable_apis().map(|api| plain_candidate(api.name())).collect()
+        }
         ("ERROR", _) => ErrorCode::ALL
             .iter()
             .filter(|error| **error != ErrorCode::None)
@@ -241,11 +275,16 @@ fn argument_candidates(
         ("ENTITY", ["topic"]) => names.topic_candidates(typed),
         ("ENTITY", ["group"]) => names.group_candidates(typed),
         ("ENTITY", ["broker"]) => names.broker_candidates(),
-        ("RESOURCE", []) => ResourceType::ALL.iter().map(|kind| plain_candidate(resource_type_name(*kind))).collect(),
+        ("RESOURCE", []) => ResourceType::ALL
+            .iter()
+            .map(|kind| plain_candidate(resource_type_name(*kind)))
+            .collect(),
         ("RESOURCE", ["topic"]) => names.topic_candidates(typed),
         ("RESOURCE", ["group"]) => names.group_candidates(typed),
         ("RESOURCE", ["transactional-id"]) => names.transactional_id_candidates(typed),
-        ("OPERATION", _) => Operation::ALL.iter().map(|operation| plain_candidate(operation.name())).collect(),
+        ("OPERATION", _) => {
+            Operation::ALL.iter().map(|operation| plain_candidate(operation.name())).collect()
+        }
         ("TOPIC", _) => names.topic_candidates(typed),
         ("GROUP", _) => names.group_candidates(typed),
         ("PARTITION", _) => names.partition_candidates(typed),
@@ -267,9 +306,10 @@ fn condition_candidates(
     let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
     match typed_words {
         [] => words(&SUBJECTS),
-        ["leader" | "isr" | "elr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start" | "min-isr"] => {
-            names.partition_candidates(typed)
-        }
+        [
+            "leader" | "isr" | "elr" | "replicas" | "epoch" | "high-watermark" | "log-end"
+            | "log-start" | "min-isr",
+        ] => names.partition_candidates(typed),
         ["state" | "committed"] => names.group_candidates(typed),
         [count] if is_group_metric(count) => names.group_candidates(typed),
         ["reads" | "writes"] => names.topic_candidates(typed),
@@ -288,7 +328,9 @@ fn condition_candidates(
             values
         }
         [count, _] if is_group_metric(count) => words(&COMPARISONS),
-        [_] | ["committed", _, _] | ["epoch" | "high-watermark" | "log-end" | "log-start" | "min-isr", _] => {
+        [_]
+        | ["committed", _, _]
+        | ["epoch" | "high-watermark" | "log-end" | "log-start" | "min-isr", _] => {
             words(&COMPARISONS)
         }
         _ => Vec::new(),
@@ -306,13 +348,20 @@ mod tests {
             vec![plain_candidate("1"), plain_candidate("2"), plain_candidate("3")]
         }
         fn topic_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
-            vec![plain_candidate("__consumer_offsets"), plain_candidate("clicks"), plain_candidate("orders")]
+            vec![
+                plain_candidate("__consumer_offsets"),
+                plain_candidate("clicks"),
+                plain_candidate("orders"),
+            ]
         }
         fn partition_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("orders-0"), plain_candidate("orders-1")]
         }
         fn group_candidates(&self, prefix: &str) -> Vec<CompletionCandidate> {
-            vec![plain_candidate("orders-app")].into_iter().filter(|group| group.text.starts_with(prefix)).collect()
+            vec![plain_candidate("orders-app")]
+                .into_iter()
+                .filter(|group| group.text.starts_with(prefix))
+                .collect()
         }
         fn load_candidates(&self) -> Vec<CompletionCandidate> {
             vec![plain_candidate("demo")]
@@ -347,15 +396,30 @@ mod tests {
             completions("kill "),
             (
                 "BROKER".to_owned(),
-                ["1", "2", "3", "leader", "follower", "controller", "coordinator", "rack", "killed", "suspended"]
-                    .map(String::from)
-                    .to_vec()
+                [
+                    "1",
+                    "2",
+                    "3",
+                    "leader",
+                    "follower",
+                    "controller",
+                    "coordinator",
+                    "rack",
+                    "killed",
+                    "suspended"
+                ]
+                .map(String::from)
+                .to_vec()
             )
         );
         assert_eq!(texts("kill leader "), ["of"]);
         assert_eq!(texts("kill leader of o"), ["orders-0", "orders-1"]);
         assert_eq!(texts("topic describe o"), ["orders"]);
-        assert_eq!(completions("topic create o"), ("NEW-TOPIC".to_owned(), vec![]), "a new name is none that exists");
+        assert_eq!(
+            completions("topic create o"),
+            ("NEW-TOPIC".to_owned(), vec![]),
+            "a new name is none that exists"
+        );
         assert_eq!(texts("topic delete "), ["clicks", "orders", "__consumer_offsets"]);
         assert_eq!(texts("topics create orders --part"), ["--partitions"]);
         assert_eq!(texts("wait isr orders-0 "), ["=", "!="]);
@@ -386,9 +450,13 @@ mod tests {
             ["consumer_byte_rate", "controller_mutation_rate", "connection_creation_rate"]
         );
         assert!(!texts("fail Produce ").contains(&"NONE".to_owned()));
-        for line in
-            ["save ", "user add ", "produce orders --header ", "quota list --client ", "consume orders --where "]
-        {
+        for line in [
+            "save ",
+            "user add ",
+            "produce orders --header ",
+            "quota list --client ",
+            "consume orders --where ",
+        ] {
             assert_eq!(texts(line), Vec::<String>::new(), "{line}");
         }
     }
@@ -400,7 +468,18 @@ mod tests {
         assert_eq!(texts("kill é"), Vec::<String>::new());
         assert_eq!(
             texts("kill\u{3000}"),
-            ["1", "2", "3", "leader", "follower", "controller", "coordinator", "rack", "killed", "suspended"]
+            [
+                "1",
+                "2",
+                "3",
+                "leader",
+                "follower",
+                "controller",
+                "coordinator",
+                "rack",
+                "killed",
+                "suspended"
+            ]
         );
     }
 }

@@ -159,7 +159,9 @@ fn parse_offset(text: &str) -> Result<i64, String> {
 impl Command {
     /// Whether a verb, or another word for one (`q`), is about a console itself.
     pub fn is_console_verb(verb: &str) -> bool {
-        ConsoleCommand::augment_subcommands(clap::Command::default()).find_subcommand(verb).is_some()
+        ConsoleCommand::augment_subcommands(clap::Command::default())
+            .find_subcommand(verb)
+            .is_some()
     }
 
     /// Whether `ctl` has this console command too. It writes the file of `keep` where it is called, and prints what `xray` shows.
@@ -176,7 +178,9 @@ impl Command {
     pub fn console_only_error(&self) -> String {
         let elsewhere = match self {
             Command::Console(ConsoleCommand::Sql { .. }) => ", and in a shell use `kafkarium sql`",
-            Command::Console(ConsoleCommand::Learn { .. }) => ", and in a shell use `kafkarium play`",
+            Command::Console(ConsoleCommand::Learn { .. }) => {
+                ", and in a shell use `kafkarium play`"
+            }
             _ => "",
         };
         format!("`{self}` works only in the console: type it at its `:` prompt{elsewhere}")

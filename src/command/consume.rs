@@ -150,9 +150,11 @@ impl Args for ConsumeCommand {
             .value_parser(clap::value_parser!(RecordRate))
             .help_heading("Consumer group")
             .help("Process at most this many records");
-        BackgroundConsumerCommand::augment_subcommands(ConsumeOptions::augment_args(command).arg(name).arg(rate))
-            .args_conflicts_with_subcommands(true)
-            .subcommand_negates_reqs(true)
+        BackgroundConsumerCommand::augment_subcommands(
+            ConsumeOptions::augment_args(command).arg(name).arg(rate),
+        )
+        .args_conflicts_with_subcommands(true)
+        .subcommand_negates_reqs(true)
     }
     fn augment_args_for_update(command: Command) -> Command {
         ConsumeCommand::augment_args(command)
@@ -165,9 +167,11 @@ impl FromArgMatches for ConsumeCommand {
             let consume = ConsumeOptions::from_arg_matches(matches)?;
             let rate = matches.get_one::<RecordRate>("rate").copied();
             return Ok(match matches.get_one::<String>("reader") {
-                Some(name) => {
-                    ConsumeCommand::Join(Box::new(BackgroundConsumerSpec { consume, name: name.clone(), rate }))
-                }
+                Some(name) => ConsumeCommand::Join(Box::new(BackgroundConsumerSpec {
+                    consume,
+                    name: name.clone(),
+                    rate,
+                })),
                 None => ConsumeCommand::Records(consume),
             });
         }
@@ -177,7 +181,9 @@ impl FromArgMatches for ConsumeCommand {
             BackgroundConsumerCommand::Pause { name } => ConsumeCommand::Pause { name },
             BackgroundConsumerCommand::Resume { name } => ConsumeCommand::Resume { name },
             BackgroundConsumerCommand::Slow { name, rate } => ConsumeCommand::Slow { name, rate },
-            BackgroundConsumerCommand::Acknowledge { name, with } => ConsumeCommand::Acknowledge { name, with },
+            BackgroundConsumerCommand::Acknowledge { name, with } => {
+                ConsumeCommand::Acknowledge { name, with }
+            }
         })
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
@@ -192,7 +198,11 @@ impl BackgroundConsumerSpec {
         let group = self.consume.membership.group.as_deref().unwrap_or_default();
         let name = &self.name;
         let topic = &self.consume.topic;
-        let kind = if self.consume.membership.protocol == GroupProtocolArg::Share { "share group" } else { "group" };
+        let kind = if self.consume.membership.protocol == GroupProtocolArg::Share {
+            "share group"
+        } else {
+            "group"
+        };
         format!("{name} reads {topic} in the {kind} {group}; `consume stop {name}` ends it")
     }
 }
@@ -217,21 +227,27 @@ impl ConsumeCommand {
         match (requested, names) {
             (Some(name), []) => Reply::failed(format!("no reader {name} runs")),
             (None, []) => Reply::success("no reader runs"),
-            (_, names) => {
-                Reply::success_with_data(format!("stopped {}", names.join(", ")), json!({ "stopped": names }))
-            }
+            (_, names) => Reply::success_with_data(
+                format!("stopped {}", names.join(", ")),
+                json!({ "stopped": names }),
+            ),
         }
     }
 
     /// The command that reverts this one.
     pub(super) fn undo_command(&self) -> Option<ConsumeCommand> {
         match self {
-            ConsumeCommand::Join(join) => Some(ConsumeCommand::Stop { name: Some(join.name.clone()) }),
+            ConsumeCommand::Join(join) => {
+                Some(ConsumeCommand::Stop { name: Some(join.name.clone()) })
+            }
             ConsumeCommand::Pause { name } | ConsumeCommand::Slow { name, .. } => {
                 Some(ConsumeCommand::Resume { name: name.clone() })
             }
             ConsumeCommand::Acknowledge { name, with } if *with != AcknowledgeTypeArg::Accept => {
-                Some(ConsumeCommand::Acknowledge { name: name.clone(), with: AcknowledgeTypeArg::Accept })
+                Some(ConsumeCommand::Acknowledge {
+                    name: name.clone(),
+                    with: AcknowledgeTypeArg::Accept,
+                })
             }
             ConsumeCommand::Records(_)
             | ConsumeCommand::Stop { .. }
@@ -253,7 +269,9 @@ impl ConsumeCommand {
             ConsumeCommand::Kill { name } => CommandLine::new("consume kill").arg(name),
             ConsumeCommand::Pause { name } => CommandLine::new("consume pause").arg(name),
             ConsumeCommand::Resume { name } => CommandLine::new("consume resume").arg(name),
-            ConsumeCommand::Slow { name, rate } => CommandLine::new("consume slow").arg(name).arg(&rate.to_string()),
+            ConsumeCommand::Slow { name, rate } => {
+                CommandLine::new("consume slow").arg(name).arg(&rate.to_string())
+            }
             ConsumeCommand::Acknowledge { name, with } => {
                 CommandLine::new("consume acknowledge").arg(name).arg(with.name())
             }

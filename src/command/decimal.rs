@@ -18,11 +18,15 @@ impl Decimal {
     /// Parses a number as people write it: also `+5`, `.5` and `007`.
     pub fn parse_lenient(text: &str) -> Option<Decimal> {
         Decimal::parse(text).or_else(|| {
-            let (sign, digits) =
-                text.strip_prefix('-').map_or(("", text.strip_prefix('+').unwrap_or(text)), |rest| ("-", rest));
-            let is_number = digits.starts_with(|first: char| first.is_ascii_digit() || first == '.') && digits != ".";
+            let (sign, digits) = text
+                .strip_prefix('-')
+                .map_or(("", text.strip_prefix('+').unwrap_or(text)), |rest| ("-", rest));
+            let is_number = digits
+                .starts_with(|first: char| first.is_ascii_digit() || first == '.')
+                && digits != ".";
             let digits = digits.trim_start_matches('0').replace(".e", "e");
-            let zero = if digits.starts_with(|first: char| first.is_ascii_digit()) { "" } else { "0" };
+            let zero =
+                if digits.starts_with(|first: char| first.is_ascii_digit()) { "" } else { "0" };
             Decimal::parse(&format!("{sign}{zero}{}", digits.strip_suffix('.').unwrap_or(&digits)))
                 .filter(|_| is_number)
         })
@@ -51,7 +55,8 @@ impl Decimal {
     /// Whether nothing but zeros stands behind the point.
     pub fn is_integer(&self) -> bool {
         let digits = self.split_digits();
-        let behind = usize::try_from(digits.first_exponent).map_or(0, |first| first.saturating_add(1));
+        let behind =
+            usize::try_from(digits.first_exponent).map_or(0, |first| first.saturating_add(1));
         digits.significant_digits().skip(behind).all(|digit| digit == b'0')
     }
 
@@ -65,9 +70,16 @@ impl Decimal {
         }
         let longest = one.count.max(two.count);
         let filled = |digits: &DecimalSignificantDigits<'_>| {
-            digits.significant_digits().chain(std::iter::repeat(b'0')).take(longest).collect::<Vec<u8>>()
+            digits
+                .significant_digits()
+                .chain(std::iter::repeat(b'0'))
+                .take(longest)
+                .collect::<Vec<u8>>()
         };
-        let sizes = one.first_exponent.cmp(&two.first_exponent).then_with(|| filled(&one).cmp(&filled(&two)));
+        let sizes = one
+            .first_exponent
+            .cmp(&two.first_exponent)
+            .then_with(|| filled(&one).cmp(&filled(&two)));
         if one.is_negative { sizes.reverse() } else { sizes }
     }
 
@@ -78,22 +90,24 @@ impl Decimal {
         let lowest = value.last_digit_exponent().min(step.last_digit_exponent());
         let scaled = |digits: &DecimalSignificantDigits<'_>| {
             let zeros = u32::try_from(digits.last_digit_exponent().checked_sub(lowest)?).ok()?;
-            let value = digits
-                .significant_digits()
-                .try_fold(0_i128, |value, digit| value.checked_mul(10)?.checked_add((digit - b'0').into()));
+            let value = digits.significant_digits().try_fold(0_i128, |value, digit| {
+                value.checked_mul(10)?.checked_add((digit - b'0').into())
+            });
             value?.checked_mul(10_i128.checked_pow(zeros)?)
         };
         Some(value.count == 0 || scaled(&value)?.checked_rem(scaled(&step)?)? == 0)
     }
 
     fn split_digits(&self) -> DecimalSignificantDigits<'_> {
-        let (is_negative, text) = self.0.strip_prefix('-').map_or((false, &*self.0), |text| (true, text));
+        let (is_negative, text) =
+            self.0.strip_prefix('-').map_or((false, &*self.0), |text| (true, text));
         let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         // An exponent beyond 64 bits is as good as the largest one.
         let limit = if exponent.starts_with('-') { i64::MIN / 2 } else { i64::MAX / 2 };
         let exponent = exponent.parse().unwrap_or(limit).clamp(i64::MIN / 2, i64::MAX / 2);
         let (integer, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-        let zeros = integer.bytes().chain(fraction.bytes()).take_while(|digit| *digit == b'0').count();
+        let zeros =
+            integer.bytes().chain(fraction.bytes()).take_while(|digit| *digit == b'0').count();
         let count = integer.len() + fraction.len() - zeros;
         let places = |count: usize| i64::try_from(count).expect("no text is so long");
         DecimalSignificantDigits {
@@ -140,7 +154,8 @@ impl DecimalSignificantDigits<'_> {
 
 /// The length of the number at the start of a text.
 fn number_prefix_len(text: &str) -> Option<usize> {
-    let digits = |at: usize| text.as_bytes()[at..].iter().take_while(|sign| sign.is_ascii_digit()).count();
+    let digits =
+        |at: usize| text.as_bytes()[at..].iter().take_while(|sign| sign.is_ascii_digit()).count();
     let mut at = usize::from(text.starts_with('-'));
     let integer = digits(at);
     if integer == 0 || integer > 1 && text[at..].starts_with('0') {
@@ -203,13 +218,22 @@ mod tests {
 
     #[test]
     fn what_is_written_as_a_number_is_one() {
-        for text in ["", "-", "01", "1.", ".5", "+1", "1e", "1e+", "0x1", "1 ", "inf", "NaN", "1_0"] {
+        for text in ["", "-", "01", "1.", ".5", "+1", "1e", "1e+", "0x1", "1 ", "inf", "NaN", "1_0"]
+        {
             assert_eq!(Decimal::parse(text), None, "{text}");
         }
-        for (text, number) in
-            [("+5", "5"), (".5", "0.5"), ("007", "7"), ("-0012.", "-12"), ("00", "0"), ("5.e3", "5e3")]
-        {
-            assert_eq!(Decimal::parse_lenient(text).map(|number| number.as_str().to_owned()).as_deref(), Some(number));
+        for (text, number) in [
+            ("+5", "5"),
+            (".5", "0.5"),
+            ("007", "7"),
+            ("-0012.", "-12"),
+            ("00", "0"),
+            ("5.e3", "5e3"),
+        ] {
+            assert_eq!(
+                Decimal::parse_lenient(text).map(|number| number.as_str().to_owned()).as_deref(),
+                Some(number)
+            );
         }
         for text in ["", ".", "+", "-", "x", "--5", "+-5", "inf", "1 2", "e5"] {
             assert_eq!(Decimal::parse_lenient(text), None, "{text}");
@@ -240,7 +264,11 @@ mod tests {
             ("1e999", "3", None),
             ("1", "0", None),
         ] {
-            assert_eq!(number(value).is_multiple_of(&number(step)), is_multiple, "{value} of {step}");
+            assert_eq!(
+                number(value).is_multiple_of(&number(step)),
+                is_multiple,
+                "{value} of {step}"
+            );
         }
     }
 }

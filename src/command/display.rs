@@ -6,10 +6,11 @@
 
 use super::setting_lists::to_arguments;
 use super::subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskFaultCommand,
-    DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand,
-    LinkFaultCommand, OnOff, ProduceOrStopCommand, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
-    ReassignOptions, TopicCommand, TransactionCommand,
+    AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions,
+    DiskFaultCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs,
+    GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, OnOff, ProduceOrStopCommand,
+    ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand,
+    TransactionCommand,
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
@@ -95,14 +96,16 @@ impl CommandLine {
     fn with_reassign_flags(self, options: &ReassignOptions) -> CommandLine {
         let ReassignOptions { plan, throttle, batch } = options;
         // `--plan` and `--config` are the names that a running kafkarium of every version reads.
-        self.flag_if("--plan", *plan).optional_flag("--throttle", *throttle).optional_flag("--batch", *batch)
+        self.flag_if("--plan", *plan)
+            .optional_flag("--throttle", *throttle)
+            .optional_flag("--batch", *batch)
     }
 
     /// The line. Words that look like flags go last, behind `--`.
     fn finish(self) -> String {
         // A skew can begin with a dash, and `undo` takes a whole command.
-        let dashed =
-            !matches!(&*self.verb, "clock skew" | "undo") && self.raw_args.iter().any(|word| word.starts_with('-'));
+        let dashed = !matches!(&*self.verb, "clock skew" | "undo")
+            && self.raw_args.iter().any(|word| word.starts_with('-'));
         let words = self.raw_args.iter().map(|word| quote_word(word));
         let parts: Vec<String> = if dashed {
             self.flags.iter().cloned().chain(["--".to_owned()]).chain(words).collect()
@@ -138,8 +141,12 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Broker(command) => broker_command_line(command),
         Command::Pause => CommandLine::new("pause"),
         Command::Run { far } => CommandLine::new("run").with_words(far),
-        Command::Step { count, back, message } => step_command_line(*count, *back, message.as_deref()),
-        Command::Rewind { by, to, violation, end } => rewind_command_line(*by, *to, *violation, *end),
+        Command::Step { count, back, message } => {
+            step_command_line(*count, *back, message.as_deref())
+        }
+        Command::Rewind { by, to, violation, end } => {
+            rewind_command_line(*by, *to, *violation, *end)
+        }
         Command::Branch => CommandLine::new("branch"),
         Command::Url { page } => CommandLine::new("url").arg(page),
         Command::Speed { speed } => CommandLine::new("speed").with_words(speed),
@@ -148,7 +155,8 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::ClientFault(command) => command.to_line(),
         Command::Message(command) => message_command_line(command),
         Command::Break { api, off } => {
-            with_optional_arg(CommandLine::new("break"), api.map(|api| api.0)).flag_if("--off", *off)
+            with_optional_arg(CommandLine::new("break"), api.map(|api| api.0))
+                .flag_if("--off", *off)
         }
         Command::Disk(command) => disk_command_line(command),
         Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, skew })) => {
@@ -157,19 +165,24 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Cert(command) => command.to_line(),
         Command::User(command) => command.to_line(),
         Command::Plant { bug } => CommandLine::new("plant").with_words(bug),
-        Command::Chaos { seed, lasts } => {
-            CommandLine::new("chaos").optional_flag("--seed", *seed).flag("--for", format_duration_arg(*lasts))
-        }
+        Command::Chaos { seed, lasts } => CommandLine::new("chaos")
+            .optional_flag("--seed", *seed)
+            .flag("--for", format_duration_arg(*lasts)),
         Command::Heal => CommandLine::new("heal"),
         Command::Demo => CommandLine::new("demo"),
-        Command::Undo { fault } => fault.iter().fold(CommandLine::new("undo"), |line, word| line.arg(word)),
+        Command::Undo { fault } => {
+            fault.iter().fold(CommandLine::new("undo"), |line, word| line.arg(word))
+        }
         Command::Topic(command) => topic_command_line(command),
         Command::Config(command) => config_command_line(command),
         Command::Reassign(command) => reassign_command_line(command),
-        Command::Drain { who, leaders, moving } => {
-            CommandLine::new("drain").with_words(who).flag_if("--leaders", *leaders).with_reassign_flags(moving)
+        Command::Drain { who, leaders, moving } => CommandLine::new("drain")
+            .with_words(who)
+            .flag_if("--leaders", *leaders)
+            .with_reassign_flags(moving),
+        Command::Spread { topics, moving } => {
+            spread_command_line(topics).with_reassign_flags(moving)
         }
-        Command::Spread { topics, moving } => spread_command_line(topics).with_reassign_flags(moving),
         Command::Elect(command) => elect_command_line(command),
         Command::Group(command) => group_command_line(command),
         Command::Transaction(command) => transaction_command_line(command),
@@ -184,13 +197,13 @@ fn build_command_line(command: &Command) -> CommandLine {
         }
         Command::Produce(ProduceOrStopCommand::Records(records)) => produce_command_line(records),
         Command::Consume(command) => command.to_line(),
-        Command::Wait { predicate, within } => {
-            CommandLine::new("wait").with_words(predicate).flag("--within", format_duration_arg(*within))
-        }
+        Command::Wait { predicate, within } => CommandLine::new("wait")
+            .with_words(predicate)
+            .flag("--within", format_duration_arg(*within)),
         Command::Status { why } => CommandLine::new("status").flag_if("--why", *why),
-        Command::Pipelines { name, tapping } => {
-            tapping.append_args(name.iter().fold(CommandLine::new("pipelines"), |line, name| line.arg(name)))
-        }
+        Command::Pipelines { name, tapping } => tapping.append_args(
+            name.iter().fold(CommandLine::new("pipelines"), |line, name| line.arg(name)),
+        ),
         Command::Expect { predicate } => CommandLine::new("expect").with_words(predicate),
         Command::Console(command) => console_command_line(command),
     }
@@ -203,13 +216,22 @@ fn with_optional_arg(line: CommandLine, word: Option<&str>) -> CommandLine {
 
 fn elect_command_line(command: &ElectCommand) -> CommandLine {
     match command {
-        ElectCommand::Preferred { partitions } => CommandLine::new("elect preferred").with_partitions(partitions),
+        ElectCommand::Preferred { partitions } => {
+            CommandLine::new("elect preferred").with_partitions(partitions)
+        }
         ElectCommand::Align => CommandLine::new("elect align"),
-        ElectCommand::Unclean { partitions } => CommandLine::new("elect unclean").with_partitions(partitions),
+        ElectCommand::Unclean { partitions } => {
+            CommandLine::new("elect unclean").with_partitions(partitions)
+        }
     }
 }
 
-fn rewind_command_line(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> CommandLine {
+fn rewind_command_line(
+    by: Option<Duration>,
+    to: Option<Duration>,
+    violation: bool,
+    end: bool,
+) -> CommandLine {
     let line = by.map_or_else(
         || CommandLine::new("rewind"),
         |by| CommandLine::new("rewind").arg(&values::format_duration_arg(by)),
@@ -230,7 +252,11 @@ fn broker_command_line(command: &BrokerCommand) -> CommandLine {
 }
 
 fn step_command_line(count: u64, back: bool, message: Option<&str>) -> CommandLine {
-    let line = if count == 1 { CommandLine::new("step") } else { CommandLine::new("step").arg(&count.to_string()) };
+    let line = if count == 1 {
+        CommandLine::new("step")
+    } else {
+        CommandLine::new("step").arg(&count.to_string())
+    };
     let line = line.flag_if("--back", back);
     match message {
         Some("") => line.flag_if("--message", true),
@@ -238,14 +264,20 @@ fn step_command_line(count: u64, back: bool, message: Option<&str>) -> CommandLi
     }
 }
 
-fn drop_command_line(DropMessageCommand::Next { traffic, broker, count }: &DropMessageCommand) -> CommandLine {
-    let line = CommandLine::new("drop next").with_words(traffic).optional_flag("--broker", broker.as_ref());
+fn drop_command_line(
+    DropMessageCommand::Next { traffic, broker, count }: &DropMessageCommand,
+) -> CommandLine {
+    let line = CommandLine::new("drop next")
+        .with_words(traffic)
+        .optional_flag("--broker", broker.as_ref());
     if *count == 1 { line } else { line.flag("--count", count) }
 }
 
 fn message_command_line(command: &InFlightMessageCommand) -> CommandLine {
     match command {
-        InFlightMessageCommand::Deliver { id } => CommandLine::new("message deliver").with_words(id),
+        InFlightMessageCommand::Deliver { id } => {
+            CommandLine::new("message deliver").with_words(id)
+        }
         InFlightMessageCommand::Drop { id } => CommandLine::new("message drop").with_words(id),
         InFlightMessageCommand::Delay { id, by } => {
             CommandLine::new("message delay").with_words(id).arg(&values::format_duration_arg(*by))
@@ -254,7 +286,9 @@ fn message_command_line(command: &InFlightMessageCommand) -> CommandLine {
 }
 
 fn link_command_line(command: &LinkFaultCommand) -> CommandLine {
-    let line = |verb: &str, link: &LinkSelector| CommandLine::new("link").with_words(verb).with_words(link);
+    let line = |verb: &str, link: &LinkSelector| {
+        CommandLine::new("link").with_words(verb).with_words(link)
+    };
     match command {
         LinkFaultCommand::Cut { link } => line("cut", link),
         LinkFaultCommand::Delay { link, by, jitter } => line("delay", link)
@@ -286,7 +320,9 @@ fn disk_command_line(command: &DiskFaultCommand) -> CommandLine {
 
 fn topic_command_line(command: &TopicCommand) -> CommandLine {
     match command {
-        TopicCommand::List { internal } => CommandLine::new("topic list").flag_if("--internal", *internal),
+        TopicCommand::List { internal } => {
+            CommandLine::new("topic list").flag_if("--internal", *internal)
+        }
         TopicCommand::Describe { name } => CommandLine::new("topic describe").arg(name),
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {
             CommandLine::new("topic create")
@@ -301,29 +337,37 @@ fn topic_command_line(command: &TopicCommand) -> CommandLine {
             .arg(name)
             .optional_flag("--partitions", *partitions)
             .repeated_flag("--config", &to_arguments(config)),
-        TopicCommand::Replicate { name, replicas, moving } => {
-            CommandLine::new("topic replicate").arg(name).with_words(replicas).with_reassign_flags(moving)
-        }
+        TopicCommand::Replicate { name, replicas, moving } => CommandLine::new("topic replicate")
+            .arg(name)
+            .with_words(replicas)
+            .with_reassign_flags(moving),
         TopicCommand::Delete { name } => CommandLine::new("topic delete").arg(name),
         TopicCommand::DeleteRecords { partition, before } => {
-            CommandLine::new("topic delete-records").arg(&partition.to_string()).optional_flag("--before", *before)
+            CommandLine::new("topic delete-records")
+                .arg(&partition.to_string())
+                .optional_flag("--before", *before)
         }
     }
 }
 
 fn reassign_command_line(command: &ReassignCommand) -> CommandLine {
-    let join = |to: &[BrokerSelector]| to.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let join =
+        |to: &[BrokerSelector]| to.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
     match command {
         ReassignCommand::Start { partitions, to, moving } => CommandLine::new("reassign start")
             .with_partitions(partitions)
             .flag("--to", join(to))
             .with_reassign_flags(moving),
         ReassignCommand::Topic { topics, to, moving } => {
-            let line = topics.iter().fold(CommandLine::new("reassign topic"), |line, topic| line.arg(topic));
+            let line = topics
+                .iter()
+                .fold(CommandLine::new("reassign topic"), |line, topic| line.arg(topic));
             line.flag("--to", join(to)).with_reassign_flags(moving)
         }
         ReassignCommand::List => CommandLine::new("reassign list"),
-        ReassignCommand::Cancel { partitions } => CommandLine::new("reassign cancel").with_partitions(partitions),
+        ReassignCommand::Cancel { partitions } => {
+            CommandLine::new("reassign cancel").with_partitions(partitions)
+        }
     }
 }
 
@@ -332,7 +376,10 @@ fn group_command_line(command: &GroupCommand) -> CommandLine {
         GroupCommand::List => CommandLine::new("group list"),
         GroupCommand::Describe { name } => CommandLine::new("group describe").arg(name),
         GroupCommand::Reset { name, topic, partition, to, execute } => {
-            let line = CommandLine::new("group reset").arg(name).arg(topic).optional_flag("--partition", *partition);
+            let line = CommandLine::new("group reset")
+                .arg(name)
+                .arg(topic)
+                .optional_flag("--partition", *partition);
             line.flag("--to", to).flag_if("--execute", *execute)
         }
         GroupCommand::Delete { name } => CommandLine::new("group delete").arg(name),
@@ -343,10 +390,14 @@ fn transaction_command_line(command: &TransactionCommand) -> CommandLine {
     match command {
         TransactionCommand::List => CommandLine::new("transaction list"),
         TransactionCommand::Describe { name } => CommandLine::new("transaction describe").arg(name),
-        TransactionCommand::Abort { name: Some(name), .. } => CommandLine::new("transaction abort").arg(name),
-        TransactionCommand::Abort { name: None, partition, start_offset } => CommandLine::new("transaction abort")
-            .optional_flag("--partition", partition.as_ref())
-            .optional_flag("--start-offset", *start_offset),
+        TransactionCommand::Abort { name: Some(name), .. } => {
+            CommandLine::new("transaction abort").arg(name)
+        }
+        TransactionCommand::Abort { name: None, partition, start_offset } => {
+            CommandLine::new("transaction abort")
+                .optional_flag("--partition", partition.as_ref())
+                .optional_flag("--start-offset", *start_offset)
+        }
     }
 }
 
@@ -363,8 +414,15 @@ fn config_command_line(command: &ConfigCommand) -> CommandLine {
 }
 
 fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
-    let ProduceRecordsCommandArgs { topic, records, name, escapes, open_transaction, transaction_timeout, within } =
-        produce;
+    let ProduceRecordsCommandArgs {
+        topic,
+        records,
+        name,
+        escapes,
+        open_transaction,
+        transaction_timeout,
+        within,
+    } = produce;
     let ProduceRecordOptions {
         value,
         tombstone,
@@ -400,13 +458,26 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         .optional_flag("--retries", *retries)
         .optional_flag("--max-in-flight", *max_in_flight)
         .optional_flag("--open-transaction", open_transaction.as_ref())
-        .optional_flag("--transaction-timeout", transaction_timeout.map(values::format_duration_arg))
+        .optional_flag(
+            "--transaction-timeout",
+            transaction_timeout.map(values::format_duration_arg),
+        )
         .optional_flag("--within", within.map(values::format_duration_arg))
         .optional_flag("--name", name.as_ref())
 }
 
 pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
-    let ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership } = command;
+    let ConsumeOptions {
+        topic,
+        from,
+        partition,
+        condition,
+        max,
+        follow,
+        read_committed,
+        rack,
+        membership,
+    } = command;
     let from = (*from != values::ConsumeStartPosition::Earliest).then_some(from);
     let line = CommandLine::new("consume")
         .arg(topic)
@@ -417,7 +488,9 @@ pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
         .flag_if("--follow", *follow)
         .flag_if("--read-committed", *read_committed)
         .optional_flag("--rack", rack.as_ref());
-    let GroupMembershipArgs { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
+    let GroupMembershipArgs { group: Some(group), reset, instance_id, session_timeout, protocol } =
+        membership
+    else {
         return line;
     };
     let reset = match reset {
@@ -441,29 +514,41 @@ pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
 }
 
 fn console_command_line(command: &ConsoleCommand) -> CommandLine {
-    let switch = |verb: &str, state: &OnOff| CommandLine::new(verb).arg(if *state == OnOff::On { "on" } else { "off" });
+    let switch = |verb: &str, state: &OnOff| {
+        CommandLine::new(verb).arg(if *state == OnOff::On { "on" } else { "off" })
+    };
     match command {
         ConsoleCommand::Theme { name } => CommandLine::new("theme").arg(name),
         ConsoleCommand::Mouse { state } => switch("mouse", state),
-        ConsoleCommand::Screenshot { file } => CommandLine::new("screenshot").arg(&file.to_string_lossy()),
+        ConsoleCommand::Screenshot { file } => {
+            CommandLine::new("screenshot").arg(&file.to_string_lossy())
+        }
         ConsoleCommand::Record { file } => CommandLine::new("record").arg(&file.to_string_lossy()),
         ConsoleCommand::Keep { file } => CommandLine::new("keep").arg(&file.to_string_lossy()),
-        ConsoleCommand::Save { name, force } => {
-            name.iter().fold(CommandLine::new("save"), |line, word| line.arg(word)).flag_if("--force", *force)
+        ConsoleCommand::Save { name, force } => name
+            .iter()
+            .fold(CommandLine::new("save"), |line, word| line.arg(word))
+            .flag_if("--force", *force),
+        ConsoleCommand::Filter { text } => {
+            with_optional_arg(CommandLine::new("filter"), text.as_deref())
         }
-        ConsoleCommand::Filter { text } => with_optional_arg(CommandLine::new("filter"), text.as_deref()),
-        ConsoleCommand::Sort { order } => {
-            CommandLine::new("sort").arg(order.to_possible_value().expect("every order has a name").get_name())
-        }
+        ConsoleCommand::Sort { order } => CommandLine::new("sort")
+            .arg(order.to_possible_value().expect("every order has a name").get_name()),
         ConsoleCommand::Legend { state } => switch("legend", state),
         ConsoleCommand::Motion { state } => switch("motion", state),
         ConsoleCommand::Xray { partition, offset } => {
-            let line =
-                with_optional_arg(CommandLine::new("xray"), partition.as_ref().map(ToString::to_string).as_deref());
+            let line = with_optional_arg(
+                CommandLine::new("xray"),
+                partition.as_ref().map(ToString::to_string).as_deref(),
+            );
             if let Some(offset) = offset { line.flag("--offset", offset) } else { line }
         }
-        ConsoleCommand::Sql { query } => with_optional_arg(CommandLine::new("sql"), query.as_deref()),
-        ConsoleCommand::Learn { name } => with_optional_arg(CommandLine::new("learn"), name.as_deref()),
+        ConsoleCommand::Sql { query } => {
+            with_optional_arg(CommandLine::new("sql"), query.as_deref())
+        }
+        ConsoleCommand::Learn { name } => {
+            with_optional_arg(CommandLine::new("learn"), name.as_deref())
+        }
         ConsoleCommand::Copy { client, user } => {
             let client = client.as_ref().and_then(ClientLibrary::to_possible_value);
             with_optional_arg(

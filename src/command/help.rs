@@ -14,7 +14,10 @@ use std::sync::LazyLock;
 
 /// The help of all commands, including those for ACLs, users, quotas and clients, in the order of the manual.
 fn help_entries() -> impl Iterator<Item = &'static ExtendedCommandHelp> {
-    let at = COMMAND_HELP.iter().position(|text| text.name == "quorum describe").unwrap_or(COMMAND_HELP.len());
+    let at = COMMAND_HELP
+        .iter()
+        .position(|text| text.name == "quorum describe")
+        .unwrap_or(COMMAND_HELP.len());
     let (before, after) = COMMAND_HELP.split_at(at);
     before.iter().chain(access::COMMAND_HELP).chain(client_faults::COMMAND_HELP).chain(after)
 }
@@ -44,13 +47,23 @@ pub fn add_help_texts(command: clap::Command) -> clap::Command {
 
 fn add_subcommand_help_texts(command: clap::Command, path: &str) -> clap::Command {
     command.mut_subcommands(|verb| {
-        let name = if path.is_empty() { verb.get_name().to_owned() } else { format!("{path} {}", verb.get_name()) };
+        let name = if path.is_empty() {
+            verb.get_name().to_owned()
+        } else {
+            format!("{path} {}", verb.get_name())
+        };
         let verb = match find_help(&name) {
             Some(text) => {
-                let examples = text.examples.iter().map(|line| format!("\n  {line}")).collect::<String>();
+                let examples =
+                    text.examples.iter().map(|line| format!("\n  {line}")).collect::<String>();
                 let title = if text.examples.len() == 1 { "Example" } else { "Examples" };
-                let has_condition = verb.get_positionals().any(|argument| argument.get_id() == "predicate");
-                let conditions = if has_condition { format!("\n\n{}", conditions_help()) } else { String::new() };
+                let has_condition =
+                    verb.get_positionals().any(|argument| argument.get_id() == "predicate");
+                let conditions = if has_condition {
+                    format!("\n\n{}", conditions_help())
+                } else {
+                    String::new()
+                };
                 verb.after_help(format!("{}\n\n{title}:{examples}{conditions}", text.effect))
             }
             None => verb,
@@ -68,9 +81,17 @@ pub(super) fn command_names(tree: &clap::Command) -> Vec<String> {
 
 /// Visits every command that can run by itself: the leaves, and commands with both arguments and subcommands
 /// (`produce`).
-pub(super) fn visit_commands(command: &clap::Command, path: &str, visit: &mut impl FnMut(&str, &clap::Command)) {
+pub(super) fn visit_commands(
+    command: &clap::Command,
+    path: &str,
+    visit: &mut impl FnMut(&str, &clap::Command),
+) {
     for verb in command.get_subcommands().filter(|verb| verb.get_name() != "help") {
-        let name = if path.is_empty() { verb.get_name().to_owned() } else { format!("{path} {}", verb.get_name()) };
+        let name = if path.is_empty() {
+            verb.get_name().to_owned()
+        } else {
+            format!("{path} {}", verb.get_name())
+        };
         if !verb.has_subcommands() || verb.get_positionals().next().is_some() {
             visit(&name, verb);
         }
@@ -91,7 +112,9 @@ fn build_command_docs() -> Vec<CommandDoc> {
     for doc in &mut docs {
         // One grammar for all of them: to build it costs more than to read a line.
         let words = shlex::split(&doc.example).unwrap_or_default();
-        let command = tree.try_get_matches_from_mut(words).and_then(|matches| Command::from_arg_matches(&matches));
+        let command = tree
+            .try_get_matches_from_mut(words)
+            .and_then(|matches| Command::from_arg_matches(&matches));
         doc.is_read_only = command.is_ok_and(|command| command.is_read_only());
     }
     docs.sort_by_key(|doc| help_entries().position(|text| text.name == doc.name));
@@ -100,7 +123,9 @@ fn build_command_docs() -> Vec<CommandDoc> {
 
 fn build_command_doc(name: &str, verb: &clap::Command) -> CommandDoc {
     let text = find_help(name);
-    let arguments = verb.get_arguments().filter(|argument| !argument.is_hide_set() && argument.get_id() != "help");
+    let arguments = verb
+        .get_arguments()
+        .filter(|argument| !argument.is_hide_set() && argument.get_id() != "help");
     let example = text.and_then(|text| text.examples.first()).copied().unwrap_or_default();
     let mut description = text.map(|text| text.effect.to_owned()).unwrap_or_default();
     for line in text.map_or(&[][..], |text| text.examples).iter().skip(1) {
@@ -113,7 +138,11 @@ fn build_command_doc(name: &str, verb: &clap::Command) -> CommandDoc {
         summary: verb.get_about().map(ToString::to_string).unwrap_or_default(),
         description,
         example: example.to_owned(),
-        see_also: text.map_or(&[][..], |text| text.see_also).iter().map(|name| (*name).to_owned()).collect(),
+        see_also: text
+            .map_or(&[][..], |text| text.see_also)
+            .iter()
+            .map(|name| (*name).to_owned())
+            .collect(),
         arguments: arguments.map(build_argument_doc).collect(),
         is_read_only: false,
     }
@@ -125,7 +154,11 @@ fn format_usage(name: &str, verb: &clap::Command) -> String {
     let arguments = || verb.get_arguments().filter(|argument| argument.get_id() != "help");
     for argument in arguments().filter(|argument| argument.is_positional()) {
         let value = argument_placeholder(argument);
-        usage.push_str(&if argument.is_required_set() { format!(" {value}") } else { format!(" [{value}]") });
+        usage.push_str(&if argument.is_required_set() {
+            format!(" {value}")
+        } else {
+            format!(" [{value}]")
+        });
     }
     for argument in arguments().filter(|argument| !argument.is_positional()) {
         let flag = argument_name(argument);
@@ -134,7 +167,11 @@ fn format_usage(name: &str, verb: &clap::Command) -> String {
         } else {
             flag
         };
-        usage.push_str(&if argument.is_required_set() { format!(" {flag}") } else { format!(" [{flag}]") });
+        usage.push_str(&if argument.is_required_set() {
+            format!(" {flag}")
+        } else {
+            format!(" [{flag}]")
+        });
     }
     usage
 }
@@ -175,9 +212,14 @@ mod tests {
     fn every_example_is_of_its_verb_and_every_reference_exists() {
         for text in help_entries() {
             for example in text.examples {
-                let command: Command = example.parse().unwrap_or_else(|error| panic!("{example}: {error}"));
+                let command: Command =
+                    example.parse().unwrap_or_else(|error| panic!("{example}: {error}"));
                 let stem = if *example == "topic ls --internal" { "topic list" } else { text.name };
-                assert!(command.to_string().starts_with(stem), "{example} is not of `{}` but `{command}`", text.name);
+                assert!(
+                    command.to_string().starts_with(stem),
+                    "{example} is not of `{}` but `{command}`",
+                    text.name
+                );
             }
             for name in text.see_also {
                 assert!(find_help(name).is_some(), "`{}` refers to `{name}`", text.name);
@@ -188,7 +230,11 @@ mod tests {
     #[test]
     fn docs_are_complete() {
         for doc in command_docs() {
-            assert!(!doc.summary.is_empty() && !doc.description.is_empty() && !doc.example.is_empty(), "{}", doc.name);
+            assert!(
+                !doc.summary.is_empty() && !doc.description.is_empty() && !doc.example.is_empty(),
+                "{}",
+                doc.name
+            );
             assert!(doc.usage.starts_with(&doc.name), "{}", doc.usage);
             for argument in &doc.arguments {
                 assert!(!argument.help.is_empty(), "{} {}", doc.name, argument.name);
@@ -199,8 +245,12 @@ mod tests {
     #[test]
     fn usages_read_well() {
         let docs = command_docs();
-        let usage =
-            |name: &str| docs.iter().find(|doc| doc.name == name).map(|doc| doc.usage.clone()).unwrap_or_default();
+        let usage = |name: &str| {
+            docs.iter()
+                .find(|doc| doc.name == name)
+                .map(|doc| doc.usage.clone())
+                .unwrap_or_default()
+        };
         assert_eq!(usage("kill"), "kill BROKER");
         assert_eq!(usage("link delay"), "link delay LINK DURATION [--jitter DURATION]");
         assert_eq!(usage("wait"), "wait CONDITION [--within DURATION]");

@@ -14,7 +14,13 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "kill",
         "Its connections are reset, and its partitions get new leaders. Its log is still on its disk when it starts again. Records that it alone \
          had, acknowledged with acks=1, may be lost.",
-        &["kill 2", "kill leader of orders-0", "kill controller", "kill controllers", "kill rack a"],
+        &[
+            "kill 2",
+            "kill leader of orders-0",
+            "kill controller",
+            "kill controllers",
+            "kill rack a",
+        ],
         &["start", "powerloss", "suspend"],
     ),
     define_help(
@@ -75,20 +81,35 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["broker metrics"],
         &["broker list"],
     ),
-    define_help("broker describe", "Changes nothing.", &["broker describe 2"], &["broker list", "config describe"]),
+    define_help(
+        "broker describe",
+        "Changes nothing.",
+        &["broker describe 2"],
+        &["broker list", "config describe"],
+    ),
     define_help("broker list", "Changes nothing.", &["broker list"], &["quorum describe"]),
     define_help(
         "link cut",
         "No side gets an error: each waits for its own timeout. A broker that is cut off from the majority is fenced, and its partitions get new \
          leaders. Connections stay open, and after `link heal` they send again what was lost, unless the request has timed out.",
-        &["link cut 1 2", "link cut 1 to 2", "link cut 1 2,3", "link cut 1 clients", "link cut 1 2,3,clients"],
+        &[
+            "link cut 1 2",
+            "link cut 1 to 2",
+            "link cut 1 2,3",
+            "link cut 1 clients",
+            "link cut 1 2,3,clients",
+        ],
         &["link heal", "heal", "link lose"],
     ),
     define_help(
         "link delay",
         "Replication takes longer, and so does every produce request with acks=all. A follower that lags for longer than replica.lag.time.max.ms \
          leaves the in-sync replicas. For clients, each request and each response is delayed.",
-        &["link delay 1 2 100ms", "link delay 1 2 50ms --jitter 30ms", "link delay 1 clients 100ms"],
+        &[
+            "link delay 1 2 100ms",
+            "link delay 1 2 50ms --jitter 30ms",
+            "link delay 1 clients 100ms",
+        ],
         &["link heal", "link throttle"],
     ),
     define_help(
@@ -310,7 +331,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["plant truncate-to-high-watermark", "plant none"],
         &["restart", "kill"],
     ),
-    define_help("topic list", "Changes nothing.", &["topic list", "topic ls --internal"], &["topic describe"]),
+    define_help(
+        "topic list",
+        "Changes nothing.",
+        &["topic list", "topic ls --internal"],
+        &["topic describe"],
+    ),
     define_help(
         "topic describe",
         "Changes nothing.",
@@ -355,27 +381,44 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "config describe",
         "Changes nothing.",
-        &["config describe topic orders", "config describe broker 2 --all", "config describe brokers"],
+        &[
+            "config describe topic orders",
+            "config describe broker 2 --all",
+            "config describe brokers",
+        ],
         &["config alter"],
     ),
     define_help(
         "config alter",
         "Every broker applies the change at once. Settings that need a restart are refused.",
-        &["config alter topic orders --set retention.ms=60000", "config alter brokers --delete log.retention.ms"],
+        &[
+            "config alter topic orders --set retention.ms=60000",
+            "config alter brokers --delete log.retention.ms",
+        ],
         &["config describe"],
     ),
     define_help(
         "spread",
         "Each broker gets an equal share of each topic's replicas and leaders, with as little data copied as possible. Replicas of a partition are in \
          different racks as long as there are enough racks. Use it after you have added a broker.",
-        &["spread", "spread orders payments", "spread --dry-run", "spread --throttle 50MB/s --batch 10"],
+        &[
+            "spread",
+            "spread orders payments",
+            "spread --dry-run",
+            "spread --throttle 50MB/s --batch 10",
+        ],
         &["drain", "reassign list", "reassign cancel"],
     ),
     define_help(
         "drain",
         "First in-sync replicas on other brokers become leaders; clients notice one retry. Then the replicas are copied to the brokers with the \
          fewest. If there are no more brokers than replicas, the replicas stay as followers. For a restart `--leaders` is enough.",
-        &["drain 2", "drain 2 --leaders", "drain 2 --dry-run", "drain 1 2 --throttle 50MB/s --batch 10"],
+        &[
+            "drain 2",
+            "drain 2 --leaders",
+            "drain 2 --dry-run",
+            "drain 1 2 --throttle 50MB/s --batch 10",
+        ],
         &["spread", "reassign list", "broker remove", "stop"],
     ),
     define_help(
@@ -424,7 +467,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help("quorum describe", "Changes nothing.", &["quorum describe"], &["broker list"]),
     define_help("group list", "Changes nothing.", &["group list"], &["group describe"]),
-    define_help("group describe", "Changes nothing.", &["group describe billing"], &["group list", "group reset"]),
+    define_help(
+        "group describe",
+        "Changes nothing.",
+        &["group describe billing"],
+        &["group list", "group reset"],
+    ),
     define_help(
         "group reset",
         "With `--execute` the group's consumers continue at the new offsets: they read records again, or skip some. Refused while the group has members.",
@@ -441,12 +489,25 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["group delete billing"],
         &["group reset"],
     ),
-    define_help("transaction list", "Changes nothing.", &["transaction list"], &["transaction describe"]),
-    define_help("transaction describe", "Changes nothing.", &["transaction describe payments"], &["transaction abort"]),
+    define_help(
+        "transaction list",
+        "Changes nothing.",
+        &["transaction list"],
+        &["transaction describe"],
+    ),
+    define_help(
+        "transaction describe",
+        "Changes nothing.",
+        &["transaction describe payments"],
+        &["transaction abort"],
+    ),
     define_help(
         "transaction abort",
         "Consumers with read_committed skip its records. Brokers refuse further requests of the fenced producer.",
-        &["transaction abort payments", "transaction abort --partition orders-0 --start-offset 120"],
+        &[
+            "transaction abort payments",
+            "transaction abort --partition orders-0 --start-offset 120",
+        ],
         &["transaction describe"],
     ),
     define_help(
@@ -463,7 +524,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         ],
         &["consume", "expect"],
     ),
-    define_help("produce stop", "The ledger keeps its counts.", &["produce stop", "produce stop orders"], &["produce"]),
+    define_help(
+        "produce stop",
+        "The ledger keeps its counts.",
+        &["produce stop", "produce stop orders"],
+        &["produce"],
+    ),
     define_help(
         "consume",
         "Records are fetched over TCP, as by any consumer. With `--group` it commits the offsets of the records that it has printed; without a group \
@@ -497,7 +563,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["consume pause worker-1"],
         &["consume resume", "consume slow", "heal"],
     ),
-    define_help("consume resume", "Its lag shrinks.", &["consume resume worker-1"], &["consume pause"]),
+    define_help(
+        "consume resume",
+        "Its lag shrinks.",
+        &["consume resume worker-1"],
+        &["consume pause"],
+    ),
     define_help(
         "consume slow",
         "It stays in its group. Its lag grows while producers write more than it processes. `heal` ends the limit.",
@@ -533,7 +604,11 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "wait",
         "If the condition is not true in time, the command fails and prints the last value.",
-        &["wait isr orders-0 = 1,2,3 --within 5s", "wait leader orders-0 != none --within 10s", "wait alive = 3"],
+        &[
+            "wait isr orders-0 = 1,2,3 --within 5s",
+            "wait leader orders-0 != none --within 10s",
+            "wait alive = 3",
+        ],
         &["expect"],
     ),
     define_help(
@@ -555,8 +630,18 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["mouse off"],
         &["theme"],
     ),
-    define_help("screenshot", "Writes a file and changes nothing else.", &["screenshot cluster.svg"], &["theme"]),
-    define_help("quit", "Every broker that the console runs stops with a controlled shutdown.", &["quit"], &["stop"]),
+    define_help(
+        "screenshot",
+        "Writes a file and changes nothing else.",
+        &["screenshot cluster.svg"],
+        &["theme"],
+    ),
+    define_help(
+        "quit",
+        "Every broker that the console runs stops with a controlled shutdown.",
+        &["quit"],
+        &["stop"],
+    ),
     define_help(
         "record",
         "The file is an asciicast, version 3, with a marker at each command and each scene of a lesson. The recording also ends when you quit.",
@@ -578,7 +663,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["learn"],
     ),
     define_help("filter", "Changes only the console.", &["filter orders", "filter !__"], &["sort"]),
-    define_help("sort", "Rows that need attention stay on top in every order.", &["sort behind"], &["filter"]),
+    define_help(
+        "sort",
+        "Rows that need attention stay on top in every order.",
+        &["sort behind"],
+        &["filter"],
+    ),
     define_help("legend", "The legend explains the symbols and bars.", &["legend on"], &["motion"]),
     define_help("motion", "Changes only the console.", &["motion off"], &["legend"]),
     define_help(

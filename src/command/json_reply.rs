@@ -35,7 +35,9 @@ impl From<Reply> for CommandReplyJson {
 /// Parses and executes one line. Every interface of a cluster calls this.
 pub fn execute_line(line: &str, execute: impl FnOnce(Command) -> Reply) -> Reply {
     match parse_line(line) {
-        Ok(command) if command.is_console_local() => Reply::unavailable(command.console_only_error()),
+        Ok(command) if command.is_console_local() => {
+            Reply::unavailable(command.console_only_error())
+        }
         Ok(command) => execute(command),
         Err(CommandParseError::Help(text)) => Reply::success(text),
         Err(error) => Reply::failed_with_exit_code(Reply::USAGE, error.to_string()),

@@ -46,9 +46,13 @@ pub mod timeouts;
 pub mod values;
 
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
-pub use broker_selector::{BrokerSelector, CoordinatorLookup, choose_coordinator, resolve_selector};
+pub use broker_selector::{
+    BrokerSelector, CoordinatorLookup, choose_coordinator, resolve_selector,
+};
 pub use common_flags::add_common_flags;
-pub use completion::{CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, complete};
+pub use completion::{
+    CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, complete,
+};
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
 pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
 pub use display::quote_word;
@@ -59,15 +63,17 @@ pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use records::{
-    Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, RecordTransaction, decode_byte_escapes,
+    Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, RecordTransaction,
+    decode_byte_escapes,
 };
 pub use reply::{ConsoleCommandOutcome, Reply};
 pub use security::{CertCommand, UserLoginFaultCommand};
 pub use subcommands::{
-    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
-    ConfigResourceArg, ConsumeOptions, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,
-    GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, LoadControlAction,
-    OnOff, ProduceOrStopCommand, ProduceRecordOptions, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
+    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand,
+    ConfigCommand, ConfigResourceArg, ConsumeOptions, DiskFaultCommand, DropMessageCommand,
+    DroppedMessageDirection, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg,
+    InFlightMessageCommand, LinkFaultCommand, LoadControlAction, OnOff, ProduceOrStopCommand,
+    ProduceRecordOptions, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
     ReassignOptions, RunCommandDuration, TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
@@ -348,9 +354,9 @@ impl Command {
             Command::Drain { moving, .. }
             | Command::Spread { moving, .. }
             | Command::Topic(TopicCommand::Replicate { moving, .. })
-            | Command::Reassign(ReassignCommand::Start { moving, .. } | ReassignCommand::Topic { moving, .. }) => {
-                Some(moving)
-            }
+            | Command::Reassign(
+                ReassignCommand::Start { moving, .. } | ReassignCommand::Topic { moving, .. },
+            ) => Some(moving),
             _ => None,
         }
     }
@@ -381,10 +387,14 @@ impl Command {
             | Command::Elect(_)
             | Command::Wait { .. } => true,
             Command::Produce(produce) => matches!(produce, ProduceOrStopCommand::Records(_)),
-            Command::Topic(topic) => !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
+            Command::Topic(topic) => {
+                !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. })
+            }
             Command::Config(config) => matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => !matches!(reassign, ReassignCommand::List),
-            Command::Broker(broker) => !matches!(broker, BrokerCommand::List | BrokerCommand::Metrics),
+            Command::Broker(broker) => {
+                !matches!(broker, BrokerCommand::List | BrokerCommand::Metrics)
+            }
             Command::Acl(_) | Command::Quota(_) => !self.is_query(),
             _ => false,
         }
@@ -393,18 +403,29 @@ impl Command {
     /// Whether the command only queries the cluster, so that it can be repeated.
     pub fn is_query(&self) -> bool {
         match self {
-            Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. } | Command::Quorum(_) => true,
+            Command::Status { .. }
+            | Command::Pipelines { .. }
+            | Command::Expect { .. }
+            | Command::Quorum(_) => true,
             planned if planned.is_dry_run() => true,
             Command::ClientFault(command) => matches!(command, ClientFaultCommand::Requests { .. }),
             Command::Console(command) => matches!(command, ConsoleCommand::Xray { .. }),
-            Command::Broker(broker) => !matches!(broker, BrokerCommand::Add | BrokerCommand::Remove { .. }),
-            Command::Topic(topic) => matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
+            Command::Broker(broker) => {
+                !matches!(broker, BrokerCommand::Add | BrokerCommand::Remove { .. })
+            }
+            Command::Topic(topic) => {
+                matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. })
+            }
             Command::Config(config) => !matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => matches!(reassign, ReassignCommand::List),
-            Command::Transaction(transaction) => !matches!(transaction, TransactionCommand::Abort { .. }),
+            Command::Transaction(transaction) => {
+                !matches!(transaction, TransactionCommand::Abort { .. })
+            }
             Command::Group(group) => !group.is_mutating(),
             Command::Acl(acl) => !acl.is_mutating(),
-            Command::User(user) => matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::List)),
+            Command::User(user) => {
+                matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::List))
+            }
             Command::Quota(quota) => matches!(quota, QuotaCommand::List),
             _ => false,
         }
@@ -415,7 +436,14 @@ impl Command {
         use Command::{Branch, Break, Pause, Rewind, Run, Speed, Step, Url};
         matches!(
             self,
-            Pause | Run { .. } | Speed { .. } | Step { .. } | Rewind { .. } | Branch | Break { .. } | Url { .. }
+            Pause
+                | Run { .. }
+                | Speed { .. }
+                | Step { .. }
+                | Rewind { .. }
+                | Branch
+                | Break { .. }
+                | Url { .. }
         )
     }
 
@@ -423,7 +451,9 @@ impl Command {
     pub fn is_read_only(&self) -> bool {
         match self {
             Command::Console(console) => console.is_read_only(),
-            Command::Consume(ConsumeCommand::Records(consume)) => consume.membership.group.is_none(),
+            Command::Consume(ConsumeCommand::Records(consume)) => {
+                consume.membership.group.is_none()
+            }
             Command::Wait { .. } | Command::Url { .. } => true,
             other => other.is_query(),
         }
@@ -435,13 +465,19 @@ impl Command {
             Command::Powerloss { .. } | Command::Wipe { .. } => true,
             Command::Broker(broker) => matches!(broker, BrokerCommand::Remove { .. }),
             Command::Disk(disk) => matches!(disk, DiskFaultCommand::Corrupt { .. }),
-            Command::Topic(topic) => matches!(topic, TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }),
+            Command::Topic(topic) => {
+                matches!(topic, TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. })
+            }
             Command::Elect(elect) => matches!(elect, ElectCommand::Unclean { .. }),
             Command::Group(group) => group.is_mutating(),
-            Command::Transaction(transaction) => matches!(transaction, TransactionCommand::Abort { .. }),
+            Command::Transaction(transaction) => {
+                matches!(transaction, TransactionCommand::Abort { .. })
+            }
             // Clients that work today may be refused from then on.
             Command::Acl(acl) => matches!(acl, AclCommand::Remove(_)),
-            Command::User(user) => matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. })),
+            Command::User(user) => {
+                matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. }))
+            }
             Command::Quota(quota) => matches!(quota, QuotaCommand::Remove { .. }),
             _ => false,
         }
@@ -450,7 +486,9 @@ impl Command {
     /// The resource whose settings the command changes, the new values, and the names of the overrides that it removes.
     pub fn config_changes(&self) -> Option<(ConfigResourceArg, &[values::KeyValueArg], &[String])> {
         match self {
-            Command::Config(ConfigCommand::Alter { entity, set, delete }) => Some((entity.clone(), set, delete)),
+            Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
+                Some((entity.clone(), set, delete))
+            }
             Command::Topic(TopicCommand::Alter { name, config, .. }) => {
                 Some((ConfigResourceArg::Topic(name.clone()), config, &[]))
             }
@@ -461,7 +499,9 @@ impl Command {
     /// Whether the command changes a retention setting, so that records may be deleted. Whether they are depends
     /// on the present values: see [`retention::Retention`].
     pub fn may_expire_records(&self) -> bool {
-        let shortens = |setting: &values::KeyValueArg| is_retention_key(&setting.key) && setting.value.trim() != "-1";
+        let shortens = |setting: &values::KeyValueArg| {
+            is_retention_key(&setting.key) && setting.value.trim() != "-1"
+        };
         match self {
             Command::Topic(TopicCommand::Alter { config, .. }) => config.iter().any(shortens),
             Command::Config(ConfigCommand::Alter { set, delete, .. }) => {
@@ -553,7 +593,9 @@ impl Command {
                 LinkFaultCommand::Hold { link } => {
                     Some(Command::Link(LinkFaultCommand::Release { link: link.clone() }))
                 }
-                other => Some(Command::Link(LinkFaultCommand::Heal { link: other.link_selector().clone() })),
+                other => Some(Command::Link(LinkFaultCommand::Heal {
+                    link: other.link_selector().clone(),
+                })),
             },
             Command::Disk(
                 DiskFaultCommand::Slow { who: brokers, .. }
@@ -562,23 +604,40 @@ impl Command {
             ) => Some(Command::Disk(DiskFaultCommand::Heal { who: brokers.clone() })),
             Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, .. })) => {
                 let skew = values::SkewMillis { millis: 0 };
-                Some(Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers: brokers.clone(), skew })))
+                Some(Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs {
+                    brokers: brokers.clone(),
+                    skew,
+                })))
             }
-            Command::Produce(ProduceOrStopCommand::Records(produce)) if produce.records.rate.is_some() => {
+            Command::Produce(ProduceOrStopCommand::Records(produce))
+                if produce.records.rate.is_some() =>
+            {
                 let name = produce.workload_name().to_owned();
                 Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }))
             }
-            Command::Produce(ProduceOrStopCommand::Control { name, action: LoadControlAction::Pause }) => {
-                let resume = ProduceOrStopCommand::Control { name: name.clone(), action: LoadControlAction::Resume };
+            Command::Produce(ProduceOrStopCommand::Control {
+                name,
+                action: LoadControlAction::Pause,
+            }) => {
+                let resume = ProduceOrStopCommand::Control {
+                    name: name.clone(),
+                    action: LoadControlAction::Resume,
+                };
                 Some(Command::Produce(resume))
             }
             Command::Consume(consume) => consume.undo_command().map(Command::Consume),
-            Command::Demo => Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some("demo".to_owned()) })),
+            Command::Demo => {
+                Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some("demo".to_owned()) }))
+            }
             Command::ClientFault(fault) => fault.undo_command().map(Command::ClientFault),
             Command::Cert(cert) => cert.undo_command().map(Command::Cert),
             Command::User(user) => user.undo_command().map(Command::User),
-            Command::Plant { bug: MutantArg(Some(_)) } => Some(Command::Plant { bug: MutantArg(None) }),
-            Command::Break { api: Some(api), off } => Some(Command::Break { api: Some(*api), off: !off }),
+            Command::Plant { bug: MutantArg(Some(_)) } => {
+                Some(Command::Plant { bug: MutantArg(None) })
+            }
+            Command::Break { api: Some(api), off } => {
+                Some(Command::Break { api: Some(*api), off: !off })
+            }
             _ => None,
         }
     }

@@ -37,23 +37,33 @@ pub struct Limit {
     pub arguments: &'static [&'static str],
 }
 
-const fn limit(subject: &'static str, max: u64, unit: Unit, arguments: &'static [&'static str]) -> Limit {
+const fn limit(
+    subject: &'static str,
+    max: u64,
+    unit: Unit,
+    arguments: &'static [&'static str],
+) -> Limit {
     Limit { subject, max, unit, arguments }
 }
 
 /// The default of Kafka's `socket.request.max.bytes`.
-pub const RECORD_SIZE: Limit = limit("the size of a record", 100 << 20, Unit::Bytes, &["produce --size"]);
-pub const RECORD_COUNT: Limit = limit("the number of records", 1_000_000_000_000, Unit::Count, &["produce --count"]);
+pub const RECORD_SIZE: Limit =
+    limit("the size of a record", 100 << 20, Unit::Bytes, &["produce --size"]);
+pub const RECORD_COUNT: Limit =
+    limit("the number of records", 1_000_000_000_000, Unit::Count, &["produce --count"]);
 pub const RECORD_RATE: Limit = limit(
     "a rate of records",
     100_000_000,
     Unit::RecordsPerSecond,
     &["produce --rate", "consume --rate", "consume slow N/s"],
 );
-pub const PRODUCED_BYTES: Limit = limit("the data of one `produce` without `--rate`", 32 << 30, Unit::Bytes, &[]);
+pub const PRODUCED_BYTES: Limit =
+    limit("the data of one `produce` without `--rate`", 32 << 30, Unit::Bytes, &[]);
 /// Its producer holds all records in memory.
-pub const TRANSACTION_BYTES: Limit = limit("the data of `produce --open-transaction`", 256 << 20, Unit::Bytes, &[]);
-pub const REPLY_BYTES: Limit = limit("the data in the reply to `consume`", 256 << 20, Unit::Bytes, &[]);
+pub const TRANSACTION_BYTES: Limit =
+    limit("the data of `produce --open-transaction`", 256 << 20, Unit::Bytes, &[]);
+pub const REPLY_BYTES: Limit =
+    limit("the data in the reply to `consume`", 256 << 20, Unit::Bytes, &[]);
 /// A reader ends at the end of its topic, so any number is harmless.
 pub const RECORDS_TO_READ: Limit = limit(
     "the number of records to read",
@@ -98,8 +108,12 @@ pub const PARTITIONS: Limit = limit(
     Unit::Count,
     &["topic create --partitions", "topic alter --partitions"],
 );
-pub const REPLICAS: Limit =
-    limit("a replication factor", 999, Unit::Count, &["topic create --replicas", "topic replicate N"]);
+pub const REPLICAS: Limit = limit(
+    "a replication factor",
+    999,
+    Unit::Count,
+    &["topic create --replicas", "topic replicate N"],
+);
 pub const DELAY: Limit = limit(
     "a delay",
     365 * DAY_S,
@@ -110,7 +124,14 @@ pub const DURATION: Limit = limit(
     "a duration",
     3_650 * DAY_S,
     Unit::Seconds,
-    &["wait --within", "produce --within", "chaos --for", "fail --for", "rewind DURATION", "rewind --to"],
+    &[
+        "wait --within",
+        "produce --within",
+        "chaos --for",
+        "fail --for",
+        "rewind DURATION",
+        "rewind --to",
+    ],
 );
 /// Kafka's protocol has 31 bits of milliseconds for these.
 pub const CLIENT_TIMEOUT: Limit = limit(
@@ -119,12 +140,15 @@ pub const CLIENT_TIMEOUT: Limit = limit(
     Unit::Seconds,
     &["consume --session-timeout", "produce --transaction-timeout"],
 );
-pub const CLOCK_SKEW: Limit = limit("the skew of a clock", 36_525 * DAY_S, Unit::Seconds, &["clock skew SKEW"]);
+pub const CLOCK_SKEW: Limit =
+    limit("the skew of a clock", 36_525 * DAY_S, Unit::Seconds, &["clock skew SKEW"]);
 pub const STEPS: Limit = limit("the number of steps", 10_000_000, Unit::Count, &["step N"]);
 /// The simulator computes every heartbeat of that time.
-pub const SIMULATED_TIME: Limit = limit("the simulated time of one command", DAY_S, Unit::Seconds, &["run UNTIL"]);
+pub const SIMULATED_TIME: Limit =
+    limit("the simulated time of one command", DAY_S, Unit::Seconds, &["run UNTIL"]);
 /// Its disks are in memory.
-pub const SIMULATED_BYTES: Limit = limit("the data in a simulated cluster", 1 << 30, Unit::Bytes, &[]);
+pub const SIMULATED_BYTES: Limit =
+    limit("the data in a simulated cluster", 1 << 30, Unit::Bytes, &[]);
 
 /// All limits, in the order of the manual.
 pub const LIMITS: [Limit; 19] = [
@@ -198,7 +222,9 @@ impl Limit {
     }
 
     /// A parser of durations up to this limit.
-    pub fn duration_parser(self) -> impl Fn(&str) -> Result<Duration, String> + Clone + Send + Sync + 'static {
+    pub fn duration_parser(
+        self,
+    ) -> impl Fn(&str) -> Result<Duration, String> + Clone + Send + Sync + 'static {
         move |text| {
             let duration = parse_duration(text)?;
             self.check_duration(duration).map(|()| duration)
@@ -206,7 +232,9 @@ impl Limit {
     }
 
     /// A parser of sizes up to this limit.
-    pub(crate) fn size_parser(self) -> impl Fn(&str) -> Result<ByteSize, String> + Clone + Send + Sync + 'static {
+    pub(crate) fn size_parser(
+        self,
+    ) -> impl Fn(&str) -> Result<ByteSize, String> + Clone + Send + Sync + 'static {
         move |text| {
             let size: ByteSize = text.parse()?;
             self.check(size.0).map(|()| size)
@@ -235,8 +263,12 @@ impl ProduceRecordsCommandArgs {
         let options = &self.records;
         let expanded = |text: &String| text.len() + text.matches("%n").count() * NUMBER_DIGITS_MAX;
         let texts: usize = options.key.iter().chain(&options.value).map(expanded).sum();
-        let headers: usize = options.header.iter().map(|header| header.key.len() + header.value.len()).sum();
-        options.size.map_or(0, |size| size.0).saturating_add((texts + headers) as u64 + RECORD_OVERHEAD_BYTES)
+        let headers: usize =
+            options.header.iter().map(|header| header.key.len() + header.value.len()).sum();
+        options
+            .size
+            .map_or(0, |size| size.0)
+            .saturating_add((texts + headers) as u64 + RECORD_OVERHEAD_BYTES)
     }
 
     /// The bytes that the command writes before its reply. A load writes none by then.
@@ -314,7 +346,9 @@ mod tests {
     ];
 
     fn accepts(argument: &clap::Arg, value: &str) -> bool {
-        let alone = clap::Arg::new("value").allow_hyphen_values(true).value_parser(argument.get_value_parser().clone());
+        let alone = clap::Arg::new("value")
+            .allow_hyphen_values(true)
+            .value_parser(argument.get_value_parser().clone());
         clap::Command::new("probe").arg(alone).try_get_matches_from(["probe", value]).is_ok()
     }
 
@@ -322,9 +356,14 @@ mod tests {
     fn numeric_arguments() -> BTreeMap<String, clap::Arg> {
         let mut found = BTreeMap::new();
         visit_commands(&build_grammar(), "", &mut |name, verb| {
-            for argument in verb.get_arguments().filter(|argument| argument.get_long() != Some("broker")) {
+            for argument in
+                verb.get_arguments().filter(|argument| argument.get_long() != Some("broker"))
+            {
                 let takes_number = ["1", "1s", "1%"].iter().any(|value| accepts(argument, value));
-                if argument.get_action().takes_values() && takes_number && !accepts(argument, "word") {
+                if argument.get_action().takes_values()
+                    && takes_number
+                    && !accepts(argument, "word")
+                {
                     found.insert(format!("{name} {}", argument_name(argument)), argument.clone());
                 }
             }
@@ -337,10 +376,16 @@ mod tests {
         let mut arguments = numeric_arguments();
         for limit in LIMITS.iter().filter(|limit| **limit != SIMULATED_TIME) {
             for name in limit.arguments {
-                let argument = arguments.remove(*name).unwrap_or_else(|| panic!("the grammar has no `{name}`"));
+                let argument = arguments
+                    .remove(*name)
+                    .unwrap_or_else(|| panic!("the grammar has no `{name}`"));
                 assert!(accepts(&argument, &limit.max_argument()), "{name}");
                 for beyond in [limit.max + 1, u64::MAX] {
-                    assert!(!accepts(&argument, &limit.format(beyond)), "{name} {}", limit.format(beyond));
+                    assert!(
+                        !accepts(&argument, &limit.format(beyond)),
+                        "{name} {}",
+                        limit.format(beyond)
+                    );
                 }
             }
         }
@@ -365,11 +410,18 @@ mod tests {
     #[test]
     fn count_and_size_have_a_limit_together() {
         let check = |options: &str| match parse_line(&format!("produce orders {options}")) {
-            Ok(Command::Produce(ProduceOrStopCommand::Records(produce))) => produce.check_limits().is_ok(),
+            Ok(Command::Produce(ProduceOrStopCommand::Records(produce))) => {
+                produce.check_limits().is_ok()
+            }
             other => panic!("{other:?}"),
         };
-        assert!(check("--count 10000000 --size 1KiB") && check("--count 100000 --size 900KiB --rate 1/s"));
-        assert!(!check("--count 100000 --size 900KiB") && !check("--count 1000000000000 --size 100MiB"));
+        assert!(
+            check("--count 10000000 --size 1KiB")
+                && check("--count 100000 --size 900KiB --rate 1/s")
+        );
+        assert!(
+            !check("--count 100000 --size 900KiB") && !check("--count 1000000000000 --size 100MiB")
+        );
         assert!(!check("--count 10000000 --open-transaction shop"));
     }
 }

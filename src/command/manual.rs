@@ -17,10 +17,23 @@ pub struct ManualSection {
 pub const SECTIONS: &[ManualSection] = &[
     ManualSection {
         title: "Brokers",
-        commands: &["stop", "kill", "powerloss", "wipe", "suspend", "resume", "start", "restart", "broker"],
+        commands: &[
+            "stop",
+            "kill",
+            "powerloss",
+            "wipe",
+            "suspend",
+            "resume",
+            "start",
+            "restart",
+            "broker",
+        ],
     },
     ManualSection { title: "Network", commands: &["link", "drop", "message"] },
-    ManualSection { title: "Clients", commands: &["fail", "disconnect", "rebalance", "evict", "requests"] },
+    ManualSection {
+        title: "Clients",
+        commands: &["fail", "disconnect", "rebalance", "evict", "requests"],
+    },
     ManualSection { title: "Disks and clocks", commands: &["disk", "clock"] },
     ManualSection { title: "All faults", commands: &["chaos", "heal", "undo"] },
     ManualSection {
@@ -28,7 +41,10 @@ pub const SECTIONS: &[ManualSection] = &[
         commands: &["pause", "run", "speed", "step", "rewind", "branch", "url", "break", "plant"],
     },
     ManualSection { title: "Topics and settings", commands: &["topic", "config"] },
-    ManualSection { title: "Leaders and replicas", commands: &["spread", "drain", "reassign", "elect", "quorum"] },
+    ManualSection {
+        title: "Leaders and replicas",
+        commands: &["spread", "drain", "reassign", "elect", "quorum"],
+    },
     ManualSection { title: "Groups and transactions", commands: &["group", "transaction"] },
     ManualSection { title: "Access", commands: &["acl", "user", "quota", "cert"] },
     ManualSection { title: "Records and loads", commands: &["produce", "consume", "demo"] },
@@ -58,24 +74,39 @@ pub const SECTIONS: &[ManualSection] = &[
 
 /// Each kind of condition, as an example, and what it compares.
 pub const CONDITIONS: &[(&str, &str)] = &[
-    ("leader orders-0 = 2", "the leader of a partition: one broker, by its id or its role, or none"),
+    (
+        "leader orders-0 = 2",
+        "the leader of a partition: one broker, by its id or its role, or none",
+    ),
     ("isr orders-0 = 1,2,3", "the in-sync replicas, in any order"),
-    ("elr orders-0 = 2", "the eligible leader replicas: not in sync, but with every committed record"),
+    (
+        "elr orders-0 = 2",
+        "the eligible leader replicas: not in sync, but with every committed record",
+    ),
     ("replicas orders-0 = 1,2,3", "the assigned replicas, the preferred leader first"),
     ("epoch orders-0 >= 3", "the leader epoch"),
     ("high-watermark orders-0 = 12", "the high watermark; with `on 2` that of broker 2"),
     ("log-end orders-0 on 2 = 12", "the log end offset"),
     ("log-start orders-0 = 0", "the log start offset"),
-    ("min-isr orders-0 >= 2", "the replicas that a write with `acks=all` needs; unknown on an attached cluster"),
+    (
+        "min-isr orders-0 >= 2",
+        "the replicas that a write with `acks=all` needs; unknown on an attached cluster",
+    ),
     ("lag billing < 10", "the lag of a consumer group, over all partitions"),
-    ("expired billing = 0", "the records that retention has deleted before the group committed them"),
+    (
+        "expired billing = 0",
+        "the records that retention has deleted before the group committed them",
+    ),
     (
         "reprocessed billing > 0",
         "the records that this program's own consumers of the group have processed again; real brokers count them after a `produce --rate`",
     ),
     ("members billing = 2", "the members of a consumer group"),
     ("state billing = stable", "the state of a consumer group: stable, rebalancing or empty"),
-    ("generation billing > 1", "the generation of a consumer group; its epoch with the consumer protocol"),
+    (
+        "generation billing > 1",
+        "the generation of a consumer group; its epoch with the consumer protocol",
+    ),
     ("committed billing orders-0 >= 5", "the committed offset of a consumer group"),
     ("available queue = 0", "the records that a share group can deliver"),
     ("acquired queue > 0", "the records that members of a share group have acquired"),
@@ -84,9 +115,15 @@ pub const CONDITIONS: &[(&str, &str)] = &[
         "the records that a share group has acknowledged, since the leader of their partition leads",
     ),
     ("archived queue = 1", "the records that a share group has archived, since then"),
-    ("reads orders = billing,shipping", "the applications that read a topic: exactly these, or none"),
+    (
+        "reads orders = billing,shipping",
+        "the applications that read a topic: exactly these, or none",
+    ),
     ("writes orders = shop", "the applications that write to a topic"),
-    ("requests billing Produce > 5", "the requests of an API from a client id; * at its end stands for any text"),
+    (
+        "requests billing Produce > 5",
+        "the requests of an API from a client id; * at its end stands for any text",
+    ),
     ("controller != none", "the active controller: a broker or none"),
     ("alive >= 2", "brokers that run and are not fenced"),
     ("under-replicated = 0", "partitions with replicas that are not in sync"),
@@ -96,11 +133,17 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("acked > 100", "acknowledged records of this program's own producers"),
     ("readable > 100", "those of them that consumers can read"),
     ("duplicated = 0", "those of them that can be read more than once"),
-    ("reordered = 0", "those of them that were read out of order, as after a retry with `produce --max-in-flight`"),
+    (
+        "reordered = 0",
+        "those of them that were read out of order, as after a retry with `produce --max-in-flight`",
+    ),
     ("lost = 0", "acknowledged records of all producers that are lost"),
     ("lost-acks-1 > 0", "lost records of this program's own producers with `acks=1`"),
     ("lost-acks-all = 0", "the same with `acks=all`"),
-    ("lost-acks-0 > 0", "records that they have sent with `acks=0`, and that no consumer can read so far"),
+    (
+        "lost-acks-0 > 0",
+        "records that they have sent with `acks=0`, and that no consumer can read so far",
+    ),
 ];
 
 /// The conditions as a list for `--help`.
@@ -130,21 +173,31 @@ mod tests {
                 .collect()
         };
         let mut commands: Vec<String> = of(&build_grammar());
-        let mut grouped: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
+        let mut grouped: Vec<&str> =
+            SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
         commands.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(commands, grouped);
         let last = SECTIONS.last().expect("there are some");
-        assert!(last.commands.iter().all(|name| Command::is_console_verb(name)), "the last group is the console's");
+        assert!(
+            last.commands.iter().all(|name| Command::is_console_verb(name)),
+            "the last group is the console's"
+        );
     }
 
     #[test]
     fn each_condition_parses_and_each_subject_has_one() {
         for (example, _) in CONDITIONS {
-            assert_eq!(example.parse::<ClusterPredicate>().map(|parsed| parsed.to_string()).as_deref(), Ok(*example));
+            assert_eq!(
+                example.parse::<ClusterPredicate>().map(|parsed| parsed.to_string()).as_deref(),
+                Ok(*example)
+            );
         }
         for subject in SUBJECTS {
-            assert!(CONDITIONS.iter().any(|(example, _)| example.split(' ').next() == Some(subject)), "{subject}");
+            assert!(
+                CONDITIONS.iter().any(|(example, _)| example.split(' ').next() == Some(subject)),
+                "{subject}"
+            );
         }
     }
 }

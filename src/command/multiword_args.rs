@@ -10,8 +10,8 @@ use super::broker_selector::BrokerSelector;
 use super::limits;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
-    ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection, LoadControlAction,
-    ProduceOrStopCommand, ProduceRecordsCommandArgs, RunCommandDuration,
+    ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection,
+    LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, RunCommandDuration,
 };
 use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg};
 use clap::error::ErrorKind;
@@ -27,7 +27,9 @@ macro_rules! impl_multiword_arg {
     ($type:ty, $id:literal, $name:literal, $help:literal, $required:literal) => {
         impl Args for $type {
             fn augment_args(command: Command) -> Command {
-                command.arg(Arg::new($id).value_name($name).help($help).required($required).num_args(1..))
+                command.arg(
+                    Arg::new($id).value_name($name).help($help).required($required).num_args(1..),
+                )
             }
             fn augment_args_for_update(command: Command) -> Command {
                 Self::augment_args(command)
@@ -35,9 +37,16 @@ macro_rules! impl_multiword_arg {
         }
         impl FromArgMatches for $type {
             fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-                let words: Vec<&str> =
-                    matches.get_many::<String>($id).into_iter().flatten().map(String::as_str).collect();
-                words.join(" ").parse().map_err(|reason: String| Error::raw(ErrorKind::ValueValidation, reason + "\n"))
+                let words: Vec<&str> = matches
+                    .get_many::<String>($id)
+                    .into_iter()
+                    .flatten()
+                    .map(String::as_str)
+                    .collect();
+                words
+                    .join(" ")
+                    .parse()
+                    .map_err(|reason: String| Error::raw(ErrorKind::ValueValidation, reason + "\n"))
             }
             fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
                 *self = Self::from_arg_matches(matches)?;
@@ -66,7 +75,12 @@ impl_multiword_arg!(
     "CONDITION",
     "leader orders-0 = 2, isr orders-0 = 1,2,3, lost = 0, controller != none; in a shell with quotes: 'lag billing < 10'"
 );
-impl_multiword_arg!(ApiMessageSelector, "traffic", "MESSAGE", "response of Produce, request of AlterPartition");
+impl_multiword_arg!(
+    ApiMessageSelector,
+    "traffic",
+    "MESSAGE",
+    "response of Produce, request of AlterPartition"
+);
 impl_multiword_arg!(
     ConfigResourceArg,
     "entity",
@@ -178,14 +192,16 @@ impl fmt::Display for ConfigResourceArg {
 // Both arguments let a dash pass, or `clock skew 2 -500ms` would be taken for a flag.
 impl Args for ClockSkewArgs {
     fn augment_args(command: Command) -> Command {
-        BrokerSelector::augment_args(command).mut_arg("who", |who| who.allow_hyphen_values(true)).arg(
-            Arg::new("skew")
-                .value_name("SKEW")
-                .help("By how much: +5s, -500ms")
-                .required(true)
-                .allow_hyphen_values(true)
-                .value_parser(SkewMillis::from_str),
-        )
+        BrokerSelector::augment_args(command)
+            .mut_arg("who", |who| who.allow_hyphen_values(true))
+            .arg(
+                Arg::new("skew")
+                    .value_name("SKEW")
+                    .help("By how much: +5s, -500ms")
+                    .required(true)
+                    .allow_hyphen_values(true)
+                    .value_parser(SkewMillis::from_str),
+            )
     }
     fn augment_args_for_update(command: Command) -> Command {
         ClockSkewArgs::augment_args(command)
@@ -195,7 +211,8 @@ impl Args for ClockSkewArgs {
 impl FromArgMatches for ClockSkewArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ClockSkewArgs, Error> {
         let skew = matches.get_one::<SkewMillis>("skew").copied();
-        let skew = skew.ok_or_else(|| Error::raw(ErrorKind::MissingRequiredArgument, "by how much?\n"))?;
+        let skew =
+            skew.ok_or_else(|| Error::raw(ErrorKind::MissingRequiredArgument, "by how much?\n"))?;
         Ok(ClockSkewArgs { brokers: BrokerSelector::from_arg_matches(matches)?, skew })
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
@@ -218,9 +235,13 @@ impl Args for ProduceOrStopCommand {
     fn augment_args(command: Command) -> Command {
         let mut command = ProduceRecordsCommandArgs::augment_args(command);
         for (name, help) in LoadControlAction::ALL.map(LoadControlAction::option) {
-            let options = command.get_arguments().filter(|arg| !arg.is_positional() && !arg.is_global_set());
+            let options =
+                command.get_arguments().filter(|arg| !arg.is_positional() && !arg.is_global_set());
             let others: Vec<_> = options.map(|arg| arg.get_id().clone()).collect();
-            let flag = Arg::new(name).long(name).action(clap::ArgAction::SetTrue).conflicts_with_all(others);
+            let flag = Arg::new(name)
+                .long(name)
+                .action(clap::ArgAction::SetTrue)
+                .conflicts_with_all(others);
             command = command.arg(flag.help(help).help_heading("A load that runs"));
         }
 
@@ -237,10 +258,15 @@ impl FromArgMatches for ProduceOrStopCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceOrStopCommand, Error> {
         if matches.subcommand_name().is_none() {
             let produce = ProduceRecordsCommandArgs::from_arg_matches(matches)?;
-            return Ok(match LoadControlAction::ALL.into_iter().find(|action| matches.get_flag(action.option().0)) {
-                Some(action) => ProduceOrStopCommand::Control { name: produce.topic, action },
-                None => ProduceOrStopCommand::Records(produce),
-            });
+            return Ok(
+                match LoadControlAction::ALL
+                    .into_iter()
+                    .find(|action| matches.get_flag(action.option().0))
+                {
+                    Some(action) => ProduceOrStopCommand::Control { name: produce.topic, action },
+                    None => ProduceOrStopCommand::Records(produce),
+                },
+            );
         }
         let ProduceSubcommand::Stop { name } = ProduceSubcommand::from_arg_matches(matches)?;
         Ok(ProduceOrStopCommand::Stop { name })

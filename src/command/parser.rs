@@ -62,9 +62,11 @@ pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
     // Built once: that takes a hundred times as long as to parse a line.
     static GRAMMAR: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(build_grammar()));
     let grammar = &mut *GRAMMAR.lock().unwrap_or_else(PoisonError::into_inner);
-    let matches = grammar.try_get_matches_from_mut(words).map_err(|error| from_clap_error(error, words, grammar))?;
-    let mut command =
-        Command::from_arg_matches(&matches).map_err(|error| from_clap_error(error.format(grammar), words, grammar))?;
+    let matches = grammar
+        .try_get_matches_from_mut(words)
+        .map_err(|error| from_clap_error(error, words, grammar))?;
+    let mut command = Command::from_arg_matches(&matches)
+        .map_err(|error| from_clap_error(error.format(grammar), words, grammar))?;
     command.split_setting_lists();
     Ok(command)
 }
@@ -76,9 +78,10 @@ pub fn redact_line(line: &str) -> String {
         let secret = ["password=", "jaas.config=", "keystore.key=", "secret="]
             .iter()
             .filter_map(|name| line.find(name).map(|at| at + name.len()));
-        return secret
-            .min()
-            .map_or_else(|| line.to_owned(), |end| format!("{}{}", &line[..end], secrets::HIDDEN_VALUE));
+        return secret.min().map_or_else(
+            || line.to_owned(),
+            |end| format!("{}{}", &line[..end], secrets::HIDDEN_VALUE),
+        );
     };
     let hidden = command.clone().redacted();
     if hidden == command { line.to_owned() } else { hidden.to_string() }
@@ -92,9 +95,15 @@ impl FromStr for Command {
 }
 
 /// Turns clap's error into ours.
-fn from_clap_error(error: clap::Error, words: &[String], grammar: &clap::Command) -> CommandParseError {
+fn from_clap_error(
+    error: clap::Error,
+    words: &[String],
+    grammar: &clap::Command,
+) -> CommandParseError {
     match error.kind() {
-        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+        ErrorKind::DisplayHelp
+        | ErrorKind::DisplayVersion
+        | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             CommandParseError::Help(error.render().to_string().trim_end().to_owned())
         }
         ErrorKind::InvalidSubcommand => {
@@ -102,15 +111,23 @@ fn from_clap_error(error: clap::Error, words: &[String], grammar: &clap::Command
                 Some(ContextValue::String(verb)) => verb.clone(),
                 _ => words[0].clone(),
             };
-            let noun: Vec<&str> = words.iter().map(String::as_str).take_while(|word| *word != typed).collect();
+            let noun: Vec<&str> =
+                words.iter().map(String::as_str).take_while(|word| *word != typed).collect();
             let verb = noun.iter().copied().chain([typed.as_str()]).collect::<Vec<_>>().join(" ");
             let next = words.get(noun.len() + 1).map(String::as_str);
-            CommandParseError::UnknownCommand { nearest: nearest_command(&verb, next, grammar), verb }
+            CommandParseError::UnknownCommand {
+                nearest: nearest_command(&verb, next, grammar),
+                verb,
+            }
         }
         _ => {
             let text = error.render().to_string();
-            let reason = text.split("\n\n").next().unwrap_or(&text).trim().trim_start_matches("error: ");
-            let usage = text.lines().find_map(|line| line.trim().strip_prefix("Usage: ")).unwrap_or_default();
+            let reason =
+                text.split("\n\n").next().unwrap_or(&text).trim().trim_start_matches("error: ");
+            let usage = text
+                .lines()
+                .find_map(|line| line.trim().strip_prefix("Usage: "))
+                .unwrap_or_default();
             CommandParseError::Usage { reason: join_lines(reason), usage: usage.trim().to_owned() }
         }
     }
@@ -142,7 +159,9 @@ fn unknown_command_hint(verb: &str, nearest: &str) -> String {
         return format!("did you mean `{nearest}`?");
     }
     let noun = verb.split_once(' ').map_or("", |(noun, _)| noun);
-    let Some(found) = COMMAND_TREE.find_subcommand(noun) else { return "`help` lists them".to_owned() };
+    let Some(found) = COMMAND_TREE.find_subcommand(noun) else {
+        return "`help` lists them".to_owned();
+    };
     let verbs = found.get_subcommands().map(clap::Command::get_name).filter(|verb| *verb != "help");
     format!("`{noun}` has {}", verbs.collect::<Vec<_>>().join(", "))
 }
@@ -152,7 +171,10 @@ fn unknown_command_hint(verb: &str, nearest: &str) -> String {
 fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> String {
     let typed_last = typed.rsplit(' ').next().unwrap_or(typed);
     let with_next = next.map(|next| format!("{typed} {next}"));
-    let noun = typed.split_once(' ').and_then(|(noun, _)| grammar.find_subcommand(noun)).map(clap::Command::get_name);
+    let noun = typed
+        .split_once(' ')
+        .and_then(|(noun, _)| grammar.find_subcommand(noun))
+        .map(clap::Command::get_name);
     let mut names = command_names(grammar);
     names.retain(|name| noun.is_none_or(|noun| name.split(' ').next() == Some(noun)));
     let is_meant = |name: &&String| {
@@ -164,7 +186,8 @@ fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> 
     }
     let distance = |name: &String| {
         let last = name.rsplit(' ').next().unwrap_or(name);
-        let longer = with_next.as_ref().and_then(|longer| typo_count(longer, name)).map(|wrong| 2 * wrong);
+        let longer =
+            with_next.as_ref().and_then(|longer| typo_count(longer, name)).map(|wrong| 2 * wrong);
         // A near miss of the whole name wins over an equally near one of its last word.
         [
             typo_count(typed, name).map(|wrong| 2 * wrong),
@@ -177,6 +200,7 @@ fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> 
     };
     // Of the nouns that have a verb, `topic` is the most likely.
     let candidates = names.iter().filter_map(|name| Some((distance(name)?, name)));
-    let nearest = candidates.min_by_key(|(distance, name)| (*distance, !name.starts_with("topic ")));
+    let nearest =
+        candidates.min_by_key(|(distance, name)| (*distance, !name.starts_with("topic ")));
     nearest.map_or_else(String::new, |(_, name)| name.clone())
 }

@@ -26,7 +26,12 @@ pub struct ShowPipelineRecordsArgs {
 
 impl Default for ShowPipelineRecordsArgs {
     fn default() -> ShowPipelineRecordsArgs {
-        ShowPipelineRecordsArgs { records: false, reads: Vec::new(), writes: Vec::new(), max: DEFAULT_MAX }
+        ShowPipelineRecordsArgs {
+            records: false,
+            reads: Vec::new(),
+            writes: Vec::new(),
+            max: DEFAULT_MAX,
+        }
     }
 }
 
@@ -35,7 +40,10 @@ impl ShowPipelineRecordsArgs {
         if !self.records {
             return line;
         }
-        let line = self.reads.iter().fold(line.flag_if("--records", true), |line, topic| line.flag("--reads", topic));
+        let line = self
+            .reads
+            .iter()
+            .fold(line.flag_if("--records", true), |line, topic| line.flag("--reads", topic));
         let line = self.writes.iter().fold(line, |line, topic| line.flag("--writes", topic));
         line.optional_flag("--max", Some(self.max).filter(|max| *max != DEFAULT_MAX))
     }

@@ -30,15 +30,19 @@ impl Racks {
 }
 
 /// The brokers of each rack, as text and as JSON; `None` if no broker has one.
-pub fn describe_racks<'a>(brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>) -> Option<(String, Value)> {
+pub fn describe_racks<'a>(
+    brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>,
+) -> Option<(String, Value)> {
     let mut racks: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let mut data = serde_json::Map::new();
     for (broker, rack) in brokers.filter_map(|(broker, rack)| Some((broker, rack?))) {
         racks.entry(rack).or_default().push(broker.to_string());
         data.insert(broker.to_string(), Value::from(rack));
     }
-    let lines: Vec<String> = racks.iter().map(|(rack, ids)| format!("{rack}: {}", ids.join(", "))).collect();
-    (!lines.is_empty()).then(|| (format!("racks with their brokers: {}", lines.join("; ")), Value::Object(data)))
+    let lines: Vec<String> =
+        racks.iter().map(|(rack, ids)| format!("{rack}: {}", ids.join(", "))).collect();
+    (!lines.is_empty())
+        .then(|| (format!("racks with their brokers: {}", lines.join("; ")), Value::Object(data)))
 }
 
 impl FromStr for Racks {
@@ -48,7 +52,9 @@ impl FromStr for Racks {
         let names: Vec<String> = text.split(',').map(|name| name.trim().to_owned()).collect();
         match names.as_slice() {
             [none] if none.is_empty() => Ok(Racks::default()),
-            names if names.iter().any(String::is_empty) => Err("write names with commas between, as a,b,c".to_owned()),
+            names if names.iter().any(String::is_empty) => {
+                Err("write names with commas between, as a,b,c".to_owned())
+            }
             _ => Ok(Racks(names)),
         }
     }
@@ -67,11 +73,15 @@ mod tests {
     #[test]
     fn racks_are_assigned_round_robin_and_a_new_broker_gets_the_least_used() {
         let racks: Racks = "a, b,c".parse().expect("racks");
-        let given: Vec<Option<&String>> = (0..5).map(|index| racks.rack_for_broker_index(index)).collect();
+        let given: Vec<Option<&String>> =
+            (0..5).map(|index| racks.rack_for_broker_index(index)).collect();
         assert_eq!(given.iter().flatten().map(|rack| rack.as_str()).collect::<String>(), "abcab");
         assert_eq!(Racks::least_used(given).as_deref(), Some("c"));
         assert_eq!(Racks::least_used([None, None]), None);
         assert_eq!(("".parse(), "a,,b".parse::<Racks>().is_err()), (Ok(Racks::default()), true));
-        assert_eq!((Racks::default().rack_for_broker_index(1), racks.to_string().as_str()), (None, "a,b,c"));
+        assert_eq!(
+            (Racks::default().rack_for_broker_index(1), racks.to_string().as_str()),
+            (None, "a,b,c")
+        );
     }
 }

@@ -88,7 +88,11 @@ impl DisplayRecord {
         self.original.as_deref().cloned().unwrap_or_else(|| RawRecordFields {
             key: self.key.as_ref().map(bytes),
             value: self.value.as_ref().map(bytes),
-            headers: self.headers.iter().map(|(name, value)| (name.clone(), Some(bytes(value)))).collect(),
+            headers: self
+                .headers
+                .iter()
+                .map(|(name, value)| (name.clone(), Some(bytes(value))))
+                .collect(),
         })
     }
 }
@@ -110,7 +114,8 @@ pub fn decode_byte_escapes(text: &str) -> Vec<u8> {
     let mut parts = text.split(r"\x");
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
     for part in parts {
-        let digits = part.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let digits =
+            part.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
         match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
             Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
             None => bytes.extend(br"\x".iter().copied().chain(part.bytes())),

@@ -101,7 +101,9 @@ impl Reply {
                     }
                 }
             }
-            Reply::Failed { reason, .. } => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
+            Reply::Failed { reason, .. } => {
+                ConsoleCommandOutcome::Failed { reason, hint: String::new() }
+            }
         }
     }
 

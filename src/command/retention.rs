@@ -20,14 +20,18 @@ impl Retention {
     /// Reads the settings of a topic by their names; `None` if one is unknown or invalid.
     pub fn from_settings<'a>(value_of: impl Fn(&str) -> Option<&'a str>) -> Option<Retention> {
         // A negative value means no limit.
-        let limit = |name| Some(u64::try_from(value_of(name)?.trim().parse::<i64>().ok()?).unwrap_or(u64::MAX));
+        let limit = |name| {
+            Some(u64::try_from(value_of(name)?.trim().parse::<i64>().ok()?).unwrap_or(u64::MAX))
+        };
         let policies: Vec<&str> = value_of("cleanup.policy")?.split(',').map(str::trim).collect();
-        policies.iter().all(|policy| matches!(*policy, "delete" | "compact" | "")).then_some(Retention {
-            deletes: policies.contains(&"delete"),
-            compacts: policies.contains(&"compact"),
-            max_age_ms: limit("retention.ms")?,
-            max_bytes: limit("retention.bytes")?,
-        })
+        policies.iter().all(|policy| matches!(*policy, "delete" | "compact" | "")).then_some(
+            Retention {
+                deletes: policies.contains(&"delete"),
+                compacts: policies.contains(&"compact"),
+                max_age_ms: limit("retention.ms")?,
+                max_bytes: limit("retention.bytes")?,
+            },
+        )
     }
 
     /// Whether these settings add a cleanup policy, or lower a limit that applies.

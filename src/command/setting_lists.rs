@@ -72,7 +72,8 @@ fn find_next_setting<'a>(key: &str, text: &'a str) -> Option<NextSetting<'a>> {
 
 /// Removes the brackets around a list. Those of an IPv6 address or a password stay.
 fn without_brackets(key: &str, value: &str) -> KeyValueArg {
-    let is_list = value.contains(',') || find_definition(key).is_some_and(|def| def.kind == ConfigType::List);
+    let is_list =
+        value.contains(',') || find_definition(key).is_some_and(|def| def.kind == ConfigType::List);
     let inner = value.strip_prefix('[').and_then(|value| value.strip_suffix(']'));
     let value = inner.filter(|_| is_list && !is_free_text(key)).unwrap_or(value);
     KeyValueArg { key: key.to_owned(), value: value.to_owned() }
@@ -83,7 +84,8 @@ fn is_free_text(key: &str) -> bool {
 }
 
 fn looks_like_name(text: &str) -> bool {
-    text.contains('.') && text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-' | b'_'))
+    text.contains('.')
+        && text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-' | b'_'))
 }
 
 /// The definition of a setting of any kind of resource.
@@ -132,14 +134,24 @@ mod tests {
                 "cleanup.policy=[compact,delete], preallocate=true",
                 &["cleanup.policy=compact,delete", "preallocate=true"],
             ),
-            ("cleanup.policy=compact,delete,retention.mss=1", &["cleanup.policy=compact,delete", "retention.mss=1"]),
+            (
+                "cleanup.policy=compact,delete,retention.mss=1",
+                &["cleanup.policy=compact,delete", "retention.mss=1"],
+            ),
             ("cleanup.policy=[compact]", &["cleanup.policy=compact"]),
             ("a.b=[x,segment.ms=2]", &["a.b=x,segment.ms=2"]),
-            ("match=client_id=a,client_software_name=b", &["match=client_id=a,client_software_name=b"]),
+            (
+                "match=client_id=a,client_software_name=b",
+                &["match=client_id=a,client_software_name=b"],
+            ),
             ("ssl.key.password=[a,b.c=d]", &["ssl.key.password=[a,b.c=d]"]),
-            ("ssl.key.password=a,ssl.keystore.password=b", &["ssl.key.password=a", "ssl.keystore.password=b"]),
+            (
+                "ssl.key.password=a,ssl.keystore.password=b",
+                &["ssl.key.password=a", "ssl.keystore.password=b"],
+            ),
         ] {
-            let command = parse_line(&format!("config alter brokers --add-config '{argument}'")).expect(argument);
+            let command = parse_line(&format!("config alter brokers --add-config '{argument}'"))
+                .expect(argument);
             let (_, settings, _) = command.config_changes().expect("a change");
             assert_eq!(settings.iter().map(ToString::to_string).collect::<Vec<_>>(), expected);
             assert_eq!(parse_line(&command.to_string()).as_ref(), Ok(&command));
@@ -151,7 +163,10 @@ mod tests {
         for (list, repeated) in [
             ("topic create t --set a.b=1,c.d=2", "topic create t --set a.b=1 --set c.d=2"),
             ("topic alter t --set a.b=1,c.d=2", "topic alter t --set a.b=1 --set c.d=2"),
-            ("config alter topic t --delete-config a,b", "config alter topic t --delete a --delete b"),
+            (
+                "config alter topic t --delete-config a,b",
+                "config alter topic t --delete a --delete b",
+            ),
             ("quota set --user u a=1,b=2", "quota set --user u a=1 b=2"),
             ("quota remove --user u a,b", "quota remove --user u a b"),
         ] {

@@ -8,8 +8,8 @@
 use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::values::{
-    ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, PartitionArg, Percentage,
-    RecordRate, ReplicaAssignmentArg, ResetPosition, SkewMillis,
+    ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, PartitionArg,
+    Percentage, RecordRate, ReplicaAssignmentArg, ResetPosition, SkewMillis,
 };
 use crate::record_filter::{self, RecordFilter};
 use crate::records::{NULL_ESCAPE, RawRecordFields, encode_byte_escapes};
@@ -550,7 +550,10 @@ pub enum OnOff {
 
 /// `produce TOPIC …` or `produce stop`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "`Records` is the usual variant, and a box would only add an allocation")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "`Records` is the usual variant, and a box would only add an allocation"
+)]
 pub enum ProduceOrStopCommand {
     /// Write records.
     Records(ProduceRecordsCommandArgs),
@@ -584,7 +587,9 @@ impl LoadControlAction {
     /// The name of its option, and the help text.
     pub(crate) fn option(self) -> (&'static str, &'static str) {
         match self {
-            LoadControlAction::Pause => ("pause", "Pause the load with this name: it sends no new records"),
+            LoadControlAction::Pause => {
+                ("pause", "Pause the load with this name: it sends no new records")
+            }
             LoadControlAction::Resume => ("resume", "Resume the paused load with this name"),
             LoadControlAction::Kill => {
                 ("kill", "End the load with this name without waiting for the records in flight")
@@ -622,11 +627,15 @@ impl ProduceRecordsCommandArgs {
     /// The options for the records of the console's produce form.
     pub fn from_form(draft: &ProduceFormInput) -> ProduceRecordsCommandArgs {
         let RawRecordFields { key, value, headers } = &draft.record;
-        let is_literal = |bytes: &Vec<u8>| std::str::from_utf8(bytes).is_ok_and(|text| !text.contains("%n"));
+        let is_literal =
+            |bytes: &Vec<u8>| std::str::from_utf8(bytes).is_ok_and(|text| !text.contains("%n"));
         let escapes = !key.iter().chain(value).all(is_literal)
-            || headers.iter().any(|(name, value)| name.contains('=') || !value.as_ref().is_some_and(is_literal));
-        let text =
-            |bytes: &[u8]| if escapes { encode_byte_escapes(bytes) } else { String::from_utf8_lossy(bytes).into() };
+            || headers
+                .iter()
+                .any(|(name, value)| name.contains('=') || !value.as_ref().is_some_and(is_literal));
+        let text = |bytes: &[u8]| {
+            if escapes { encode_byte_escapes(bytes) } else { String::from_utf8_lossy(bytes).into() }
+        };
         let header = |(name, value): &(String, Option<Vec<u8>>)| KeyValueArg {
             key: text(name.as_bytes()),
             value: value.as_deref().map_or_else(|| NULL_ESCAPE.to_owned(), text),
@@ -768,8 +777,13 @@ impl ConsumeOptions {
     /// If such an option is set, or the condition is invalid.
     pub fn validate(&self) -> Result<(), String> {
         self.parse_filter(0)?;
-        let GroupMembershipArgs { group: Some(group), reset, instance_id, protocol: GroupProtocolArg::Share, .. } =
-            &self.membership
+        let GroupMembershipArgs {
+            group: Some(group),
+            reset,
+            instance_id,
+            protocol: GroupProtocolArg::Share,
+            ..
+        } = &self.membership
         else {
             return Ok(());
         };

@@ -73,12 +73,16 @@ impl TimeArg {
     pub fn to_epoch_ms(self, now_ms: i64, zone: &LocalTimeZone) -> i64 {
         let today = zone.to_zoned(now_ms).date();
         let epoch_ms = match self {
-            TimeArg::Ago(ago) => now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)),
+            TimeArg::Ago(ago) => {
+                now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))
+            }
             TimeArg::Timestamp(epoch_ms) => epoch_ms,
             TimeArg::DateTime(local) => zone.to_epoch_ms(local),
             TimeArg::MonthAndDay { month, day, time } => {
                 let years = (today.year() - LEAP_YEAR_DISTANCE_MAX..=today.year()).rev();
-                let date = years.filter_map(|year| Date::new(year, month, day).ok()).find(|date| *date <= today);
+                let date = years
+                    .filter_map(|year| Date::new(year, month, day).ok())
+                    .find(|date| *date <= today);
                 zone.to_epoch_ms(date.unwrap_or(today).to_datetime(time))
             }
             TimeArg::TimeOfDay(time) => match zone.to_epoch_ms(today.to_datetime(time)) {
@@ -140,7 +144,8 @@ impl fmt::Display for TimeArg {
 /// If the text is no time.
 pub fn parse_time(text: &str, now_ms: i64, zone: &LocalTimeZone) -> Result<i64, String> {
     // The name differs in summer and in winter.
-    let names = [now_ms, now_ms.saturating_sub(HALF_YEAR_MS)].map(|epoch_ms| zone.abbreviation(epoch_ms));
+    let names =
+        [now_ms, now_ms.saturating_sub(HALF_YEAR_MS)].map(|epoch_ms| zone.abbreviation(epoch_ms));
     let (time, zone) = match text.trim().rsplit_once(' ') {
         Some((time, "UTC")) => (time, &LocalTimeZone::UTC),
         Some((time, name)) if names.iter().any(|known| known == name) => (time, zone),
@@ -158,7 +163,8 @@ fn parse_ago(text: &str) -> Option<TimeArg> {
         return Some(TimeArg::Ago(Duration::ZERO));
     }
 
-    let duration = text.strip_suffix(" ago").or_else(|| text.strip_prefix(['-', '−'])).unwrap_or(text);
+    let duration =
+        text.strip_suffix(" ago").or_else(|| text.strip_prefix(['-', '−'])).unwrap_or(text);
     parse_duration(duration).ok().map(TimeArg::Ago)
 }
 
@@ -166,7 +172,8 @@ fn parse_ago(text: &str) -> Option<TimeArg> {
 fn parse_date(text: &str) -> Option<TimeArg> {
     // `git log --date=iso` has a blank before the offset.
     if let Ok(timestamp) = text.replace(" +", "+").replace(" -", "-").parse::<Timestamp>() {
-        return (timestamp >= Timestamp::UNIX_EPOCH).then(|| TimeArg::Timestamp(timestamp.as_millisecond()));
+        return (timestamp >= Timestamp::UNIX_EPOCH)
+            .then(|| TimeArg::Timestamp(timestamp.as_millisecond()));
     }
     if let Ok(local) = text.parse::<DateTime>() {
         return (local.year() >= 1970).then_some(TimeArg::DateTime(local));
@@ -229,7 +236,19 @@ mod tests {
             assert_eq!(parse_time(text, now_ms, &berlin), Ok(epoch_ms(expected)), "{text}");
         }
 
-        for text in ["", "soon", "-5", "24:00", "1:60", "1:00:60", "1:", "13-01", "02-30", "1969-12-31", "9:00 JST"] {
+        for text in [
+            "",
+            "soon",
+            "-5",
+            "24:00",
+            "1:60",
+            "1:00:60",
+            "1:",
+            "13-01",
+            "02-30",
+            "1969-12-31",
+            "9:00 JST",
+        ] {
             assert!(parse_time(text, now_ms, &berlin).is_err(), "{text}");
         }
     }
@@ -244,9 +263,13 @@ mod tests {
 
     #[test]
     fn a_command_names_the_zone_only_if_it_has_assumed_one() {
-        let notice = |text: &str| text.parse::<TimeArg>().expect("a time").assumed_zone_notice(86_400_000);
+        let notice =
+            |text: &str| text.parse::<TimeArg>().expect("a time").assumed_zone_notice(86_400_000);
 
-        assert_eq!(notice("12:04").as_deref(), Some("The time has no zone, so it is read as 1970-01-01 12:04:00 UTC."));
+        assert_eq!(
+            notice("12:04").as_deref(),
+            Some("The time has no zone, so it is read as 1970-01-01 12:04:00 UTC.")
+        );
         assert_eq!([notice("5m"), notice("2026-01-31T12:00:00Z")], [None, None]);
     }
 }

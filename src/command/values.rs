@@ -35,7 +35,11 @@ impl FromStr for PartitionArg {
     fn from_str(text: &str) -> Result<PartitionArg, String> {
         let error = || format!("`{text}` is not a partition: write orders-0");
         let (topic, number) = text.rsplit_once('-').ok_or_else(error)?;
-        let partition = number.parse::<u32>().ok().and_then(|number| i32::try_from(number).ok()).ok_or_else(error)?;
+        let partition = number
+            .parse::<u32>()
+            .ok()
+            .and_then(|number| i32::try_from(number).ok())
+            .ok_or_else(error)?;
         if topic.is_empty() || topic.contains(char::is_whitespace) {
             return Err(error());
         }
@@ -69,7 +73,8 @@ pub fn join_ids(ids: &[BrokerId]) -> String {
 
 /// Reads a duration as people write it: `500ms`, `2s`, `1m30s`.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text).map_err(|_| format!("`{text}` is not a duration: write 500ms, 2s or 1m30s"))
+    humantime::parse_duration(text)
+        .map_err(|_| format!("`{text}` is not a duration: write 500ms, 2s or 1m30s"))
 }
 
 /// Writes a duration so that it is one word and is read back exactly.
@@ -84,7 +89,8 @@ pub fn parse_timestamp(text: &str) -> Option<i64> {
     // `git log --date=iso` has a blank there.
     let joined = text.replace(" +", "+").replace(" -", "-");
     let in_utc = |at: DateTime| Offset::UTC.to_timestamp(at);
-    let at = joined.parse::<Timestamp>().or_else(|_| text.parse::<DateTime>().and_then(in_utc)).ok()?;
+    let at =
+        joined.parse::<Timestamp>().or_else(|_| text.parse::<DateTime>().and_then(in_utc)).ok()?;
     Some(at.as_millisecond()).filter(|since| *since >= 0)
 }
 
@@ -114,7 +120,8 @@ pub(crate) const CLIENTS_KEYWORD: &str = "clients";
 
 /// One side of a link: brokers, or the clients of those on the other side.
 fn parse_link_side(text: &str) -> Result<Vec<BrokerId>, String> {
-    let end = |word: &str| if word == CLIENTS_KEYWORD { Ok(CLIENTS) } else { parse_broker_id(word) };
+    let end =
+        |word: &str| if word == CLIENTS_KEYWORD { Ok(CLIENTS) } else { parse_broker_id(word) };
     text.split(',').map(|word| end(word.trim())).collect()
 }
 
@@ -142,12 +149,18 @@ impl RackBrokersArg {
     ) -> Result<Vec<BrokerId>, String> {
         let rack = self.rack.as_str();
         let brokers = brokers.collect::<Vec<_>>();
-        let racks: std::collections::BTreeSet<&str> = brokers.iter().filter_map(|(_, rack)| *rack).collect();
+        let racks: std::collections::BTreeSet<&str> =
+            brokers.iter().filter_map(|(_, rack)| *rack).collect();
         if racks.is_empty() {
-            return Err("the brokers have no racks: start the cluster with --racks a,b,c".to_owned());
+            return Err(
+                "the brokers have no racks: start the cluster with --racks a,b,c".to_owned()
+            );
         }
         if !racks.contains(rack) {
-            return Err(format!("there is no rack {rack}: the racks are {}", Vec::from_iter(racks).join(", ")));
+            return Err(format!(
+                "there is no rack {rack}: the racks are {}",
+                Vec::from_iter(racks).join(", ")
+            ));
         }
         let selected = brokers.iter().filter(|(_, own)| (*own == Some(rack)) != self.is_outside);
         let ids: Vec<BrokerId> = selected.map(|(id, _)| *id).collect();
@@ -164,7 +177,9 @@ impl fmt::Display for RackBrokersArg {
 /// Parses a rack at the beginning of the words. Returns it with the other words.
 pub(crate) fn split_rack<'a>(words: &'a [&'a str]) -> Option<(RackBrokersArg, &'a [&'a str])> {
     match words {
-        ["rack", rack, rest @ ..] => Some((RackBrokersArg { rack: (*rack).to_owned(), is_outside: false }, rest)),
+        ["rack", rack, rest @ ..] => {
+            Some((RackBrokersArg { rack: (*rack).to_owned(), is_outside: false }, rest))
+        }
         ["outside", "rack", rack, rest @ ..] => {
             Some((RackBrokersArg { rack: (*rack).to_owned(), is_outside: true }, rest))
         }
@@ -228,7 +243,10 @@ impl FromStr for LinkSelector {
             (None, [to], _) => (parse_link_side(to)?, None),
             (None, [], Some(BrokerSelector::Rack(rack))) => (
                 Vec::new(),
-                Some(BrokerSelector::Rack(RackBrokersArg { is_outside: !rack.is_outside, ..rack.clone() })),
+                Some(BrokerSelector::Rack(RackBrokersArg {
+                    is_outside: !rack.is_outside,
+                    ..rack.clone()
+                })),
             ),
             (None, [], Some(_)) => (Vec::new(), Some(BrokerSelector::Nodes)),
             _ => return Err(invalid()),
@@ -261,7 +279,12 @@ impl fmt::Display for LinkSelector {
             Some(selector) => selector.to_string(),
             None => ends.iter().copied().map(format_link_end).collect::<Vec<_>>().join(","),
         };
-        write!(f, "{}{between}{}", side(&self.from, &self.selectors[0]), side(&self.to, &self.selectors[1]))
+        write!(
+            f,
+            "{}{between}{}",
+            side(&self.from, &self.selectors[0]),
+            side(&self.to, &self.selectors[1])
+        )
     }
 }
 
@@ -339,7 +362,8 @@ impl FromStr for RecordRate {
     fn from_str(text: &str) -> Result<RecordRate, String> {
         let error = || format!("`{text}` is not a rate: write 50/s, 30/m or 5/h");
         let (count, unit) = text.split_once('/').unwrap_or((text, "s"));
-        let count = count.trim().parse::<u32>().ok().filter(|count| *count > 0).ok_or_else(error)?;
+        let count =
+            count.trim().parse::<u32>().ok().filter(|count| *count > 0).ok_or_else(error)?;
         let per = match unit.trim() {
             "s" | "sec" | "second" => RateTimeUnit::Second,
             "m" | "min" | "minute" => RateTimeUnit::Minute,
@@ -476,7 +500,9 @@ impl FromStr for Percentage {
     type Err = String;
     fn from_str(text: &str) -> Result<Percentage, String> {
         match parse_fixed_point(text.strip_suffix('%').unwrap_or(text), 4) {
-            Some(per_million) if per_million <= 1_000_000 && text.ends_with('%') => Ok(Percentage { per_million }),
+            Some(per_million) if per_million <= 1_000_000 && text.ends_with('%') => {
+                Ok(Percentage { per_million })
+            }
             _ => Err(format!("`{text}` is not a share: write 20% or 0.5%")),
         }
     }
@@ -514,7 +540,11 @@ impl FromStr for SkewMillis {
 impl fmt::Display for SkewMillis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.millis < 0 { '-' } else { '+' };
-        write!(f, "{sign}{}", format_duration_arg(Duration::from_millis(self.millis.unsigned_abs())))
+        write!(
+            f,
+            "{sign}{}",
+            format_duration_arg(Duration::from_millis(self.millis.unsigned_abs()))
+        )
     }
 }
 
@@ -552,7 +582,9 @@ pub struct ReplicaAssignmentArg(pub Vec<Vec<BrokerId>>);
 impl FromStr for ReplicaAssignmentArg {
     type Err = String;
     fn from_str(text: &str) -> Result<ReplicaAssignmentArg, String> {
-        let replicas = |part: &str| part.split(':').map(|id| parse_broker_id(id.trim())).collect::<Result<Vec<_>, _>>();
+        let replicas = |part: &str| {
+            part.split(':').map(|id| parse_broker_id(id.trim())).collect::<Result<Vec<_>, _>>()
+        };
         text.split(',')
             .map(replicas)
             .collect::<Result<Vec<_>, _>>()
@@ -563,7 +595,8 @@ impl FromStr for ReplicaAssignmentArg {
 
 impl fmt::Display for ReplicaAssignmentArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let part = |ids: &Vec<BrokerId>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(":");
+        let part =
+            |ids: &Vec<BrokerId>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(":");
         f.write_str(&self.0.iter().map(part).collect::<Vec<_>>().join(","))
     }
 }
@@ -712,7 +745,11 @@ impl FromStr for ApiKeyArg {
         ApiKey::iter()
             .find(|key| format!("{key:?}").eq_ignore_ascii_case(text))
             .map(ApiKeyArg)
-            .ok_or_else(|| format!("`{text}` is not an API of Kafka: Produce, Fetch, Metadata, AlterPartition, …"))
+            .ok_or_else(|| {
+                format!(
+                    "`{text}` is not an API of Kafka: Produce, Fetch, Metadata, AlterPartition, …"
+                )
+            })
     }
 }
 

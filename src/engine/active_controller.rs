@@ -9,7 +9,8 @@ use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::controller::{
-    BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse,
+    BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext,
+    ControllerDecisionResponse,
 };
 use crate::io::{Ctx, RequestToken};
 use crate::observe::EventKind;
@@ -87,8 +88,10 @@ impl ActiveControllerDriver {
         image: MetadataImage,
         config: &ClusterConfig,
     ) -> ActiveControllerDriver {
-        let (controller, decision) = Controller::activate(image, &mut build_decision_context(cx, quorum, config));
-        let mut active = ActiveControllerDriver { controller, waiting: BTreeMap::new(), next_sequence: 0 };
+        let (controller, decision) =
+            Controller::activate(image, &mut build_decision_context(cx, quorum, config));
+        let mut active =
+            ActiveControllerDriver { controller, waiting: BTreeMap::new(), next_sequence: 0 };
         active.apply_decision(cx, quorum, decision, None);
         active
     }
@@ -115,7 +118,9 @@ impl ActiveControllerDriver {
         origin: ControllerRequestOrigin,
         request: &BrokerToControllerRequest,
     ) {
-        let decision = self.controller.handle_broker_request(&mut build_decision_context(cx, quorum, config), request);
+        let decision = self
+            .controller
+            .handle_broker_request(&mut build_decision_context(cx, quorum, config), request);
         self.apply_decision(cx, quorum, decision, Some(origin));
     }
 
@@ -137,7 +142,8 @@ impl ActiveControllerDriver {
     /// Makes decisions that depend on time: expired sessions, and the balance of leaders.
     pub(crate) fn on_wake(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &ClusterConfig) {
         if self.controller.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            let decision = self.controller.decide_due_work(&mut build_decision_context(cx, quorum, config));
+            let decision =
+                self.controller.decide_due_work(&mut build_decision_context(cx, quorum, config));
             self.apply_decision(cx, quorum, decision, None);
         }
     }
@@ -151,7 +157,8 @@ impl ActiveControllerDriver {
         origin: Option<ControllerRequestOrigin>,
     ) {
         if !decision.events.is_empty() && !decision.records.is_empty() {
-            let end_offset = quorum.log_end().saturating_add_unsigned(decision.records.len() as u64);
+            let end_offset =
+                quorum.log_end().saturating_add_unsigned(decision.records.len() as u64);
             let event_count = decision.events.len();
             cx.emit(EventKind::DecisionAppended { epoch: quorum.epoch(), end_offset, event_count });
         }
@@ -165,7 +172,8 @@ impl ActiveControllerDriver {
         // Even a decision without records may rest on earlier ones that are not committed, so its response waits for the
         // end of the log.
         let (Some(origin), Some(reply)) = (origin, decision.reply) else { return };
-        let responds_at_once = decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
+        let responds_at_once =
+            decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
         let required_end = if responds_at_once { 0 } else { quorum.log_end() };
         self.queue_reply(required_end, origin, reply);
     }
@@ -180,11 +188,21 @@ impl ActiveControllerDriver {
     }
 
     /// Holds the response to a client until the metadata log is committed and applied up to an offset.
-    pub(crate) fn defer_response(&mut self, required_end: i64, origin: ControllerRequestOrigin, response: Response) {
+    pub(crate) fn defer_response(
+        &mut self,
+        required_end: i64,
+        origin: ControllerRequestOrigin,
+        response: Response,
+    ) {
         self.queue_reply(required_end, origin, ControllerDecisionResponse::Client(response));
     }
 
-    fn queue_reply(&mut self, required_end: i64, origin: ControllerRequestOrigin, reply: ControllerDecisionResponse) {
+    fn queue_reply(
+        &mut self,
+        required_end: i64,
+        origin: ControllerRequestOrigin,
+        reply: ControllerDecisionResponse,
+    ) {
         self.next_sequence += 1;
         let position = ReplyPosition { required_end, sequence: self.next_sequence };
         self.waiting.insert(position, WaitingReply { origin, reply });
@@ -205,7 +223,10 @@ impl ActiveControllerDriver {
 
     /// This broker no longer leads the quorum: all senders have to retry with the next controller.
     pub(crate) fn resign(self) -> Vec<ReadyControllerReply> {
-        self.waiting.into_values().map(|waiting| ReadyControllerReply { origin: waiting.origin, reply: None }).collect()
+        self.waiting
+            .into_values()
+            .map(|waiting| ReadyControllerReply { origin: waiting.origin, reply: None })
+            .collect()
     }
 
     /// The unfenced brokers, each with the expiry of its session.

@@ -42,7 +42,9 @@ use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
-use kafkarium_protocol::peer::{ForwardResponse, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{
+    ForwardResponse, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -163,18 +165,37 @@ impl Broker {
         match input {
             Input::Wake => self.on_wake(&mut cx),
             Input::Request { token, connection, header, request } => {
-                let caller = RequestContext { token, connection, header, client: None, login: None, injected: None };
+                let caller = RequestContext {
+                    token,
+                    connection,
+                    header,
+                    client: None,
+                    login: None,
+                    injected: None,
+                };
                 self.authorize_and_handle(&mut cx, caller, request);
             }
             Input::FailedRequest { token, connection, header, request, error } => {
-                let caller =
-                    RequestContext { token, connection, header, client: None, login: None, injected: Some(error) };
+                let caller = RequestContext {
+                    token,
+                    connection,
+                    header,
+                    client: None,
+                    login: None,
+                    injected: Some(error),
+                };
                 self.authorize_and_handle(&mut cx, caller, request);
             }
-            Input::InjectionStarted { api, error } => self.expire_waiting_fetches(&mut cx, api, &error),
+            Input::InjectionStarted { api, error } => {
+                self.expire_waiting_fetches(&mut cx, api, &error)
+            }
             Input::Rebalance { group, evicted } => self.force_rebalance(&mut cx, &group, &evicted),
             Input::ConnectionOpened { connection, info } => {
-                self.access.get_or_insert_default().on_connection_opened(connection, info, &self.config.cluster);
+                self.access.get_or_insert_default().on_connection_opened(
+                    connection,
+                    info,
+                    &self.config.cluster,
+                );
             }
             Input::ConnectionClosed(connection) => self.on_connection_closed(&mut cx, connection),
             Input::ProviderKeys(keys) => self.config.jwt_validator = Some(keys),
@@ -186,10 +207,14 @@ impl Broker {
             }
             Input::Persisted { seq } => {
                 self.quorum.on_persisted(&mut cx, &mut self.rpc, seq);
-                self.with_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_persisted(cx, rpc, env, seq));
+                self.with_replica_manager(&mut cx, |replicas, cx, rpc, env| {
+                    replicas.on_persisted(cx, rpc, env, seq)
+                });
             }
             Input::StoreHasCapacity => {
-                self.with_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_store_writable(cx, rpc, env));
+                self.with_replica_manager(&mut cx, |replicas, cx, rpc, env| {
+                    replicas.on_store_writable(cx, rpc, env)
+                });
             }
             Input::ControlledShutdown => self.lifecycle.begin_shutdown(&mut cx),
         }
@@ -271,7 +296,13 @@ impl Broker {
 
         if let Some(quotas) = &mut self.quotas {
             let user = user_name_of(self.access.as_deref(), caller.connection);
-            quotas.on_request(cx.now, (caller.token, caller.connection), user, &caller.header, &mut request);
+            quotas.on_request(
+                cx.now,
+                (caller.token, caller.connection),
+                user,
+                &caller.header,
+                &mut request,
+            );
         }
         if let Some(error) = &caller.injected {
             let Some(rest) = self.inject_error(cx, &caller, request, error) else { return };
@@ -297,7 +328,12 @@ impl Broker {
     }
 
     /// The time that a connection's request took on the broker's thread.
-    pub fn record_request_time(&mut self, now: Instant, connection: ConnectionId, nanoseconds: u64) {
+    pub fn record_request_time(
+        &mut self,
+        now: Instant,
+        connection: ConnectionId,
+        nanoseconds: u64,
+    ) {
         if let Some(quotas) = &mut self.quotas {
             quotas.record_request_time(now, connection, nanoseconds);
         }
@@ -336,7 +372,12 @@ impl Broker {
     }
 
     /// A snapshot of the broker's state.
-    pub fn snapshot(&self, scope: &BrokerSnapshotScope, log: &dyn LogReader, now: Instant) -> BrokerSnapshot {
+    pub fn snapshot(
+        &self,
+        scope: &BrokerSnapshotScope,
+        log: &dyn LogReader,
+        now: Instant,
+    ) -> BrokerSnapshot {
         BrokerSnapshot {
             broker: self.config.broker,
             at: now,
@@ -345,7 +386,10 @@ impl Broker {
             serves_clients: self.is_serving,
             is_shutting_down: self.lifecycle.is_shutting_down(),
             quorum: self.quorum.status(),
-            sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveControllerDriver::broker_session_expiries),
+            sessions: self
+                .controller
+                .as_ref()
+                .map_or_else(Vec::new, ActiveControllerDriver::broker_session_expiries),
             image: Arc::clone(&self.image),
             bytes_in: self.replicas.bytes_in(),
             records_in: self.replicas.records_in(),
@@ -418,8 +462,10 @@ impl Broker {
 
     /// Whether this start of the node has joined the cluster: a broker serves clients, and a dedicated controller has the committed metadata.
     pub fn has_joined(&self) -> bool {
-        let has_metadata =
-            || self.quorum.leader().is_some() && self.image.end_offset >= self.quorum.high_watermark().max(1);
+        let has_metadata = || {
+            self.quorum.leader().is_some()
+                && self.image.end_offset >= self.quorum.high_watermark().max(1)
+        };
         if self.config.is_dedicated_controller { has_metadata() } else { self.is_serving }
     }
 
@@ -503,7 +549,11 @@ impl Broker {
             broker: self.config.broker,
             broker_epoch: self.lifecycle.broker_epoch(),
             image: &self.image,
-            controller: if self.controller.is_some() { Some(self.config.broker) } else { self.quorum.leader() },
+            controller: if self.controller.is_some() {
+                Some(self.config.broker)
+            } else {
+                self.quorum.leader()
+            },
             is_fenced: self.lifecycle.is_fenced(),
         };
         f(&mut self.replicas, cx, &mut self.rpc, &env)
@@ -535,7 +585,9 @@ impl Broker {
     /// Handles another node's request or response. A response that no request waits for any more is dropped.
     fn on_peer_message(&mut self, cx: &mut Ctx, from: BrokerId, message: PeerMessage) {
         match message.body {
-            PeerMessageBody::Request(request) => self.on_peer_request(cx, from, message.correlation_id, request),
+            PeerMessageBody::Request(request) => {
+                self.on_peer_request(cx, from, message.correlation_id, request)
+            }
             PeerMessageBody::Response(response) => {
                 if let Some(request) = self.rpc.take_request(from, message.correlation_id) {
                     self.on_rpc_result(cx, PeerRequestResult { request, outcome: Ok(response) });
@@ -545,21 +597,36 @@ impl Broker {
     }
 
     /// Routes another node's request to the part that answers it.
-    fn on_peer_request(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: PeerRequest) {
+    fn on_peer_request(
+        &mut self,
+        cx: &mut Ctx,
+        from: BrokerId,
+        correlation_id: u64,
+        request: PeerRequest,
+    ) {
         let for_quorum = |broker: &mut Broker, cx: &mut Ctx, request: QuorumRequest| {
             broker.quorum.on_request(cx, &mut broker.rpc, from, correlation_id, request);
         };
-        let for_controller = |broker: &mut Broker, cx: &mut Ctx, request: BrokerToControllerRequest| {
-            let origin = ControllerRequestOrigin::Peer { broker: from, correlation_id };
-            broker.send_to_local_controller(cx, origin, &request);
-        };
+        let for_controller =
+            |broker: &mut Broker, cx: &mut Ctx, request: BrokerToControllerRequest| {
+                let origin = ControllerRequestOrigin::Peer { broker: from, correlation_id };
+                broker.send_to_local_controller(cx, origin, &request);
+            };
 
         match request {
             PeerRequest::Vote(request) => for_quorum(self, cx, QuorumRequest::Vote(request)),
-            PeerRequest::BeginQuorumEpoch(request) => for_quorum(self, cx, QuorumRequest::BeginEpoch(request)),
-            PeerRequest::EndQuorumEpoch(request) => for_quorum(self, cx, QuorumRequest::EndEpoch(request)),
-            PeerRequest::QuorumFetch(request) => for_quorum(self, cx, QuorumRequest::Fetch(request)),
-            PeerRequest::FetchSnapshot(request) => for_quorum(self, cx, QuorumRequest::FetchSnapshot(request)),
+            PeerRequest::BeginQuorumEpoch(request) => {
+                for_quorum(self, cx, QuorumRequest::BeginEpoch(request))
+            }
+            PeerRequest::EndQuorumEpoch(request) => {
+                for_quorum(self, cx, QuorumRequest::EndEpoch(request))
+            }
+            PeerRequest::QuorumFetch(request) => {
+                for_quorum(self, cx, QuorumRequest::Fetch(request))
+            }
+            PeerRequest::FetchSnapshot(request) => {
+                for_quorum(self, cx, QuorumRequest::FetchSnapshot(request))
+            }
             PeerRequest::RegisterBroker(request) => {
                 for_controller(self, cx, BrokerToControllerRequest::Register(request))
             }
@@ -577,17 +644,29 @@ impl Broker {
                 self.handle_admin_locally(cx, origin, &forward);
             }
             PeerRequest::AddPartitionsToTxn(request) => {
-                self.add_partitions_to_txn(cx, AddPartitionsRequestOrigin::Peer(from, correlation_id), request);
+                self.add_partitions_to_txn(
+                    cx,
+                    AddPartitionsRequestOrigin::Peer(from, correlation_id),
+                    request,
+                );
             }
             PeerRequest::WriteTxnMarkers(request) => {
-                self.write_markers(cx, TxnMarkerRequester::Peer(from, correlation_id), request.markers);
+                self.write_markers(
+                    cx,
+                    TxnMarkerRequester::Peer(from, correlation_id),
+                    request.markers,
+                );
             }
             PeerRequest::FenceProducer(request) => {
                 let response = PeerResponse::FenceProducer(self.fence_producer(cx, &request));
                 RpcTracker::send_response(cx, from, correlation_id, response);
             }
             PeerRequest::ShareState(request) => {
-                self.on_share_state_request(cx, ShareStateRequestOrigin::Peer(from, correlation_id), &request);
+                self.on_share_state_request(
+                    cx,
+                    ShareStateRequestOrigin::Peer(from, correlation_id),
+                    &request,
+                );
             }
             PeerRequest::ReplicaFetch(fetch) => {
                 self.with_replica_manager(cx, |replicas, cx, rpc, env| {
@@ -605,9 +684,20 @@ impl Broker {
         request: &BrokerToControllerRequest,
     ) {
         if let Some(controller) = &mut self.controller {
-            controller.on_broker_request(cx, &mut self.quorum, &self.config.cluster, origin, request);
+            controller.on_broker_request(
+                cx,
+                &mut self.quorum,
+                &self.config.cluster,
+                origin,
+                request,
+            );
         } else if let ControllerRequestOrigin::Peer { broker, correlation_id } = origin {
-            RpcTracker::send_response(cx, broker, correlation_id, request.error_response(ErrorCode::NotController));
+            RpcTracker::send_response(
+                cx,
+                broker,
+                correlation_id,
+                request.error_response(ErrorCode::NotController),
+            );
         }
     }
 
@@ -615,26 +705,42 @@ impl Broker {
     pub(crate) fn on_rpc_result(&mut self, cx: &mut Ctx, result: PeerRequestResult) {
         match result.request.purpose {
             RpcPurpose::Quorum => self.quorum.on_rpc_result(cx, &mut self.rpc, result),
-            RpcPurpose::Lifecycle => self.lifecycle.on_response(cx, &self.config, result.outcome.ok()),
+            RpcPurpose::Lifecycle => {
+                self.lifecycle.on_response(cx, &self.config, result.outcome.ok())
+            }
             RpcPurpose::ProducerIds => self.on_producer_id_block(cx, result.outcome.ok()),
             RpcPurpose::Forward(token) => self.on_forward_result(cx, token, result.outcome),
             RpcPurpose::AutoCreate => {
-                if let Ok(PeerResponse::Forward(ForwardResponse { response: Some(response), .. })) = result.outcome {
+                if let Ok(PeerResponse::Forward(ForwardResponse {
+                    response: Some(response), ..
+                })) = result.outcome
+                {
                     self.on_auto_create_response(&response);
                 }
             }
-            RpcPurpose::TxnMarkers(number) => self.on_markers_response(cx, number, result.outcome.ok()),
-            RpcPurpose::Verification(number) => self.on_verification_response(cx, number, result.outcome.ok()),
-            RpcPurpose::ShareState(number) => self.on_share_state_peer_response(cx, number, result.outcome.ok()),
+            RpcPurpose::TxnMarkers(number) => {
+                self.on_markers_response(cx, number, result.outcome.ok())
+            }
+            RpcPurpose::Verification(number) => {
+                self.on_verification_response(cx, number, result.outcome.ok())
+            }
+            RpcPurpose::ShareState(number) => {
+                self.on_share_state_peer_response(cx, number, result.outcome.ok())
+            }
             RpcPurpose::FenceProducer(token) => {
-                let is_fenced = matches!(result.outcome, Ok(PeerResponse::FenceProducer(ErrorCode::None)));
+                let is_fenced =
+                    matches!(result.outcome, Ok(PeerResponse::FenceProducer(ErrorCode::None)));
                 self.on_fence_result(cx, token, is_fenced);
             }
-            RpcPurpose::AlterPartition => self.with_replica_manager(cx, |replicas, cx, rpc, env| {
-                replicas.on_alter_partition_result(cx, rpc, env, result);
-            }),
+            RpcPurpose::AlterPartition => {
+                self.with_replica_manager(cx, |replicas, cx, rpc, env| {
+                    replicas.on_alter_partition_result(cx, rpc, env, result);
+                })
+            }
             RpcPurpose::ReplicaFetch | RpcPurpose::ReplicaFetchProbe => {
-                self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_fetch_result(cx, rpc, env, result));
+                self.with_replica_manager(cx, |replicas, cx, rpc, env| {
+                    replicas.on_fetch_result(cx, rpc, env, result)
+                });
             }
         }
     }
@@ -650,7 +756,9 @@ impl Broker {
         self.activate_or_resign_controller(cx);
         // The response to the registration may arrive after the metadata that has it.
         if self.lifecycle.broker_epoch().is_some() && !self.replicas.is_metadata_current() {
-            self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.refresh_metadata_status(cx, rpc, env));
+            self.with_replica_manager(cx, |replicas, cx, rpc, env| {
+                replicas.refresh_metadata_status(cx, rpc, env)
+            });
         }
 
         self.send_controller_requests(cx);
@@ -674,7 +782,10 @@ impl Broker {
     /// Applies a portion of the committed metadata, and passes the changes to the other parts. False if it cannot be read.
     fn apply_committed_metadata(&mut self, cx: &mut Ctx) -> bool {
         self.apply_more_at = None;
-        let committed = match self.quorum.take_committed(cx.log_reader(), self.config.cluster.partitions_per_step) {
+        let committed = match self
+            .quorum
+            .take_committed(cx.log_reader(), self.config.cluster.partitions_per_step)
+        {
             Ok(committed) => committed,
             Err(error) if self.quorum.on_log_damaged(cx, &error) => Vec::new(),
             Err(error) => {
@@ -707,11 +818,18 @@ impl Broker {
 
         self.quorum.snapshot_if_due(cx, &self.image);
 
-        QuotaManager::apply_image(&mut self.quotas, &self.image.quotas, self.config.cluster.clients.quota);
-        self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
+        QuotaManager::apply_image(
+            &mut self.quotas,
+            &self.image.quotas,
+            self.config.cluster.clients.quota,
+        );
+        self.with_replica_manager(cx, |replicas, cx, rpc, env| {
+            replicas.apply_metadata(cx, rpc, env, &delta)
+        });
         self.on_topics_deleted(cx, &delta);
-        self.auto_creating
-            .retain(|name, creation| !creation.is_expired(cx.now) && !self.image.topic_ids.contains_key(name));
+        self.auto_creating.retain(|name, creation| {
+            !creation.is_expired(cx.now) && !self.image.topic_ids.contains_key(name)
+        });
         self.lifecycle.retry_now_if_waiting(cx.now);
         true
     }
@@ -735,7 +853,9 @@ impl Broker {
             });
         });
         self.with_share_coordinators(cx, |states, cx, context| {
-            states.for_each_shard(cx, context, |shard, cx, context| shard.remove_deleted_topics(cx, context));
+            states.for_each_shard(cx, context, |shard, cx, context| {
+                shard.remove_deleted_topics(cx, context)
+            });
         });
     }
 }

@@ -40,7 +40,8 @@ impl PendingDecision {
         };
 
         // A leader commits all earlier records of its log with its first own one (Raft §5.4.2).
-        let is_in_log = epochs.iter().any(|(epoch, _)| *epoch == self.epoch) && self.end_offset <= *next_start;
+        let is_in_log =
+            epochs.iter().any(|(epoch, _)| *epoch == self.epoch) && self.end_offset <= *next_start;
         if is_in_log { DecisionFate::Committed } else { DecisionFate::Replaced }
     }
 }
@@ -73,7 +74,10 @@ impl CommittedEventFilter {
                 for decision in std::mem::take(&mut self.pending) {
                     match decision.fate(offset, epochs) {
                         DecisionFate::Committed => {
-                            decision.events.into_iter().for_each(|held| pass(BrokerEvent { at: event.at, ..held }));
+                            decision
+                                .events
+                                .into_iter()
+                                .for_each(|held| pass(BrokerEvent { at: event.at, ..held }));
                         }
                         DecisionFate::Pending => self.pending.push_back(decision),
                         DecisionFate::Replaced => {}
@@ -82,7 +86,9 @@ impl CommittedEventFilter {
             }
             _ if !event.kind.is_state_change() => {}
             _ => match self.pending.iter_mut().rfind(|decision| decision.controller == reporter) {
-                Some(decision) if decision.events.len() < decision.event_count => decision.events.push(event),
+                Some(decision) if decision.events.len() < decision.event_count => {
+                    decision.events.push(event)
+                }
                 _ => pass(event),
             },
         }
@@ -101,10 +107,15 @@ mod tests {
         let mut passed = Vec::new();
         for (seq, (broker, kind)) in (0..).zip(events) {
             let id = CausalEventId { broker: BrokerId(broker), seq };
-            filter.accept(BrokerEvent { id, cause: None, at: Instant::from_millis(seq), kind }, |event| {
-                let EventKind::TopicDeleted { topic } = event.kind else { panic!("{event:?} is no state change") };
-                passed.push((topic, event.at.as_millis()));
-            });
+            filter.accept(
+                BrokerEvent { id, cause: None, at: Instant::from_millis(seq), kind },
+                |event| {
+                    let EventKind::TopicDeleted { topic } = event.kind else {
+                        panic!("{event:?} is no state change")
+                    };
+                    passed.push((topic, event.at.as_millis()));
+                },
+            );
         }
         passed
     }
@@ -120,15 +131,32 @@ mod tests {
     #[test]
     fn a_decision_is_reported_at_its_commit_and_delays_no_other_event() {
         let commit = |offset| (1, EventKind::MetadataCommitted { offset, epochs: vec![(4, 0)] });
-        let events =
-            vec![decision(10), deleted(2, "other"), deleted(1, "held"), deleted(1, "next"), commit(9), commit(10)];
-        assert_eq!(reported(events), [("other".to_owned(), 1), ("next".to_owned(), 3), ("held".to_owned(), 5)]);
+        let events = vec![
+            decision(10),
+            deleted(2, "other"),
+            deleted(1, "held"),
+            deleted(1, "next"),
+            commit(9),
+            commit(10),
+        ];
+        assert_eq!(
+            reported(events),
+            [("other".to_owned(), 1), ("next".to_owned(), 3), ("held".to_owned(), 5)]
+        );
     }
 
     #[test]
     fn a_later_controller_commits_only_the_decisions_in_its_log() {
-        let commit = |offset| (2, EventKind::MetadataCommitted { offset, epochs: vec![(4, 0), (6, 10)] });
-        let events = vec![decision(10), deleted(1, "copied"), decision(11), deleted(1, "lost"), commit(11), commit(12)];
+        let commit =
+            |offset| (2, EventKind::MetadataCommitted { offset, epochs: vec![(4, 0), (6, 10)] });
+        let events = vec![
+            decision(10),
+            deleted(1, "copied"),
+            decision(11),
+            deleted(1, "lost"),
+            commit(11),
+            commit(12),
+        ];
         assert_eq!(reported(events), [("copied".to_owned(), 4)]);
     }
 }

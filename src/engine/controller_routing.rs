@@ -3,7 +3,9 @@
 //!
 //! Not here: the controller's decisions (`controller`), and their replication (`active_controller`).
 
-use crate::active_controller::{ActiveControllerDriver, ControllerRequestOrigin, ReadyControllerReply};
+use crate::active_controller::{
+    ActiveControllerDriver, ControllerRequestOrigin, ReadyControllerReply,
+};
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::controller::{BrokerToControllerRequest, ControllerDecisionResponse};
@@ -23,9 +25,13 @@ impl Broker {
                 self.deliver_controller_response(cx, response);
             }
         }
-        if should_be_active && self.controller.is_none() && self.image.end_offset >= self.quorum.high_watermark() {
+        if should_be_active
+            && self.controller.is_none()
+            && self.image.end_offset >= self.quorum.high_watermark()
+        {
             let image = MetadataImage::clone(&self.image);
-            let mut active = ActiveControllerDriver::activate(cx, &mut self.quorum, image, &self.config.cluster);
+            let mut active =
+                ActiveControllerDriver::activate(cx, &mut self.quorum, image, &self.config.cluster);
             if self.quorum.take_elected_with_loss() {
                 let unknown = self.replicas.orphan_logs(&self.image);
                 active.recreate_orphan_topics(cx, &mut self.quorum, &self.config, &unknown);
@@ -48,7 +54,11 @@ impl Broker {
     }
 
     /// Sends the controller's response to the origin of the request.
-    pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyControllerReply) {
+    pub(crate) fn deliver_controller_response(
+        &mut self,
+        cx: &mut Ctx,
+        ready: ReadyControllerReply,
+    ) {
         match (ready.origin, ready.reply) {
             (
                 ControllerRequestOrigin::Peer { broker, correlation_id },
@@ -63,13 +73,23 @@ impl Broker {
                     }
                     _ => ForwardResponse { error: ErrorCode::NotController, response: None },
                 };
-                RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
+                RpcTracker::send_response(
+                    cx,
+                    broker,
+                    correlation_id,
+                    PeerResponse::Forward(response),
+                );
             }
-            (ControllerRequestOrigin::Client(token), Some(ControllerDecisionResponse::Client(response))) => {
+            (
+                ControllerRequestOrigin::Client(token),
+                Some(ControllerDecisionResponse::Client(response)),
+            ) => {
                 self.forwards.remove_answered(token);
                 cx.respond(token, response);
             }
-            (ControllerRequestOrigin::Client(token), _) => self.forwards.schedule_retry(cx.now, token),
+            (ControllerRequestOrigin::Client(token), _) => {
+                self.forwards.schedule_retry(cx.now, token)
+            }
             (ControllerRequestOrigin::Lifecycle, reply) => {
                 self.lifecycle.on_response(
                     cx,
@@ -77,16 +97,20 @@ impl Broker {
                     reply.and_then(ControllerDecisionResponse::into_peer_response),
                 );
             }
-            (ControllerRequestOrigin::ProducerIds, reply) => {
-                self.on_producer_id_block(cx, reply.and_then(ControllerDecisionResponse::into_peer_response))
-            }
+            (ControllerRequestOrigin::ProducerIds, reply) => self.on_producer_id_block(
+                cx,
+                reply.and_then(ControllerDecisionResponse::into_peer_response),
+            ),
             (ControllerRequestOrigin::AlterPartition, reply) => {
                 let ready = reply.and_then(ControllerDecisionResponse::into_peer_response);
                 self.with_replica_manager(cx, |replicas, cx, rpc, env| {
                     replicas.on_local_isr_response(cx, rpc, env, ready);
                 });
             }
-            (ControllerRequestOrigin::AutoCreate, Some(ControllerDecisionResponse::Client(response))) => {
+            (
+                ControllerRequestOrigin::AutoCreate,
+                Some(ControllerDecisionResponse::Client(response)),
+            ) => {
                 self.on_auto_create_response(&response);
             }
             // Peers notice a missing response by timeout, or ask the next controller. Clients ask for missing topics again.
@@ -101,10 +125,20 @@ impl Broker {
             self.cancel_controller_requests(cx);
             self.last_controller = controller;
         }
-        let Some(controller) = controller else { return self.producer_ids.fail_waiting_requests(cx) };
+        let Some(controller) = controller else {
+            return self.producer_ids.fail_waiting_requests(cx);
+        };
         let applied_end = self.replicas.applied_metadata_end(&self.image);
-        if let Some(request) = self.lifecycle.poll_request(cx.now, &self.config, applied_end, &self.replicas.damages) {
-            self.send_to_controller(cx, controller, RpcPurpose::Lifecycle, ControllerRequestOrigin::Lifecycle, request);
+        if let Some(request) =
+            self.lifecycle.poll_request(cx.now, &self.config, applied_end, &self.replicas.damages)
+        {
+            self.send_to_controller(
+                cx,
+                controller,
+                RpcPurpose::Lifecycle,
+                ControllerRequestOrigin::Lifecycle,
+                request,
+            );
         }
         if let Some(broker_epoch) = self.lifecycle.broker_epoch()
             && self.producer_ids.poll_block_request(cx.now)
@@ -131,9 +165,9 @@ impl Broker {
     /// repeat them with the next controller. (Kafka waits for an error or until the connection breaks.)
     pub(crate) fn cancel_controller_requests(&mut self, cx: &mut Ctx) {
         let Some(former) = self.last_controller else { return };
-        for result in
-            self.rpc.fail_matching(former, |purpose| matches!(purpose, RpcPurpose::Lifecycle | RpcPurpose::ProducerIds))
-        {
+        for result in self.rpc.fail_matching(former, |purpose| {
+            matches!(purpose, RpcPurpose::Lifecycle | RpcPurpose::ProducerIds)
+        }) {
             self.on_rpc_result(cx, result);
         }
         self.lifecycle.retry_now_if_waiting(cx.now);
@@ -172,7 +206,9 @@ impl Broker {
             _ => None,
         };
         let backoff_ms = self.config.cluster.broker_heartbeat_interval_ms;
-        for (token, producer_id) in self.producer_ids.on_response(cx.now, backoff_ms, response.as_ref()) {
+        for (token, producer_id) in
+            self.producer_ids.on_response(cx.now, backoff_ms, response.as_ref())
+        {
             crate::api::init_producer_id::send_producer_id(cx, token, producer_id);
         }
         if response.is_none() {

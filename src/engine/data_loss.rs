@@ -83,8 +83,10 @@ impl StoreDataLoss {
 
     /// The writes that store the loss markers.
     pub fn to_ops(&self) -> Vec<StorageOp> {
-        let marker =
-            |key: &str, reason: &String| StorageOp::PutMeta { key: key.to_owned(), value: Bytes::from(reason.clone()) };
+        let marker = |key: &str, reason: &String| StorageOp::PutMeta {
+            key: key.to_owned(),
+            value: Bytes::from(reason.clone()),
+        };
         let of_partitions = self.partitions.iter().map(|(partition, loss)| {
             let value = serde_json::to_vec(loss).expect("nothing in it that JSON cannot hold");
             StorageOp::PutMeta { key: loss_key(*partition), value: Bytes::from(value) }
@@ -128,7 +130,12 @@ mod tests {
 
     #[test]
     fn a_loss_marker_is_read_until_it_is_cleared() {
-        let loss = LostLogRange { from: 7, until: Some(9), is_certain: true, reason: "a bad byte".to_owned() };
+        let loss = LostLogRange {
+            from: 7,
+            until: Some(9),
+            is_certain: true,
+            reason: "a bad byte".to_owned(),
+        };
         let orders = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 3);
         let losses = StoreDataLoss {
             partitions: BTreeMap::from([(orders, loss.clone()), (PartitionId::METADATA, loss)]),

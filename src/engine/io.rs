@@ -42,7 +42,12 @@ pub enum Input {
     Wake,
     /// A client's decoded request. It needs exactly one `Respond` or `NoResponse` with its token, unless its connection
     /// closes first.
-    Request { token: RequestToken, connection: ConnectionId, header: RequestHeader, request: Request },
+    Request {
+        token: RequestToken,
+        connection: ConnectionId,
+        header: RequestHeader,
+        request: Request,
+    },
     /// The same for a request that gets an injected error.
     FailedRequest {
         token: RequestToken,
@@ -88,7 +93,9 @@ impl Input {
     ) -> Input {
         match error {
             None => Input::Request { token, connection, header, request },
-            Some(error) => Input::FailedRequest { token, connection, header, request, error: Box::new(error) },
+            Some(error) => {
+                Input::FailedRequest { token, connection, header, request, error: Box::new(error) }
+            }
         }
     }
 }
@@ -218,7 +225,11 @@ pub const LOSS_META_PREFIX: &str = "lost/";
 
 /// The full name of a directory's own value. The first directory has the name alone.
 pub(crate) fn dir_meta_key(dir: LogDirNumber, name: &str) -> String {
-    if dir == LogDirNumber::FIRST { name.to_owned() } else { format!("{DIR_META_PREFIX}{}/{name}", dir.0) }
+    if dir == LogDirNumber::FIRST {
+        name.to_owned()
+    } else {
+        format!("{DIR_META_PREFIX}{}/{name}", dir.0)
+    }
 }
 
 /// The log directory that has a named value; `None` for loss markers: each is written before its log changes,
@@ -227,7 +238,9 @@ pub fn dir_of_meta_key(key: &str) -> Option<LogDirNumber> {
     if key.starts_with(LOSS_META_PREFIX) {
         return None;
     }
-    let numbered = |prefix| key.strip_prefix(prefix).and_then(|rest: &str| rest.split_once('/')?.0.parse().ok());
+    let numbered = |prefix| {
+        key.strip_prefix(prefix).and_then(|rest: &str| rest.split_once('/')?.0.parse().ok())
+    };
     let of_log = numbered("log/").map(|log| LogId(log).dir());
     let own = || {
         numbered(DIR_META_PREFIX)

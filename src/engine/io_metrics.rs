@@ -8,7 +8,9 @@
 use crate::io::{Ctx, Effect, Input};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::{PeerConnection, PeerMessage, PeerMessageBody, PeerResponse, PeerSendStamp};
+use kafkarium_protocol::peer::{
+    PeerConnection, PeerMessage, PeerMessageBody, PeerResponse, PeerSendStamp,
+};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The measurements of one broker since its start. Times are milliseconds of the cluster's monotonic clock.
@@ -53,7 +55,10 @@ pub(crate) struct BrokerIoMeter {
 impl BrokerIoMeter {
     pub(crate) fn on_input(&mut self, now_ms: u64, input: &Input) {
         match input {
-            Input::Request { request: Request::Produce(_) | Request::Fetch(_) | Request::ShareFetch(_), .. } => {
+            Input::Request {
+                request: Request::Produce(_) | Request::Fetch(_) | Request::ShareFetch(_),
+                ..
+            } => {
                 self.metrics.last_data_request_ms = Some(now_ms);
             }
             Input::Peer { from, message } => self.record_peer_message(now_ms, *from, message),
@@ -104,7 +109,9 @@ impl BrokerIoMeter {
     /// Stamps the messages of a step, and notes its write.
     pub(crate) fn on_step_end(&mut self, cx: &mut Ctx) {
         let now_ms = cx.now.as_millis();
-        if cx.has_written() && self.pending_writes.back().is_none_or(|(_, started_ms)| *started_ms < now_ms) {
+        if cx.has_written()
+            && self.pending_writes.back().is_none_or(|(_, started_ms)| *started_ms < now_ms)
+        {
             self.pending_writes.push_back((cx.persist_seq(), now_ms));
         }
         for effect in cx.effects_mut() {
@@ -118,7 +125,8 @@ impl BrokerIoMeter {
     }
 
     pub(crate) fn snapshot(&self) -> BrokerIoMetrics {
-        let oldest_pending_write_ms = self.pending_writes.front().map(|(_, started_ms)| *started_ms);
+        let oldest_pending_write_ms =
+            self.pending_writes.front().map(|(_, started_ms)| *started_ms);
         BrokerIoMetrics { oldest_pending_write_ms, ..self.metrics.clone() }
     }
 }
@@ -130,12 +138,17 @@ mod tests {
     use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest, ReplicaFetchResponse};
 
     fn control_message(seq: u64, sent_at_ms: u64) -> PeerMessage {
-        let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(2) });
+        let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest {
+            epoch: 1,
+            leader: BrokerId(2),
+        });
         let stamp = PeerSendStamp { seq, sent_at_ms, retransmissions: 0 };
         PeerMessage { stamp, ..PeerMessage::new(seq, PeerMessageBody::Request(request)) }
     }
 
-    fn arrivals_after(messages: impl IntoIterator<Item = PeerMessage>) -> PeerMessageArrivalMetrics {
+    fn arrivals_after(
+        messages: impl IntoIterator<Item = PeerMessage>,
+    ) -> PeerMessageArrivalMetrics {
         let mut meter = BrokerIoMeter::default();
         for message in messages {
             meter.record_peer_message(100, BrokerId(2), &message);
@@ -144,12 +157,14 @@ mod tests {
     }
 
     fn missing_after(stamps: &[(u64, u64)]) -> u64 {
-        arrivals_after(stamps.iter().map(|(seq, sent_at_ms)| control_message(*seq, *sent_at_ms))).missing
+        arrivals_after(stamps.iter().map(|(seq, sent_at_ms)| control_message(*seq, *sent_at_ms)))
+            .missing
     }
 
     #[test]
     fn a_fetch_response_that_heartbeats_overtake_is_slow_and_not_lost() {
-        let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: 1, partitions: Vec::new() };
+        let response =
+            ReplicaFetchResponse { error: ErrorCode::None, session_id: 1, partitions: Vec::new() };
         let body = PeerMessageBody::Response(PeerResponse::ReplicaFetch(response));
         let late = PeerMessage { body, ..control_message(1, 10) };
 

@@ -14,7 +14,8 @@ use bytes::Bytes;
 use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerResponse, RegisterBrokerRequest, RegisterBrokerResponse,
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerResponse, RegisterBrokerRequest,
+    RegisterBrokerResponse,
 };
 
 /// The broker epoch of the last registration. After a clean shutdown it proves that no records were lost.
@@ -44,13 +45,19 @@ pub(crate) struct BrokerLifecycle {
 
 impl BrokerLifecycle {
     /// The state at the broker's start.
-    pub(crate) fn recover(cx: &mut Ctx, is_dedicated_controller: bool, losses: &StoreDataLoss) -> BrokerLifecycle {
+    pub(crate) fn recover(
+        cx: &mut Ctx,
+        is_dedicated_controller: bool,
+        losses: &StoreDataLoss,
+    ) -> BrokerLifecycle {
         let stored = cx
             .log_reader()
             .meta_value(EPOCH_KEY)
             .and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
         // If named values may be outdated, there is no proof of a clean shutdown.
-        let is_clean = cx.log_reader().was_closed_cleanly() && losses.values.is_none() && losses.everything.is_none();
+        let is_clean = cx.log_reader().was_closed_cleanly()
+            && losses.values.is_none()
+            && losses.everything.is_none();
         if !is_clean && stored.is_some() {
             // This start may end cleanly before the registration, which proves nothing about the previous one.
             cx.write(StorageOp::DeleteMeta { key: EPOCH_KEY.to_owned() });
@@ -135,17 +142,19 @@ impl BrokerLifecycle {
         self.next_attempt = now.plus_millis(config.cluster.broker_heartbeat_interval_ms);
         Some(match self.registration {
             BrokerRegistrationState::NotABroker => return None,
-            BrokerRegistrationState::Unregistered => BrokerToControllerRequest::Register(RegisterBrokerRequest {
-                broker: config.broker,
-                incarnation: config.incarnation,
-                directory: config.directory,
-                host: config.host.clone(),
-                port: config.port,
-                rack: config.rack.clone(),
-                previous_broker_epoch: self.previous_broker_epoch,
-                is_controller: config.initial_voters.contains_key(&config.broker),
-                damage: damages.all_losses(),
-            }),
+            BrokerRegistrationState::Unregistered => {
+                BrokerToControllerRequest::Register(RegisterBrokerRequest {
+                    broker: config.broker,
+                    incarnation: config.incarnation,
+                    directory: config.directory,
+                    host: config.host.clone(),
+                    port: config.port,
+                    rack: config.rack.clone(),
+                    previous_broker_epoch: self.previous_broker_epoch,
+                    is_controller: config.initial_voters.contains_key(&config.broker),
+                    damage: damages.all_losses(),
+                })
+            }
             BrokerRegistrationState::Registered { broker_epoch } => {
                 BrokerToControllerRequest::Heartbeat(BrokerHeartbeatRequest {
                     broker: config.broker,
@@ -160,22 +169,41 @@ impl BrokerLifecycle {
     }
 
     /// Handles the controller's response; `None` if there was none.
-    pub(crate) fn on_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, peer_response: Option<PeerResponse>) {
+    pub(crate) fn on_response(
+        &mut self,
+        cx: &mut Ctx,
+        config: &BrokerConfig,
+        peer_response: Option<PeerResponse>,
+    ) {
         self.in_flight = false;
         match peer_response {
-            Some(PeerResponse::RegisterBroker(response)) => self.on_register_response(cx, config, &response),
-            Some(PeerResponse::BrokerHeartbeat(response)) => self.on_heartbeat_response(cx, config, &response),
+            Some(PeerResponse::RegisterBroker(response)) => {
+                self.on_register_response(cx, config, &response)
+            }
+            Some(PeerResponse::BrokerHeartbeat(response)) => {
+                self.on_heartbeat_response(cx, config, &response)
+            }
             // Without a response it retries soon, so that a failover does not cost a complete interval.
-            _ => self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1),
+            _ => {
+                self.next_attempt =
+                    cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1)
+            }
         }
     }
 
-    fn on_register_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, response: &RegisterBrokerResponse) {
+    fn on_register_response(
+        &mut self,
+        cx: &mut Ctx,
+        config: &BrokerConfig,
+        response: &RegisterBrokerResponse,
+    ) {
         if response.error != ErrorCode::None {
-            self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
+            self.next_attempt =
+                cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
             return;
         }
-        self.registration = BrokerRegistrationState::Registered { broker_epoch: response.broker_epoch };
+        self.registration =
+            BrokerRegistrationState::Registered { broker_epoch: response.broker_epoch };
         self.is_fenced = true;
         self.next_attempt = cx.now;
         let value = Bytes::copy_from_slice(&response.broker_epoch.to_be_bytes());
@@ -183,7 +211,12 @@ impl BrokerLifecycle {
         cx.emit(EventKind::Registered { broker_epoch: response.broker_epoch });
     }
 
-    fn on_heartbeat_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, response: &BrokerHeartbeatResponse) {
+    fn on_heartbeat_response(
+        &mut self,
+        cx: &mut Ctx,
+        config: &BrokerConfig,
+        response: &BrokerHeartbeatResponse,
+    ) {
         match response.error {
             ErrorCode::None => {
                 self.is_fenced = response.is_fenced;
@@ -196,9 +229,13 @@ impl BrokerLifecycle {
                 }
                 self.registration = BrokerRegistrationState::Unregistered;
                 self.is_fenced = true;
-                self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
+                self.next_attempt =
+                    cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
             }
-            _ => self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1),
+            _ => {
+                self.next_attempt =
+                    cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1)
+            }
         }
     }
 

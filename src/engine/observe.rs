@@ -139,7 +139,13 @@ pub enum EventKind {
     /// The broker started a controlled shutdown.
     ShutdownBegan,
     /// The broker's role in the metadata quorum changed.
-    QuorumRole { from: QuorumRole, to: QuorumRole, epoch: i32, leader: Option<BrokerId>, reason: &'static str },
+    QuorumRole {
+        from: QuorumRole,
+        to: QuorumRole,
+        epoch: i32,
+        leader: Option<BrokerId>,
+        reason: &'static str,
+    },
     /// The broker voted for a candidate.
     Voted { epoch: i32, candidate: BrokerId },
     /// From the leader: metadata is committed up to this offset (progress). `epochs` are the newest ones of its log, each with its
@@ -200,9 +206,20 @@ pub enum EventKind {
     /// An event of a transaction, or of its coordinator on this broker.
     Transaction(TransactionEvent),
     /// A client has exceeded a quota and is throttled, for the first time after a while.
-    ClientThrottled { user: String, client_id: String, quota: QuotaType, limit: QuotaLimit, throttle_ms: u64 },
+    ClientThrottled {
+        user: String,
+        client_id: String,
+        quota: QuotaType,
+        limit: QuotaLimit,
+        throttle_ms: u64,
+    },
     /// A login was refused. It has the user only if the cluster or a verified token knows that name.
-    AuthenticationFailed { host: String, mechanism: Option<SaslMechanism>, user: Option<String>, error: LoginError },
+    AuthenticationFailed {
+        host: String,
+        mechanism: Option<SaslMechanism>,
+        user: Option<String>,
+        error: LoginError,
+    },
     /// A request was refused because the client lacks a right: an ACL denies it, or none allows it.
     AuthorizationFailed {
         principal: String,
@@ -219,7 +236,13 @@ pub enum EventKind {
     /// A replica has moved to another log directory of its broker; the numbers are those of the directories.
     LogDirChanged { partition: PartitionId, from: u8, to: u8 },
     /// A log has lost records, or may have: from an offset on, up to another one if that is known.
-    LogDamaged { partition: PartitionId, from: i64, until: Option<i64>, is_certain: bool, reason: String },
+    LogDamaged {
+        partition: PartitionId,
+        from: i64,
+        until: Option<i64>,
+        is_certain: bool,
+        reason: String,
+    },
     /// A damaged log has recovered all of its records.
     LogRepaired { partition: PartitionId },
     /// No other replica is left: this broker leads with the rest, and the missing records are lost permanently.
@@ -269,7 +292,9 @@ impl EventKind {
                 | EventKind::HighWatermark { .. }
                 | EventKind::MetadataCommitted { .. }
                 | EventKind::DecisionAppended { .. }
-                | EventKind::Transaction(TransactionEvent::Ending { .. } | TransactionEvent::Ended { .. })
+                | EventKind::Transaction(
+                    TransactionEvent::Ending { .. } | TransactionEvent::Ended { .. }
+                )
         )
     }
 }

@@ -43,8 +43,8 @@ impl ProducerIdManager {
     pub(crate) fn fail_waiting_requests(&mut self, cx: &mut Ctx) {
         for token in self.waiting.drain(..) {
             self.is_block_requested = true;
-            let response =
-                InitProducerIdResponse::default().with_error_code(ErrorCode::CoordinatorLoadInProgress.code());
+            let response = InitProducerIdResponse::default()
+                .with_error_code(ErrorCode::CoordinatorLoadInProgress.code());
             cx.respond(token, response.with_producer_epoch(-1));
         }
     }

@@ -126,7 +126,8 @@ impl RpcTracker {
                 break;
             }
             self.deadlines.pop_first();
-            let request = self.in_flight.remove(&id).expect("a deadline belongs to a request in flight");
+            let request =
+                self.in_flight.remove(&id).expect("a deadline belongs to a request in flight");
             expired.push(PeerRequestResult { request, outcome: Err(RpcFailure::TimedOut) });
         }
         expired
@@ -144,7 +145,8 @@ impl RpcTracker {
         matches: impl Fn(RpcPurpose) -> bool,
     ) -> Vec<PeerRequestResult> {
         let matches = |request: &&InFlightRpc| request.to == peer && matches(request.purpose);
-        let ids: Vec<u64> = self.in_flight.values().filter(matches).map(|request| request.id).collect();
+        let ids: Vec<u64> =
+            self.in_flight.values().filter(matches).map(|request| request.id).collect();
         ids.into_iter()
             .filter_map(|id| self.take_request(peer, id))
             .map(|request| PeerRequestResult { request, outcome: Err(RpcFailure::LinkDown) })
@@ -153,6 +155,8 @@ impl RpcTracker {
 
     /// When the next request times out.
     pub fn next_wake(&self) -> Option<Wake> {
-        self.deadlines.first().map(|&(at, _)| Wake { at, reason: "request to another broker times out" })
+        self.deadlines
+            .first()
+            .map(|&(at, _)| Wake { at, reason: "request to another broker times out" })
     }
 }

@@ -18,7 +18,9 @@ use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::{Instant, Wake, WallTime};
 use kafkarium_protocol::api::ApiKey;
-use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
+use kafkarium_protocol::codec::{
+    Request, RequestHeader, Response, decode_response, encode_response,
+};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, LogId};
 use kafkarium_protocol::messages::to_str_bytes;
@@ -78,8 +80,11 @@ impl<F: BrokerFixture> Fixture for F {
     fn start(cluster: &mut TestCluster<F>, id: BrokerId) {
         let config = cluster.broker_config(id);
         cluster.with_node(id, |node, _, _| {
-            node.process =
-                Some(node.harness.with_ctx(|cx| Broker::recover_from_store(config, cx)).expect("a readable store"));
+            node.process = Some(
+                node.harness
+                    .with_ctx(|cx| Broker::recover_from_store(config, cx))
+                    .expect("a readable store"),
+            );
         });
         cluster.run_until_idle();
     }
@@ -206,7 +211,11 @@ fn directory(id: BrokerId, generation: u64) -> DirectoryId {
 }
 
 /// The results of the requests in flight that an input ends, for fixtures that run a part of a broker.
-pub(crate) fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<PeerRequestResult> {
+pub(crate) fn rpc_results(
+    rpc: &mut RpcTracker,
+    now: Instant,
+    input: &Input,
+) -> Vec<PeerRequestResult> {
     match input {
         Input::Wake => rpc.expire(now),
         Input::LinkDown { peer } => rpc.fail_requests_to(*peer),
@@ -215,7 +224,10 @@ pub(crate) fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> 
             message: PeerMessage { correlation_id, body: PeerMessageBody::Response(response), .. },
         } => {
             let request = rpc.take_request(*from, *correlation_id);
-            request.map(|request| PeerRequestResult { request, outcome: Ok(response.clone()) }).into_iter().collect()
+            request
+                .map(|request| PeerRequestResult { request, outcome: Ok(response.clone()) })
+                .into_iter()
+                .collect()
         }
         _ => Vec::new(),
     }
@@ -237,7 +249,11 @@ impl<F: Fixture> TestCluster<F> {
         };
         TestCluster {
             fixture: F::default(),
-            config: ClusterConfig::for_timing(Timing::Lab, "test", usize::try_from(voters).expect("a few")),
+            config: ClusterConfig::for_timing(
+                Timing::Lab,
+                "test",
+                usize::try_from(voters).expect("a few"),
+            ),
             nodes: (1..=voters + observers).map(BrokerId).map(|id| (id, node(id))).collect(),
             initial_voters: (1..=voters).map(BrokerId).map(|id| (id, directory(id, 0))).collect(),
             now: Instant::ZERO,
@@ -400,7 +416,9 @@ impl<F: Fixture> TestCluster<F> {
         match effect {
             Effect::Persist { seq, sync } => self.enqueue_write(id, seq, sync),
             Effect::Send { to, message } => match message.body {
-                PeerMessageBody::Response(response) if message.correlation_id == TEST_CORRELATION_ID => {
+                PeerMessageBody::Response(response)
+                    if message.correlation_id == TEST_CORRELATION_ID =>
+                {
                     self.peer_response = Some(response);
                 }
                 _ => self.enqueue_message(id, to, message),
@@ -409,9 +427,13 @@ impl<F: Fixture> TestCluster<F> {
                 if F::ENCODES_RESPONSES {
                     let header = &self.headers[usize::try_from(token.0).expect("an index")];
                     let frame = encode_response(header, &response).expect("encodes").to_bytes();
-                    (_, response) = decode_response(header.api, header.version, frame.slice(4..)).expect("readable");
+                    (_, response) = decode_response(header.api, header.version, frame.slice(4..))
+                        .expect("readable");
                 }
-                assert!(self.responses.insert(token.0, response).is_none(), "a request gets one response");
+                assert!(
+                    self.responses.insert(token.0, response).is_none(),
+                    "a request gets one response"
+                );
             }
             Effect::NoResponse { token } => self.done_without_response.extend([token.0]),
             Effect::CloseConnection(connection) => self.closed.push(connection),
@@ -422,9 +444,13 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     fn enqueue_message(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
-        let Some(latency) = &mut self.latency else { return self.messages.push_back((from, to, message)) };
+        let Some(latency) = &mut self.latency else {
+            return self.messages.push_back((from, to, message));
+        };
         let delay_us = latency.rng.next_below(latency.delay_us.max(1));
-        if latency.rng.next_below(100) >= latency.loss_percent && !self.cut_links.contains(&(from, to)) {
+        if latency.rng.next_below(100) >= latency.loss_percent
+            && !self.cut_links.contains(&(from, to))
+        {
             self.delay(delay_us, self.now, Delayed::Message(Box::new((from, to, message))));
         }
     }
@@ -432,15 +458,25 @@ impl<F: Fixture> TestCluster<F> {
     fn enqueue_write(&mut self, id: BrokerId, seq: u64, sync: bool) {
         let node = self.nodes.get_mut(&id).expect("a broker of this cluster");
         let store = &node.harness.store;
-        let end =
-            || store.log_summaries().iter().find(|info| info.log == LogId::METADATA).map_or(0, |info| info.end_offset);
+        let end = || {
+            store
+                .log_summaries()
+                .iter()
+                .find(|info| info.log == LogId::METADATA)
+                .map_or(0, |info| info.end_offset)
+        };
         let incarnation = node.incarnation;
         let ops = store.ops().len();
         let write = UncommittedWrite { incarnation, seq, ops, synced_end: sync.then(end) };
-        let Some(latency) = &mut self.latency else { return node.unpersisted_writes.push_back(write) };
+        let Some(latency) = &mut self.latency else {
+            return node.unpersisted_writes.push_back(write);
+        };
         let delay_us = latency.rng.next_below(latency.persist_us.max(1));
         // A disk completes writes in order.
-        let last = self.delayed.iter().rfind(|(_, event)| matches!(event, Delayed::Write(writer, _) if *writer == id));
+        let last = self
+            .delayed
+            .iter()
+            .rfind(|(_, event)| matches!(event, Delayed::Write(writer, _) if *writer == id));
         self.delay(delay_us, last.map_or(self.now, |((at, _), _)| *at), Delayed::Write(id, write));
     }
 
@@ -505,7 +541,9 @@ impl<F: Fixture> TestCluster<F> {
 
     /// Runs the next delayed event or timer up to `limit`. If there is none, advances to `limit` and returns false.
     pub(crate) fn run_next(&mut self, limit: Instant) -> bool {
-        let due = |node: &BrokerNode<F::QuorumProcess>| Some(F::next_wake(node.process.as_ref()?)?.at.max(self.now));
+        let due = |node: &BrokerNode<F::QuorumProcess>| {
+            Some(F::next_wake(node.process.as_ref()?)?.at.max(self.now))
+        };
         let wakes = self.nodes.iter().filter_map(|(id, node)| Some((due(node)?, Some(*id))));
         // A delayed event precedes a timer of the same time.
         let delayed = self.delayed.keys().next().map(|(at, _)| (*at, None));
@@ -542,7 +580,13 @@ impl<F: Fixture> TestCluster<F> {
     pub(crate) fn submit(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
         let token = RequestToken(self.headers.len() as u64);
         let client_id = Some("client".to_owned());
-        let header = RequestHeader { api: request.api(), version, correlation_id: 1, client_id, client_host: None };
+        let header = RequestHeader {
+            api: request.api(),
+            version,
+            correlation_id: 1,
+            client_id,
+            client_host: None,
+        };
         self.headers.push(header.clone());
         let error = self.injected.take_if(|(api, _)| *api == header.api).map(|(_, error)| error);
         self.input(to, Input::from_request((token, self.connection), header, request, error));
@@ -587,7 +631,8 @@ impl<F: Fixture> TestCluster<F> {
             .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_num_partitions(2)
             .with_replication_factor(i16::try_from(self.nodes.len().min(3)).expect("a few"));
-        let create = m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
+        let create =
+            m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
         self.send_to(1, 7, Request::CreateTopics(create))
     }
 }

@@ -6,7 +6,10 @@
 //!
 //! Not here: files, faults and memory limits, which the hosts' stores have.
 
-use crate::io::{Ctx, Effect, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, WriteAndEventSequences};
+use crate::io::{
+    Ctx, Effect, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary,
+    WriteAndEventSequences,
+};
 use bytes::Bytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::{Instant, WallTime};
@@ -104,20 +107,30 @@ impl MemoryStore {
     fn check_damage(&self, log: LogId, header: &BatchHeader) -> Result<(), LogReadError> {
         match &self.damaged {
             Some((damaged, range)) if *damaged == log && range.contains(&header.base_offset) => {
-                Err(LogReadError { log, reason: "a bad byte".to_owned(), damaged: Some(range.clone()) })
+                Err(LogReadError {
+                    log,
+                    reason: "a bad byte".to_owned(),
+                    damaged: Some(range.clone()),
+                })
             }
             _ => Ok(()),
         }
     }
 
     fn log_mut(&mut self, log: LogId) -> &mut MemoryLog {
-        self.logs.get_mut(&log).unwrap_or_else(|| panic!("a write to log {log:?}, which does not exist"))
+        self.logs
+            .get_mut(&log)
+            .unwrap_or_else(|| panic!("a write to log {log:?}, which does not exist"))
     }
 
     fn append(&mut self, log: LogId, batch: Batch) {
         let log = self.log_mut(log);
         let base_offset = batch.header.base_offset;
-        assert!(base_offset >= log.info.end_offset, "{base_offset} lies before the log end {}", log.info.end_offset);
+        assert!(
+            base_offset >= log.info.end_offset,
+            "{base_offset} lies before the log end {}",
+            log.info.end_offset
+        );
         log.info.end_offset = batch.header.next_offset();
         log.batches.push(batch);
     }
@@ -130,7 +143,8 @@ impl MemoryStore {
             log.info
         );
         let keep = log.position(end_offset - 1);
-        let is_below_end = log.batches.get(keep).is_some_and(|batch| batch.header.next_offset() <= end_offset);
+        let is_below_end =
+            log.batches.get(keep).is_some_and(|batch| batch.header.next_offset() <= end_offset);
         log.batches.truncate(keep + usize::from(is_below_end));
         log.info.end_offset = end_offset;
     }
@@ -199,7 +213,12 @@ impl LogReader for MemoryStore {
 
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
         let from = prefix.to_owned();
-        self.meta.range(from..).map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
+        self.meta
+            .range(from..)
+            .map(|(key, _)| key)
+            .take_while(|key| key.starts_with(prefix))
+            .cloned()
+            .collect()
     }
 
     fn has_write_capacity(&self) -> bool {
@@ -228,7 +247,8 @@ impl LogStore for MemoryStore {
         });
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let info = StoreLogSummary { log, partition, topic, start_offset: 0, end_offset: 0 };
+                let info =
+                    StoreLogSummary { log, partition, topic, start_offset: 0, end_offset: 0 };
                 let old = self.logs.insert(log, MemoryLog { info, batches: Vec::new() });
                 assert!(old.is_none(), "log {log:?} exists already");
             }
@@ -242,7 +262,8 @@ impl LogStore for MemoryStore {
             StorageOp::Trim { log, start_offset } => self.trim(log, start_offset),
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
                 let log = self.log_mut(log);
-                let index_of = |offset| log.batches.partition_point(|batch| batch.header.base_offset < offset);
+                let index_of =
+                    |offset| log.batches.partition_point(|batch| batch.header.base_offset < offset);
                 let range = index_of(first_offset)..index_of(end_offset);
                 assert!(range.end < log.batches.len(), "the last batch stays");
                 log.batches.splice(range, batches);
@@ -333,14 +354,20 @@ mod tests {
     const LOG: LogId = LogId(4);
 
     fn batch(base_offset: i64, records: usize) -> Batch {
-        let builder =
-            (0..records).fold(BatchBuilder::new().with_base_offset(base_offset), |b, _| b.with_keyless_record(1, b"v"));
+        let builder = (0..records)
+            .fold(BatchBuilder::new().with_base_offset(base_offset), |b, _| {
+                b.with_keyless_record(1, b"v")
+            });
         builder.build().expect("a batch")
     }
 
     fn store() -> MemoryStore {
         let mut store = MemoryStore::new();
-        store.write(StorageOp::CreateLog { log: LOG, partition: PartitionId::METADATA, topic: "t".to_owned() });
+        store.write(StorageOp::CreateLog {
+            log: LOG,
+            partition: PartitionId::METADATA,
+            topic: "t".to_owned(),
+        });
         for (base_offset, records) in [(0, 3), (3, 1), (4, 2), (9, 2)] {
             store.write(StorageOp::Append { log: LOG, batch: batch(base_offset, records) });
         }
@@ -348,7 +375,12 @@ mod tests {
     }
 
     fn base_offsets(store: &MemoryStore, from: i64, max_bytes: usize) -> Vec<i64> {
-        store.read(LOG, from, max_bytes).expect("readable").iter().map(|batch| batch.header.base_offset).collect()
+        store
+            .read(LOG, from, max_bytes)
+            .expect("readable")
+            .iter()
+            .map(|batch| batch.header.base_offset)
+            .collect()
     }
 
     #[test]
@@ -368,7 +400,10 @@ mod tests {
         assert_eq!(cut.log_summaries()[0].end_offset, 5);
         cut.write(StorageOp::Append { log: LOG, batch: batch(5, 1) });
         cut.write(StorageOp::Truncate { log: LOG, end_offset: 0 });
-        assert_eq!((base_offsets(&cut, 0, usize::MAX).len(), cut.log_summaries()[0].end_offset), (0, 0));
+        assert_eq!(
+            (base_offsets(&cut, 0, usize::MAX).len(), cut.log_summaries()[0].end_offset),
+            (0, 0)
+        );
         let mut trimmed = store();
         trimmed.write(StorageOp::Trim { log: LOG, start_offset: 5 });
         assert_eq!(base_offsets(&trimmed, 5, usize::MAX), [4, 9]);
@@ -388,7 +423,9 @@ mod tests {
             cx.persist_seq()
         });
         assert_eq!(harness.store.meta_keys("log/4/"), ["log/4/a", "log/4/b"]);
-        assert!(matches!(harness.take_effects()[0], Effect::Persist { seq: emitted, sync: false } if emitted == seq));
+        assert!(
+            matches!(harness.take_effects()[0], Effect::Persist { seq: emitted, sync: false } if emitted == seq)
+        );
         harness.step(|cx| cx.write(StorageOp::DeleteLog { log: LOG }));
         assert_eq!(harness.store.meta_keys("log/"), ["log/40/a"]);
     }

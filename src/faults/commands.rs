@@ -1,11 +1,14 @@
 //! From commands to faults, and back.
 
-use crate::{BrokerExit, ConsumerFault, DiskFault, Fault, FaultEdit, FaultTarget, Link, LinkFault, LoginFault};
+use crate::{
+    BrokerExit, ConsumerFault, DiskFault, Fault, FaultEdit, FaultTarget, Link, LinkFault,
+    LoginFault,
+};
 use kafkarium_command::client_faults::{ClientFaultCommand, FailRequestsArgs};
 use kafkarium_command::values::{LinkSelector, SkewMillis};
 use kafkarium_command::{
-    BrokerSelector, CertCommand, ClockSkewArgs, ClockSkewCommand, Command, ConsumeCommand, DiskFaultCommand,
-    DropMessageCommand, LinkFaultCommand, UserLoginFaultCommand,
+    BrokerSelector, CertCommand, ClockSkewArgs, ClockSkewCommand, Command, ConsumeCommand,
+    DiskFaultCommand, DropMessageCommand, LinkFaultCommand, UserLoginFaultCommand,
 };
 use kafkarium_protocol::ids::BrokerId;
 
@@ -13,30 +16,41 @@ use kafkarium_protocol::ids::BrokerId;
 /// for processes are no edits: a host observes their result.
 pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
     use FaultEdit::{Heal, Set};
-    let per_broker = |selector: &BrokerSelector, edit: &dyn Fn(BrokerId) -> FaultEdit| match selector {
-        BrokerSelector::Ids(ids) => Some(ids.iter().copied().map(edit).collect()),
-        _ => None,
-    };
+    let per_broker =
+        |selector: &BrokerSelector, edit: &dyn Fn(BrokerId) -> FaultEdit| match selector {
+            BrokerSelector::Ids(ids) => Some(ids.iter().copied().map(edit).collect()),
+            _ => None,
+        };
 
     match command {
         Command::Link(command) => {
             let links = command.link_selector().directed_links();
             Some(links.into_iter().map(|link| link_edit(command, link)).collect())
         }
-        Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => Some(vec![Set(Fault::DropMessages {
-            traffic: *traffic,
-            broker: broker.as_ref().and_then(BrokerSelector::single_id),
-            count: *count,
-        })]),
+        Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => {
+            Some(vec![Set(Fault::DropMessages {
+                traffic: *traffic,
+                broker: broker.as_ref().and_then(BrokerSelector::single_id),
+                count: *count,
+            })])
+        }
         // `fail` without an error ends the injected errors of its API.
         Command::ClientFault(ClientFaultCommand::Fail(args)) if args.error.is_none() => {
             Some(vec![Heal(FaultTarget::Requests(args.api))])
         }
-        Command::ClientFault(ClientFaultCommand::Fail(args)) => Some(vec![Set(Fault::FailRequests(args.clone()))]),
+        Command::ClientFault(ClientFaultCommand::Fail(args)) => {
+            Some(vec![Set(Fault::FailRequests(args.clone()))])
+        }
         Command::Disk(command) => match command {
-            DiskFaultCommand::Slow { who, by } => per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Slow(*by)))),
-            DiskFaultCommand::Full { who } => per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Full))),
-            DiskFaultCommand::Fail { who } => per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Failing))),
+            DiskFaultCommand::Slow { who, by } => {
+                per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Slow(*by))))
+            }
+            DiskFaultCommand::Full { who } => {
+                per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Full)))
+            }
+            DiskFaultCommand::Fail { who } => {
+                per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Failing)))
+            }
             DiskFaultCommand::Heal { who } => per_broker(who, &|id| Heal(FaultTarget::Disk(id))),
             DiskFaultCommand::Corrupt { .. } => None,
         },
@@ -52,7 +66,9 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
         },
         Command::User(command) => Some(vec![match command.clone() {
             UserLoginFaultCommand::Lock { name } => Set(Fault::Login(name, LoginFault::Locked)),
-            UserLoginFaultCommand::Password { name } => Set(Fault::Login(name, LoginFault::PasswordChanged)),
+            UserLoginFaultCommand::Password { name } => {
+                Set(Fault::Login(name, LoginFault::PasswordChanged))
+            }
             UserLoginFaultCommand::Restore { name } => Heal(FaultTarget::User(name)),
             UserLoginFaultCommand::Scram(_) => return None,
         }]),
@@ -62,7 +78,9 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
         Command::Consume(ConsumeCommand::Slow { name, rate }) => {
             Some(vec![Set(Fault::Consumer(name.clone(), ConsumerFault::Slow(*rate)))])
         }
-        Command::Consume(ConsumeCommand::Resume { name }) => Some(vec![Heal(FaultTarget::Consumer(name.clone()))]),
+        Command::Consume(ConsumeCommand::Resume { name }) => {
+            Some(vec![Heal(FaultTarget::Consumer(name.clone()))])
+        }
         _ => None,
     }
 }
@@ -71,12 +89,16 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
 fn link_edit(command: &LinkFaultCommand, link: Link) -> FaultEdit {
     let fault = match *command {
         LinkFaultCommand::Cut { .. } => LinkFault::Cut,
-        LinkFaultCommand::Delay { by, jitter, .. } => LinkFault::Delay { by, jitter: jitter.unwrap_or_default() },
+        LinkFaultCommand::Delay { by, jitter, .. } => {
+            LinkFault::Delay { by, jitter: jitter.unwrap_or_default() }
+        }
         LinkFaultCommand::Lose { share, .. } => LinkFault::Lose(share),
         LinkFaultCommand::Reorder { share, .. } => LinkFault::Reorder(share),
         LinkFaultCommand::Hold { .. } => LinkFault::Hold,
         LinkFaultCommand::Throttle { rate, .. } => LinkFault::Throttle(rate),
-        LinkFaultCommand::Release { .. } => return FaultEdit::Remove(Fault::Link(link, LinkFault::Hold)),
+        LinkFaultCommand::Release { .. } => {
+            return FaultEdit::Remove(Fault::Link(link, LinkFault::Hold));
+        }
         LinkFaultCommand::Heal { .. } => return FaultEdit::Heal(FaultTarget::Link(link)),
     };
     FaultEdit::Set(Fault::Link(link, fault))
@@ -114,25 +136,44 @@ impl Fault {
     pub fn command(&self) -> Command {
         match self.clone() {
             Fault::Down(id, BrokerExit::Stopped) => Command::Stop { who: only(id) },
-            Fault::Down(id, BrokerExit::Killed | BrokerExit::Crashed) => Command::Kill { who: only(id) },
-            Fault::Down(id, BrokerExit::PowerLost) => Command::Powerloss { who: only(id), lose_unsynced: false },
+            Fault::Down(id, BrokerExit::Killed | BrokerExit::Crashed) => {
+                Command::Kill { who: only(id) }
+            }
+            Fault::Down(id, BrokerExit::PowerLost) => {
+                Command::Powerloss { who: only(id), lose_unsynced: false }
+            }
             Fault::Suspended(id) => Command::Suspend { who: only(id) },
             Fault::Link(link, fault) => fault.command(one_way(link)),
             Fault::DropMessages { traffic, broker, count } => {
                 Command::Drop(DropMessageCommand::Next { traffic, broker: broker.map(only), count })
             }
             Fault::FailRequests(args) => Command::ClientFault(ClientFaultCommand::Fail(args)),
-            Fault::Disk(id, DiskFault::Slow(by)) => Command::Disk(DiskFaultCommand::Slow { who: only(id), by }),
-            Fault::Disk(id, DiskFault::Full) => Command::Disk(DiskFaultCommand::Full { who: only(id) }),
-            Fault::Disk(id, DiskFault::Failing) => Command::Disk(DiskFaultCommand::Fail { who: only(id) }),
-            Fault::ClockSkew(id, millis) => {
-                Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers: only(id), skew: SkewMillis { millis } }))
+            Fault::Disk(id, DiskFault::Slow(by)) => {
+                Command::Disk(DiskFaultCommand::Slow { who: only(id), by })
             }
+            Fault::Disk(id, DiskFault::Full) => {
+                Command::Disk(DiskFaultCommand::Full { who: only(id) })
+            }
+            Fault::Disk(id, DiskFault::Failing) => {
+                Command::Disk(DiskFaultCommand::Fail { who: only(id) })
+            }
+            Fault::ClockSkew(id, millis) => Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs {
+                brokers: only(id),
+                skew: SkewMillis { millis },
+            })),
             Fault::CertExpired(id) => Command::Cert(CertCommand::Expire { who: only(id) }),
-            Fault::Login(name, LoginFault::Locked) => Command::User(UserLoginFaultCommand::Lock { name }),
-            Fault::Login(name, LoginFault::PasswordChanged) => Command::User(UserLoginFaultCommand::Password { name }),
-            Fault::Consumer(name, ConsumerFault::Paused) => Command::Consume(ConsumeCommand::Pause { name }),
-            Fault::Consumer(name, ConsumerFault::Slow(rate)) => Command::Consume(ConsumeCommand::Slow { name, rate }),
+            Fault::Login(name, LoginFault::Locked) => {
+                Command::User(UserLoginFaultCommand::Lock { name })
+            }
+            Fault::Login(name, LoginFault::PasswordChanged) => {
+                Command::User(UserLoginFaultCommand::Password { name })
+            }
+            Fault::Consumer(name, ConsumerFault::Paused) => {
+                Command::Consume(ConsumeCommand::Pause { name })
+            }
+            Fault::Consumer(name, ConsumerFault::Slow(rate)) => {
+                Command::Consume(ConsumeCommand::Slow { name, rate })
+            }
         }
     }
 
@@ -150,9 +191,13 @@ impl FaultTarget {
     pub fn heal_command(&self) -> Command {
         match self.clone() {
             FaultTarget::Process(id) => Command::Start { who: only(id) },
-            FaultTarget::Link(link) => Command::Link(LinkFaultCommand::Heal { link: one_way(link) }),
+            FaultTarget::Link(link) => {
+                Command::Link(LinkFaultCommand::Heal { link: one_way(link) })
+            }
             FaultTarget::Messages => Command::Heal,
-            FaultTarget::Requests(api) => Command::ClientFault(ClientFaultCommand::Fail(FailRequestsArgs::none(api))),
+            FaultTarget::Requests(api) => {
+                Command::ClientFault(ClientFaultCommand::Fail(FailRequestsArgs::none(api)))
+            }
             FaultTarget::Disk(id) => Command::Disk(DiskFaultCommand::Heal { who: only(id) }),
             FaultTarget::Clock(id) => Fault::ClockSkew(id, 0).command(),
             FaultTarget::Certificate(id) => Command::Cert(CertCommand::Renew { who: only(id) }),

@@ -166,7 +166,9 @@ impl Fault {
     pub fn is_zero(&self) -> bool {
         match self {
             Fault::Link(_, LinkFault::Delay { by, jitter }) => by.is_zero() && jitter.is_zero(),
-            Fault::Link(_, LinkFault::Lose(share) | LinkFault::Reorder(share)) => share.per_million == 0,
+            Fault::Link(_, LinkFault::Lose(share) | LinkFault::Reorder(share)) => {
+                share.per_million == 0
+            }
             Fault::Disk(_, DiskFault::Slow(by)) => by.is_zero(),
             Fault::ClockSkew(_, skew_ms) => *skew_ms == 0,
             Fault::Down(..)
@@ -188,9 +190,11 @@ impl Fault {
             Fault::Link(..) | Fault::Disk(..) | Fault::Consumer(..) => {
                 self.kind() == other.kind() && self.target() == other.target()
             }
-            Fault::Down(..) | Fault::Suspended(_) | Fault::ClockSkew(..) | Fault::CertExpired(_) | Fault::Login(..) => {
-                self.target() == other.target()
-            }
+            Fault::Down(..)
+            | Fault::Suspended(_)
+            | Fault::ClockSkew(..)
+            | Fault::CertExpired(_)
+            | Fault::Login(..) => self.target() == other.target(),
         }
     }
 }
@@ -204,9 +208,10 @@ impl FaultTarget {
             | FaultTarget::Disk(broker)
             | FaultTarget::Clock(broker)
             | FaultTarget::Certificate(broker) => vec![*broker],
-            FaultTarget::Messages | FaultTarget::Requests(_) | FaultTarget::User(_) | FaultTarget::Consumer(_) => {
-                Vec::new()
-            }
+            FaultTarget::Messages
+            | FaultTarget::Requests(_)
+            | FaultTarget::User(_)
+            | FaultTarget::Consumer(_) => Vec::new(),
         }
     }
 }

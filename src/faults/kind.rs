@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 /// A [`Fault`](crate::Fault) without its parameters. Recordings store the names of the variants.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::VariantArray)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::VariantArray,
+)]
 pub enum FaultKind {
     Down,
     Suspended,
@@ -70,12 +72,16 @@ impl FaultKind {
             Self::Down => FaultGlyphKind::Down,
             Self::Suspended | Self::ConsumerPaused => FaultGlyphKind::Suspended,
             Self::LinkCut => FaultGlyphKind::Cut,
-            Self::LinkDelay | Self::LinkReorder | Self::LinkThrottle | Self::DiskSlow | Self::ConsumerSlow => {
-                FaultGlyphKind::Slow
-            }
-            Self::LinkLoss | Self::LinkHold | Self::DroppedRequests | Self::DroppedResponses | Self::FailedRequests => {
-                FaultGlyphKind::Loss
-            }
+            Self::LinkDelay
+            | Self::LinkReorder
+            | Self::LinkThrottle
+            | Self::DiskSlow
+            | Self::ConsumerSlow => FaultGlyphKind::Slow,
+            Self::LinkLoss
+            | Self::LinkHold
+            | Self::DroppedRequests
+            | Self::DroppedResponses
+            | Self::FailedRequests => FaultGlyphKind::Loss,
             Self::DiskFull | Self::DiskFailing => FaultGlyphKind::Disk,
             Self::ClockSkew => FaultGlyphKind::Clock,
             Self::CertExpired | Self::UserLocked | Self::PasswordChanged => FaultGlyphKind::Access,
@@ -107,17 +113,29 @@ impl FaultKind {
         match self {
             Self::Down => "its replicas are offline, and its partitions need other leaders.",
             Self::Suspended => "it does not answer, and its sockets stay open.",
-            Self::LinkCut if is_client_link => "connections stay open and pass no data, so requests time out.",
+            Self::LinkCut if is_client_link => {
+                "connections stay open and pass no data, so requests time out."
+            }
             Self::LinkCut => "messages over it are lost, and neither side gets an error.",
             Self::LinkDelay => "each message over it arrives later, in its order.",
-            Self::LinkLoss if is_client_link => "TCP sends lost packets again, so some messages arrive late.",
-            Self::LinkLoss => "the sender repeats a request that gets no response within its timeout.",
-            Self::LinkReorder if is_client_link => "some messages are seconds late, so a retry can overtake them.",
+            Self::LinkLoss if is_client_link => {
+                "TCP sends lost packets again, so some messages arrive late."
+            }
+            Self::LinkLoss => {
+                "the sender repeats a request that gets no response within its timeout."
+            }
+            Self::LinkReorder if is_client_link => {
+                "some messages are seconds late, so a retry can overtake them."
+            }
             Self::LinkReorder => "some messages arrive after later ones.",
             Self::LinkHold => "messages wait, and arrive together when the link is released.",
             Self::LinkThrottle => "messages queue up when the traffic exceeds this rate.",
-            Self::DroppedRequests => "the broker does not execute the request, and the sender gets no response.",
-            Self::DroppedResponses => "the broker executes the request, but the sender gets no response.",
+            Self::DroppedRequests => {
+                "the broker does not execute the request, and the sender gets no response."
+            }
+            Self::DroppedResponses => {
+                "the broker executes the request, but the sender gets no response."
+            }
             Self::FailedRequests => "the client receives this error in the broker's response.",
             Self::DiskSlow => "acks=all waits for it, as long as it is in sync.",
             Self::DiskFull => "a write fails, and a broker that cannot write ends.",
@@ -127,8 +145,12 @@ impl FaultKind {
             }
             Self::CertExpired => "new TLS connections to the broker fail; open ones continue.",
             Self::UserLocked => "new logins of the user fail; open connections continue.",
-            Self::PasswordChanged => "new logins with the old password fail; open connections continue.",
-            Self::ConsumerPaused => "it reads nothing, and its group removes it after the session timeout.",
+            Self::PasswordChanged => {
+                "new logins with the old password fail; open connections continue."
+            }
+            Self::ConsumerPaused => {
+                "it reads nothing, and its group removes it after the session timeout."
+            }
             Self::ConsumerSlow => "its lag grows while producers write more than it processes.",
         }
     }

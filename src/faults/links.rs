@@ -16,7 +16,9 @@
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::{PeerConnection, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{
+    PeerConnection, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -87,7 +89,9 @@ impl LinkFaults {
     /// How often the next packet is lost before it arrives.
     fn sample_losses(&self, rng: &mut Prng) -> u32 {
         let share = u64::from(self.loss_per_million);
-        (0..MAX_LOSSES).find(|_| share == 0 || rng.next_below(1_000_000) >= share).unwrap_or(MAX_LOSSES)
+        (0..MAX_LOSSES)
+            .find(|_| share == 0 || rng.next_below(1_000_000) >= share)
+            .unwrap_or(MAX_LOSSES)
     }
 
     /// The extra delay of the next message if later ones overtake it.
@@ -131,7 +135,8 @@ impl LinkFaultTable {
     /// Whether every message is delivered at once: then the host need not call this module.
     pub fn are_all_links_healthy(&self, now: Instant) -> bool {
         self.states.values().all(|state| {
-            state.faults == LinkFaults::default() && state.replication.not_before.max(state.control.not_before) <= now
+            state.faults == LinkFaults::default()
+                && state.replication.not_before.max(state.control.not_before) <= now
         })
     }
 
@@ -162,7 +167,9 @@ impl LinkFaultTable {
         if faults == LinkFaults::default() {
             state.lost = 0;
         }
-        if (before.bytes_per_s, before.loss_per_million) != (faults.bytes_per_s, faults.loss_per_million) {
+        if (before.bytes_per_s, before.loss_per_million)
+            != (faults.bytes_per_s, faults.loss_per_million)
+        {
             // A response in flight may take minutes. The follower's next probe overtakes it, and the follower fetches again.
             state.replication = ConnectionBacklog::default();
         }
@@ -173,8 +180,13 @@ impl LinkFaultTable {
 
     /// The messages that a link has lost during a cut that has ended, in order. The host sends them again.
     pub fn take_retransmissions(&mut self, link: Link, now: Instant) -> Vec<PeerMessage> {
-        let Some(state) = self.states.get_mut(&link).filter(|state| !state.faults.is_cut) else { return Vec::new() };
-        let awaited = state.unacknowledged.drain(..).filter(|(sent_at, message)| is_awaited(message, *sent_at, now));
+        let Some(state) = self.states.get_mut(&link).filter(|state| !state.faults.is_cut) else {
+            return Vec::new();
+        };
+        let awaited = state
+            .unacknowledged
+            .drain(..)
+            .filter(|(sent_at, message)| is_awaited(message, *sent_at, now));
         let restamped = awaited.map(|(sent_at, mut message)| {
             // The receiver must not take the duration of the cut for a delay of the link.
             message.stamp.sent_at_ms += now.as_millis().saturating_sub(sent_at.as_millis());
@@ -195,7 +207,11 @@ impl LinkFaultTable {
     pub fn reset_broker_connections(&mut self, broker: BrokerId) {
         for ((from, to), state) in &mut self.states {
             if *from == broker || *to == broker {
-                *state = NetworkLinkQueue { faults: state.faults, lost: state.lost, ..NetworkLinkQueue::default() };
+                *state = NetworkLinkQueue {
+                    faults: state.faults,
+                    lost: state.lost,
+                    ..NetworkLinkQueue::default()
+                };
             }
         }
     }
@@ -208,7 +224,9 @@ impl LinkFaultTable {
         now: Instant,
         rng: &mut Prng,
     ) -> LinkDeliveryDecision {
-        let Some(state) = self.states.get_mut(&link) else { return LinkDeliveryDecision::Now(message) };
+        let Some(state) = self.states.get_mut(&link) else {
+            return LinkDeliveryDecision::Now(message);
+        };
         let faults = state.faults;
         if faults.is_cut {
             if state.unacknowledged.len() == HELD_MAX {
@@ -234,7 +252,13 @@ impl LinkFaultTable {
 
     /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
     /// connection keeps its bytes.
-    pub fn reserve_arrival(&mut self, link: Link, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+    pub fn reserve_arrival(
+        &mut self,
+        link: Link,
+        bytes: u64,
+        now: Instant,
+        rng: &mut Prng,
+    ) -> Instant {
         let Some(state) = self.states.get_mut(&link) else { return now };
         let at = state.reserve_arrival(PeerConnection::Control, bytes, now, rng);
         let at = at + retransmission_delay(state.faults.sample_losses(rng));
@@ -252,7 +276,12 @@ impl NetworkLinkQueue {
     }
 
     /// Decides when a message between brokers arrives on a link that is neither cut nor held.
-    fn transmit(&mut self, mut message: PeerMessage, now: Instant, rng: &mut Prng) -> LinkDeliveryDecision {
+    fn transmit(
+        &mut self,
+        mut message: PeerMessage,
+        now: Instant,
+        rng: &mut Prng,
+    ) -> LinkDeliveryDecision {
         let losses = self.faults.sample_losses(rng);
         let lost_time = retransmission_delay(losses);
         self.lost += u64::from(losses);
@@ -276,11 +305,21 @@ impl NetworkLinkQueue {
             // Kafka has a connection for each purpose, so a retransmission delays no other message.
             PeerConnection::Control => first_attempt.max(backlog.not_before),
         };
-        if at <= now { LinkDeliveryDecision::Now(message) } else { LinkDeliveryDecision::At(at, message) }
+        if at <= now {
+            LinkDeliveryDecision::Now(message)
+        } else {
+            LinkDeliveryDecision::At(at, message)
+        }
     }
 
     /// When a message arrives that is not lost, without regard to the order.
-    fn reserve_arrival(&mut self, connection: PeerConnection, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+    fn reserve_arrival(
+        &mut self,
+        connection: PeerConnection,
+        bytes: u64,
+        now: Instant,
+        rng: &mut Prng,
+    ) -> Instant {
         let mut at = now + self.faults.delay;
         let jitter_ns = u64::try_from(self.faults.jitter.as_nanos()).unwrap_or(u64::MAX);
         if jitter_ns > 0 {
@@ -294,7 +333,8 @@ impl NetworkLinkQueue {
         };
         let transmission = Duration::from_nanos(bytes.saturating_mul(1_000_000_000) / rate.max(1));
         let backlog = self.backlog(connection);
-        backlog.busy_until = (backlog.busy_until.max(now) + transmission.min(backlog_max)).min(now + backlog_max);
+        backlog.busy_until =
+            (backlog.busy_until.max(now) + transmission.min(backlog_max)).min(now + backlog_max);
         at.max(backlog.busy_until)
     }
 }
@@ -322,7 +362,9 @@ pub fn estimated_size(message: &PeerMessage) -> u64 {
             response.batches.iter().map(kafkarium_protocol::batch::Batch::size).sum()
         }
         PeerMessageBody::Response(PeerResponse::FetchSnapshot(response)) => response.bytes.len(),
-        PeerMessageBody::Request(PeerRequest::ReplicaFetch(request)) => request.partitions.len() * 40,
+        PeerMessageBody::Request(PeerRequest::ReplicaFetch(request)) => {
+            request.partitions.len() * 40
+        }
         _ => 0,
     };
     MESSAGE_OVERHEAD_BYTES + u64::try_from(bytes).unwrap_or(u64::MAX / 2)
@@ -350,7 +392,10 @@ mod tests {
         let mut links = LinkFaultTable::default();
         let mut rng = Prng::new(1);
         assert!(links.are_all_links_healthy(at(0)));
-        links.set_faults(LINK, LinkFaults { delay: Duration::from_millis(50), ..LinkFaults::default() });
+        links.set_faults(
+            LINK,
+            LinkFaults { delay: Duration::from_millis(50), ..LinkFaults::default() },
+        );
         assert_eq!(
             links.decide_delivery(LINK, message(1), at(0), &mut rng),
             LinkDeliveryDecision::At(at(50), message(1))
@@ -361,7 +406,10 @@ mod tests {
             links.decide_delivery(LINK, message(2), at(10), &mut rng),
             LinkDeliveryDecision::At(at(50), message(2))
         );
-        assert_eq!(links.decide_delivery(LINK, message(3), at(60), &mut rng), LinkDeliveryDecision::Now(message(3)));
+        assert_eq!(
+            links.decide_delivery(LINK, message(3), at(60), &mut rng),
+            LinkDeliveryDecision::Now(message(3))
+        );
         assert!(links.are_all_links_healthy(at(60)));
     }
 
@@ -383,13 +431,22 @@ mod tests {
         let mut rng = Prng::new(1);
         links.set_faults(LINK, LinkFaults { is_held: true, ..LinkFaults::default() });
         for n in 0..2 {
-            assert_eq!(links.decide_delivery(LINK, message(n), at(0), &mut rng), LinkDeliveryDecision::Held);
+            assert_eq!(
+                links.decide_delivery(LINK, message(n), at(0), &mut rng),
+                LinkDeliveryDecision::Held
+            );
         }
         assert_eq!(links.held_message_count(LINK), 2);
         assert_eq!(links.set_faults(LINK, LinkFaults::default()), [message(0), message(1)]);
         links.set_faults(LINK, LinkFaults { is_cut: true, ..LinkFaults::default() });
-        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDeliveryDecision::Lost);
-        assert_eq!((links.lost_message_count(LINK), links.lost_message_count((LINK.1, LINK.0))), (1, 0));
+        assert_eq!(
+            links.decide_delivery(LINK, message(3), at(0), &mut rng),
+            LinkDeliveryDecision::Lost
+        );
+        assert_eq!(
+            (links.lost_message_count(LINK), links.lost_message_count((LINK.1, LINK.0))),
+            (1, 0)
+        );
         assert_eq!(
             links.decide_delivery((LINK.1, LINK.0), message(4), at(0), &mut rng),
             LinkDeliveryDecision::Now(message(4))
@@ -412,7 +469,8 @@ mod tests {
         assert_eq!(after_a_kill.take_retransmissions(LINK, at(2_000)), []);
 
         let resent = links.take_retransmissions(LINK, at(2_000));
-        let resent = resent.iter().map(|message| (message.correlation_id, message.stamp.sent_at_ms));
+        let resent =
+            resent.iter().map(|message| (message.correlation_id, message.stamp.sent_at_ms));
         assert_eq!(Vec::from_iter(resent), [(1, 2_000), (3, 2_000)]);
         assert_eq!(links.take_retransmissions(LINK, at(2_000)), []);
     }
@@ -424,11 +482,12 @@ mod tests {
         links.set_faults(LINK, LinkFaults { loss_per_million: 500_000, ..LinkFaults::default() });
 
         let request = PeerMessage { timeout_ms: Some(1_000), ..message(1) };
-        let arrivals = (0..100).map(|_| match links.decide_delivery(LINK, request.clone(), at(0), &mut rng) {
-            LinkDeliveryDecision::Now(_) => Some(0),
-            LinkDeliveryDecision::At(arrival, _) => Some(arrival.as_millis()),
-            _ => None,
-        });
+        let arrivals =
+            (0..100).map(|_| match links.decide_delivery(LINK, request.clone(), at(0), &mut rng) {
+                LinkDeliveryDecision::Now(_) => Some(0),
+                LinkDeliveryDecision::At(arrival, _) => Some(arrival.as_millis()),
+                _ => None,
+            });
         assert_eq!(
             Vec::from_iter(std::collections::BTreeSet::from_iter(arrivals)),
             [None, Some(0), Some(200), Some(600)]
@@ -440,18 +499,26 @@ mod tests {
         let mut links = LinkFaultTable::default();
         let mut rng = Prng::new(1);
         let error = kafkarium_protocol::error::ErrorCode::None;
-        let response =
-            PeerResponse::ReplicaFetch(ReplicaFetchResponse { error, session_id: 1, partitions: Vec::new() });
+        let response = PeerResponse::ReplicaFetch(ReplicaFetchResponse {
+            error,
+            session_id: 1,
+            partitions: Vec::new(),
+        });
         let fetch = PeerMessage::new(1, PeerMessageBody::Response(response));
 
         links.set_faults(LINK, LinkFaults { bytes_per_s: Some(25), ..LinkFaults::default() });
-        for (message, arrival_ms) in [(fetch.clone(), 4_000), (fetch.clone(), 8_000), (message(2), 4_000)] {
+        for (message, arrival_ms) in
+            [(fetch.clone(), 4_000), (fetch.clone(), 8_000), (message(2), 4_000)]
+        {
             let decision = links.decide_delivery(LINK, message.clone(), at(0), &mut rng);
             assert_eq!(decision, LinkDeliveryDecision::At(at(arrival_ms), message));
         }
 
         links.set_faults(LINK, LinkFaults::default());
-        assert_eq!(links.decide_delivery(LINK, fetch.clone(), at(1), &mut rng), LinkDeliveryDecision::Now(fetch));
+        assert_eq!(
+            links.decide_delivery(LINK, fetch.clone(), at(1), &mut rng),
+            LinkDeliveryDecision::Now(fetch)
+        );
     }
 
     #[test]
@@ -462,27 +529,45 @@ mod tests {
         assert_eq!(links.reserve_arrival(link, 1_000, at(5), &mut rng), at(5));
         links.set_faults(link, LinkFaults { loss_per_million: 1_000_000, ..LinkFaults::default() });
         let late = Duration::from_millis(200 * 127);
-        assert_eq!(links.reserve_arrival(link, 1_000, at(5), &mut rng), at(5) + late, "seven times lost, sent again");
+        assert_eq!(
+            links.reserve_arrival(link, 1_000, at(5), &mut rng),
+            at(5) + late,
+            "seven times lost, sent again"
+        );
         links.set_faults(link, LinkFaults { bytes_per_s: Some(1_000), ..LinkFaults::default() });
         assert_eq!(links.reserve_arrival(link, 500, at(5), &mut rng), at(505));
-        assert_eq!(links.reserve_arrival(link, 500, at(5), &mut rng), at(1_005), "behind the messages in flight");
+        assert_eq!(
+            links.reserve_arrival(link, 500, at(5), &mut rng),
+            at(1_005),
+            "behind the messages in flight"
+        );
     }
 
     #[test]
     fn a_reordered_message_delays_no_other() {
         let mut links = LinkFaultTable::default();
         let mut rng = Prng::new(1);
-        links.set_faults(LINK, LinkFaults { reordered_per_million: 1_000_000, ..LinkFaults::default() });
-        let LinkDeliveryDecision::Overtaken(late, first) = links.decide_delivery(LINK, message(1), at(0), &mut rng)
+        links.set_faults(
+            LINK,
+            LinkFaults { reordered_per_million: 1_000_000, ..LinkFaults::default() },
+        );
+        let LinkDeliveryDecision::Overtaken(late, first) =
+            links.decide_delivery(LINK, message(1), at(0), &mut rng)
         else {
             panic!("in order")
         };
         assert!((at(OVERTAKEN_MS_MIN)..=at(OVERTAKEN_MS_MAX)).contains(&late));
         assert_eq!(first, message(1));
         links.set_faults(LINK, LinkFaults::default());
-        assert_eq!(links.decide_delivery(LINK, message(2), at(1), &mut rng), LinkDeliveryDecision::Now(message(2)));
+        assert_eq!(
+            links.decide_delivery(LINK, message(2), at(1), &mut rng),
+            LinkDeliveryDecision::Now(message(2))
+        );
         let link = (CLIENTS, BrokerId(1));
-        links.set_faults(link, LinkFaults { reordered_per_million: 1_000_000, ..LinkFaults::default() });
+        links.set_faults(
+            link,
+            LinkFaults { reordered_per_million: 1_000_000, ..LinkFaults::default() },
+        );
         assert!(links.reserve_arrival(link, 10, at(5), &mut rng) >= at(5 + OVERTAKEN_MS_MIN));
     }
 

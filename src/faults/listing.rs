@@ -1,8 +1,8 @@
 //! The active faults as the console lists them: the same texts on a live and a simulated cluster.
 
 use crate::{
-    BrokerExit, CLIENTS, ConsumerFault, DiskFault, Fault, FaultEntry, FaultId, FaultKind, FaultSet, FaultTarget, Link,
-    LinkFault, LinkFaultTable, LoginFault,
+    BrokerExit, CLIENTS, ConsumerFault, DiskFault, Fault, FaultEntry, FaultId, FaultKind, FaultSet,
+    FaultTarget, Link, LinkFault, LinkFaultTable, LoginFault,
 };
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_base::format::format_signed_duration;
@@ -68,18 +68,24 @@ impl FaultSet {
             let mut row = FaultRow { entry, reverse: None, held: 0 };
             if let Fault::Link((from, to), fault) = entry.fault {
                 row.held = links.held_message_count((from, to));
-                if !entry.is_observed && self.link_faults((from, to)) == self.link_faults((to, from)) {
+                if !entry.is_observed
+                    && self.link_faults((from, to)) == self.link_faults((to, from))
+                {
                     // The row of both directions starts at the lower id, and ends at the clients.
                     if from == CLIENTS || to != CLIENTS && to < from {
                         continue;
                     }
                     let reverse = Fault::Link((to, from), fault);
-                    row.reverse = self.entries.iter().find(|other| !other.is_observed && other.fault == reverse);
+                    row.reverse = self
+                        .entries
+                        .iter()
+                        .find(|other| !other.is_observed && other.fault == reverse);
                 }
             }
             // Dropped messages have no narrower command than `heal`.
             let target = entry.fault.target();
-            let is_alone = counts[&target] == 1 && (target != FaultTarget::Messages || counts.len() == 1);
+            let is_alone =
+                counts[&target] == 1 && (target != FaultTarget::Messages || counts.len() == 1);
             rows.push(row.to_active_fault(is_alone));
         }
         rows.sort_by_key(|row| Reverse((row.since_ms, row.ids[0])));
@@ -110,8 +116,13 @@ impl FaultRow<'_> {
         };
         let label = self.label();
         let subject = self.subject();
-        let predicate = if fault.kind() == FaultKind::LinkLoss { format!("loses {label}") } else { label.clone() };
-        let since = self.reverse.map_or(self.entry.since, |reverse| reverse.since.max(self.entry.since));
+        let predicate = if fault.kind() == FaultKind::LinkLoss {
+            format!("loses {label}")
+        } else {
+            label.clone()
+        };
+        let since =
+            self.reverse.map_or(self.entry.since, |reverse| reverse.since.max(self.entry.since));
         ActiveFault {
             ids: [self.entry].into_iter().chain(self.reverse).map(|entry| entry.id).collect(),
             kind: fault.kind(),
@@ -132,7 +143,8 @@ impl FaultRow<'_> {
 
     /// The start of the text, which names the target.
     fn subject(&self) -> String {
-        let at = |broker: &Option<BrokerId>| broker.map(|id| format!(" at {id}")).unwrap_or_default();
+        let at =
+            |broker: &Option<BrokerId>| broker.map(|id| format!(" at {id}")).unwrap_or_default();
         match &self.entry.fault {
             Fault::Down(id, _) | Fault::Suspended(id) => format!("broker {id}"),
             Fault::Link((from, to), _) => {
@@ -140,14 +152,21 @@ impl FaultRow<'_> {
                 format!("link {} {arrow} {}", format_link_end(*from), format_link_end(*to))
             }
             Fault::DropMessages { traffic, broker, .. } => {
-                let noun = if traffic.direction == DroppedMessageDirection::Response { "response" } else { "request" };
+                let noun = if traffic.direction == DroppedMessageDirection::Response {
+                    "response"
+                } else {
+                    "request"
+                };
                 match self.entry.remaining {
-                    Some(count @ 2..) => format!("next {count} {noun}s of {}{}", traffic.api, at(broker)),
+                    Some(count @ 2..) => {
+                        format!("next {count} {noun}s of {}{}", traffic.api, at(broker))
+                    }
                     _ => format!("next {noun} of {}{}", traffic.api, at(broker)),
                 }
             }
             Fault::FailRequests(args @ FailRequestsArgs { api, client, topic, .. }) => {
-                let client = client.as_ref().map(|client| format!(" of {client}")).unwrap_or_default();
+                let client =
+                    client.as_ref().map(|client| format!(" of {client}")).unwrap_or_default();
                 let topic = topic.as_ref().map(|topic| format!(" for {topic}")).unwrap_or_default();
                 format!("{}{client}{topic}{}", api.name(), at(&args.broker_id()))
             }
@@ -180,10 +199,13 @@ impl FaultRow<'_> {
             Fault::DropMessages { .. } => "dropped".to_owned(),
             Fault::FailRequests(args) => {
                 let share = args.share.map(|share| format!(", {share}")).unwrap_or_default();
-                let more = self.entry.remaining.map(|count| format!(", {count} more")).unwrap_or_default();
+                let more =
+                    self.entry.remaining.map(|count| format!(", {count} more")).unwrap_or_default();
                 format!("fails with {}{share}{more}", args.error)
             }
-            Fault::Disk(_, DiskFault::Slow(by)) => signed(i64::try_from(by.as_millis()).unwrap_or(i64::MAX)),
+            Fault::Disk(_, DiskFault::Slow(by)) => {
+                signed(i64::try_from(by.as_millis()).unwrap_or(i64::MAX))
+            }
             Fault::Disk(_, DiskFault::Full) => "full".to_owned(),
             Fault::Disk(_, DiskFault::Failing) => "failing".to_owned(),
             Fault::ClockSkew(_, skew_ms) => signed(*skew_ms),
@@ -203,16 +225,24 @@ fn badges(fault: &Fault, text: &str, held: usize) -> Vec<(BrokerId, String)> {
             let badge = |other: BrokerId| match fault {
                 LinkFault::Cut if other == CLIENTS => "no client".to_owned(),
                 LinkFault::Cut => format!("cut {other}"),
-                LinkFault::Hold if held > 0 => format!("holds {}", format_counted_noun(held, "message")),
+                LinkFault::Hold if held > 0 => {
+                    format!("holds {}", format_counted_noun(held, "message"))
+                }
                 _ => text.to_owned(),
             };
-            [(from, badge(to)), (to, badge(from))].into_iter().filter(|(end, _)| *end != CLIENTS).collect()
+            [(from, badge(to)), (to, badge(from))]
+                .into_iter()
+                .filter(|(end, _)| *end != CLIENTS)
+                .collect()
         }
         Fault::Disk(id, _) => vec![(id, format!("disk {text}"))],
         Fault::ClockSkew(id, _) => vec![(id, format!("clock {text}"))],
         Fault::CertExpired(id) => vec![(id, format!("certificate {text}"))],
         // The card shows the state of the process.
         Fault::Down(..) | Fault::Suspended(_) => Vec::new(),
-        Fault::DropMessages { .. } | Fault::FailRequests(_) | Fault::Login(..) | Fault::Consumer(..) => Vec::new(),
+        Fault::DropMessages { .. }
+        | Fault::FailRequests(_)
+        | Fault::Login(..)
+        | Fault::Consumer(..) => Vec::new(),
     }
 }

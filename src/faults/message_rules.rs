@@ -18,7 +18,9 @@ impl FaultSet {
     /// The number of active `drop next` and `fail` commands.
     pub fn message_rule_count(&self, now: Instant) -> usize {
         self.active(now)
-            .filter(|entry| matches!(entry.fault, Fault::DropMessages { .. } | Fault::FailRequests(_)))
+            .filter(|entry| {
+                matches!(entry.fault, Fault::DropMessages { .. } | Fault::FailRequests(_))
+            })
             .count()
     }
 
@@ -42,17 +44,26 @@ impl FaultSet {
     pub fn take_peer_drop(&mut self, sender: BrokerId, message: &PeerMessage) -> bool {
         match &message.body {
             PeerMessageBody::Request(request) => self.take_drop(sender, false, request.api_name()),
-            PeerMessageBody::Response(response) => self.take_drop(sender, true, response.api_name()),
+            PeerMessageBody::Response(response) => {
+                self.take_drop(sender, true, response.api_name())
+            }
         }
     }
 
     /// The errors that a broker has to know at once, because fetches may already wait there.
-    pub fn errors_for_waiting_fetches(&self, broker: BrokerId, api: ApiKey, now: Instant) -> Vec<ChosenError> {
+    pub fn errors_for_waiting_fetches(
+        &self,
+        broker: BrokerId,
+        api: ApiKey,
+        now: Instant,
+    ) -> Vec<ChosenError> {
         if !matches!(api, ApiKey::Fetch | ApiKey::ShareFetch) {
             return Vec::new();
         }
         let errors = self.active(now).filter_map(|entry| match &entry.fault {
-            Fault::FailRequests(args) if args.api == api && args.broker_id().is_none_or(|id| id == broker) => {
+            Fault::FailRequests(args)
+                if args.api == api && args.broker_id().is_none_or(|id| id == broker) =>
+            {
                 Some(ChosenError { error: args.error, topic: args.topic.clone() })
             }
             _ => None,
@@ -79,7 +90,9 @@ impl FaultSet {
             let fails = args.broker_id().is_none_or(|id| id == broker)
                 && args.client.as_ref().is_none_or(|pattern| matches_id(pattern, client_id))
                 && applies(&injected)
-                && args.share.is_none_or(|share| rng.next_below(1_000_000) < u64::from(share.per_million));
+                && args
+                    .share
+                    .is_none_or(|share| rng.next_below(1_000_000) < u64::from(share.per_million));
             entry.remaining = entry.remaining.map(|remaining| remaining - u32::from(fails));
             fails.then_some(injected)
         })

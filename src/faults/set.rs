@@ -2,7 +2,9 @@
 //!
 //! Invariant: a fault keeps its id until it ends, and has the same id after an `undo` has restored it.
 
-use crate::{ConsumerFault, DiskFault, Fault, FaultTarget, Link, LinkFault, LinkFaults, LoginFault};
+use crate::{
+    ConsumerFault, DiskFault, Fault, FaultTarget, Link, LinkFault, LinkFaults, LoginFault,
+};
 use kafkarium_base::time::Instant;
 use kafkarium_command::values::RecordRate;
 use kafkarium_protocol::ids::BrokerId;
@@ -133,7 +135,9 @@ impl FaultSet {
             match edit {
                 FaultEdit::Set(fault) => self.set_fault(fault, now, &mut change),
                 FaultEdit::Remove(_) | FaultEdit::Heal(_) => {
-                    change.ended.extend(self.entries.extract_if(.., |entry| edit.ends(&entry.fault)));
+                    change
+                        .ended
+                        .extend(self.entries.extract_if(.., |entry| edit.ends(&entry.fault)));
                 }
             }
         }
@@ -142,7 +146,10 @@ impl FaultSet {
 
     /// Begins a fault in place of its earlier value, and adds the difference to `change`.
     fn set_fault(&mut self, fault: &Fault, now: Instant, change: &mut FaultChange) {
-        let index = self.entries.iter().position(|entry| !entry.is_observed && fault.replaces(&entry.fault));
+        let index = self
+            .entries
+            .iter()
+            .position(|entry| !entry.is_observed && fault.replaces(&entry.fault));
         if let Some(previous) = index.map(|index| self.entries.remove(index)) {
             if previous.fault == *fault {
                 // A repeated fault is no change. It keeps its id, and becomes the newest.
@@ -164,12 +171,15 @@ impl FaultSet {
         self.revision += 1;
         self.entries.retain(|entry| entry.is_active(now));
 
-        let began_with_change = |entry: &FaultEntry| change.began.iter().any(|began| began.id == entry.id);
+        let began_with_change =
+            |entry: &FaultEntry| change.began.iter().any(|began| began.id == entry.id);
         let ended = self.entries.extract_if(.., |entry| began_with_change(entry)).collect();
 
-        let has_newer_value = |old: &FaultEntry| self.injected().any(|fault| fault.replaces(&old.fault));
+        let has_newer_value =
+            |old: &FaultEntry| self.injected().any(|fault| fault.replaces(&old.fault));
         let restored = change.ended.iter().filter(|old| !has_newer_value(old));
-        let began: Vec<FaultEntry> = restored.map(|old| FaultEntry { since: now, ..old.clone() }).collect();
+        let began: Vec<FaultEntry> =
+            restored.map(|old| FaultEntry { since: now, ..old.clone() }).collect();
         self.entries.extend_from_slice(&began);
         FaultChange { began, ended }
     }
@@ -198,7 +208,15 @@ impl FaultSet {
             _ => (None, None),
         };
         let until = lasts.map(|lasts| now + lasts);
-        FaultEntry { id: FaultId(self.last_id), fault, since: now, remaining, until, is_observed: false, group: None }
+        FaultEntry {
+            id: FaultId(self.last_id),
+            fault,
+            since: now,
+            remaining,
+            until,
+            is_observed: false,
+            group: None,
+        }
     }
 
     /// The faults whose effect a host takes from this set, in the order in which they were set last.
@@ -215,7 +233,9 @@ impl FaultSet {
             {
                 match *fault {
                     LinkFault::Cut => faults.is_cut = true,
-                    LinkFault::Delay { by, jitter } => faults = LinkFaults { delay: by, jitter, ..faults },
+                    LinkFault::Delay { by, jitter } => {
+                        faults = LinkFaults { delay: by, jitter, ..faults }
+                    }
                     LinkFault::Lose(share) => faults.loss_per_million = share.per_million,
                     LinkFault::Reorder(share) => faults.reordered_per_million = share.per_million,
                     LinkFault::Hold => faults.is_held = true,
@@ -261,7 +281,9 @@ impl FaultSet {
 
     /// The names of the background consumers that have a fault.
     pub fn faulty_consumers(&self) -> BTreeSet<String> {
-        let name = |fault: &Fault| if let Fault::Consumer(name, _) = fault { Some(name.clone()) } else { None };
+        let name = |fault: &Fault| {
+            if let Fault::Consumer(name, _) = fault { Some(name.clone()) } else { None }
+        };
         self.injected().filter_map(name).collect()
     }
 

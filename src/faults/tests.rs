@@ -24,7 +24,10 @@ fn a_drop_rule_counts_only_its_messages_and_then_ends() {
     assert!(!faults.take_drop(BrokerId(2), false, "Fetch"));
     assert!(!faults.take_drop(BrokerId(1), true, "Fetch"));
     assert!(!faults.take_drop(BrokerId(1), false, "Produce"));
-    assert_eq!([(); 3].map(|()| faults.take_drop(BrokerId(1), false, "Fetch")), [true, true, false]);
+    assert_eq!(
+        [(); 3].map(|()| faults.take_drop(BrokerId(1), false, "Fetch")),
+        [true, true, false]
+    );
     assert_eq!(faults.message_rule_count(Instant::ZERO), 0);
 }
 
@@ -33,8 +36,15 @@ fn failed_heartbeats(lines: &[&str]) -> usize {
     let mut rules = faults_after(lines);
     let mut rng = Prng::new(1);
     let client_id = Some("billing-1".to_owned());
-    let header = RequestHeader { api: ApiKey::Heartbeat, version: 0, correlation_id: 0, client_id, client_host: None };
-    let mut take = |ms| rules.take_error((BrokerId(2), &header), |_| true, Instant::from_millis(ms), &mut rng);
+    let header = RequestHeader {
+        api: ApiKey::Heartbeat,
+        version: 0,
+        correlation_id: 0,
+        client_id,
+        client_host: None,
+    };
+    let mut take =
+        |ms| rules.take_error((BrokerId(2), &header), |_| true, Instant::from_millis(ms), &mut rng);
     (0..1_000).filter_map(&mut take).count()
 }
 

@@ -31,7 +31,9 @@ impl UndoEntry {
     /// Prefers the opposite command, which users and saved lessons can repeat, if it has the right effect.
     pub fn action(&self, faults: &FaultSet, now: Instant) -> UndoAction<'_> {
         let (command, change) = match self {
-            UndoEntry::Opposite(opposite) => return UndoAction::Execute(Box::new(opposite.clone())),
+            UndoEntry::Opposite(opposite) => {
+                return UndoAction::Execute(Box::new(opposite.clone()));
+            }
             UndoEntry::Faults { command, change } => (command, change),
         };
 
@@ -112,7 +114,8 @@ impl UndoStack {
             matches!(
                 entry,
                 UndoEntry::Opposite(
-                    Command::Produce(_) | Command::Consume(kafkarium_command::ConsumeCommand::Stop { .. })
+                    Command::Produce(_)
+                        | Command::Consume(kafkarium_command::ConsumeCommand::Stop { .. })
                 )
             )
         };

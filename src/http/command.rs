@@ -39,14 +39,19 @@ pub(super) async fn read_json<T: DeserializeOwned>(
     bytes_max: usize,
     form: &str,
 ) -> Result<T, HttpError> {
-    let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+    let kind = request
+        .headers()
+        .get(header::CONTENT_TYPE)
+        .and_then(|kind| kind.to_str().ok())
+        .unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     if !kind.eq_ignore_ascii_case("application/json") {
         let reason = format!("a command is JSON: `Content-Type: application/json` and {form}");
         return Err(HttpError(StatusCode::UNSUPPORTED_MEDIA_TYPE, reason));
     }
     let body = read_body(request, bytes_max).await?;
-    serde_json::from_slice(&body).map_err(|error| HttpError(StatusCode::BAD_REQUEST, format!("no {form}: {error}")))
+    serde_json::from_slice(&body)
+        .map_err(|error| HttpError(StatusCode::BAD_REQUEST, format!("no {form}: {error}")))
 }
 
 /// Runs a call that may wait long, as one of the concurrent commands.
@@ -58,7 +63,10 @@ pub(super) async fn run_blocking<T: Send + 'static>(
     call: impl FnOnce(&dyn ClusterApi) -> T + Send + 'static,
 ) -> Result<T, HttpError> {
     let busy = |_| {
-        HttpError(StatusCode::SERVICE_UNAVAILABLE, format!("{CONCURRENT_COMMANDS_MAX} commands are running already"))
+        HttpError(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("{CONCURRENT_COMMANDS_MAX} commands are running already"),
+        )
     };
     let permit = Arc::clone(&service.commands).try_acquire_owned().map_err(busy)?;
     let api = Arc::clone(&service.api);
@@ -66,14 +74,23 @@ pub(super) async fn run_blocking<T: Send + 'static>(
         let _permit = permit;
         call(&*api)
     });
-    running.await.map_err(|_| HttpError(StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned()))
+    running.await.map_err(|_| {
+        HttpError(StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned())
+    })
 }
 
 /// Runs the command of a request.
 ///
 /// # Errors
 /// If the command cannot be run. A command that fails still has a reply.
-pub(super) async fn run_command(service: &HttpApiState, request: Request) -> Result<CommandReplyJson, HttpError> {
-    let CommandRequestBody { line } = read_json(request, BODY_BYTES_MAX, r#"{"line": "…"}"#).await?;
-    run_blocking(service, move |api| CommandReplyJson::from(execute_line(&line, |command| api.execute(command)))).await
+pub(super) async fn run_command(
+    service: &HttpApiState,
+    request: Request,
+) -> Result<CommandReplyJson, HttpError> {
+    let CommandRequestBody { line } =
+        read_json(request, BODY_BYTES_MAX, r#"{"line": "…"}"#).await?;
+    run_blocking(service, move |api| {
+        CommandReplyJson::from(execute_line(&line, |command| api.execute(command)))
+    })
+    .await
 }

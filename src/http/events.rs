@@ -95,10 +95,17 @@ impl EventBroadcaster {
     /// Adds new events.
     fn add_events(&self, page: EventPage) {
         let mut ring = self.lock_ring();
-        let gap = page.has_gap.then(|| (ring.events.back().map_or(0, |event| event.at_ms), json!({ "event": "gap" })));
-        for (at_ms, line) in gap.into_iter().chain(page.events.into_iter().map(|event| (event.at_ms, event.json))) {
-            let event =
-                JsonEncodedClusterEvent { number: ring.events.last_number() + 1, at_ms, data: line.to_string().into() };
+        let gap = page.has_gap.then(|| {
+            (ring.events.back().map_or(0, |event| event.at_ms), json!({ "event": "gap" }))
+        });
+        for (at_ms, line) in
+            gap.into_iter().chain(page.events.into_iter().map(|event| (event.at_ms, event.json)))
+        {
+            let event = JsonEncodedClusterEvent {
+                number: ring.events.last_number() + 1,
+                at_ms,
+                data: line.to_string().into(),
+            };
             ring.bytes += self.frame_len(&event);
             ring.bytes -= ring.events.push(event).map_or(0, |dropped| self.frame_len(&dropped));
         }
@@ -128,10 +135,15 @@ impl EventBroadcaster {
     /// The next event after a number, with its own number. Dropped events are reported as one event.
     fn next_after(&self, after: u64) -> Option<(u64, Event)> {
         let events = &self.lock_ring().events;
-        let frame = |number, data: &str| (number, Event::default().id(self.format_event_id(number)).data(data));
+        let frame = |number, data: &str| {
+            (number, Event::default().id(self.format_event_id(number)).data(data))
+        };
         match events.missed_count_after(after) {
             0 => events.events_after(after).next().map(|event| frame(event.number, &event.data)),
-            missed => Some(frame(after + missed, &json!({ "event": "gap", "missed": missed }).to_string())),
+            missed => Some(frame(
+                after + missed,
+                &json!({ "event": "gap", "missed": missed }).to_string(),
+            )),
         }
     }
 
@@ -151,11 +163,14 @@ impl EventBroadcaster {
 
     /// Returns all events from a position on, as long as the client is connected.
     pub(super) fn subscribe(self: Arc<Self>, from: EventStreamStart) -> Response {
-        let events = stream::unfold((self.start_position(from), self), |(position, hub)| async move {
-            let (position, event) = hub.wait_for_next(position).await?;
-            Some((event, (position, hub)))
-        });
-        let frames = stream::iter([Event::default().retry(RECONNECT_DELAY)]).chain(events).map(Ok::<_, Infallible>);
+        let events =
+            stream::unfold((self.start_position(from), self), |(position, hub)| async move {
+                let (position, event) = hub.wait_for_next(position).await?;
+                Some((event, (position, hub)))
+            });
+        let frames = stream::iter([Event::default().retry(RECONNECT_DELAY)])
+            .chain(events)
+            .map(Ok::<_, Infallible>);
         Sse::new(frames).keep_alive(KeepAlive::new().interval(KEEPALIVE_INTERVAL)).into_response()
     }
 
@@ -165,7 +180,9 @@ impl EventBroadcaster {
         loop {
             let cluster = Arc::clone(&api);
             let started = Instant::now();
-            let Ok(page) = tokio::task::spawn_blocking(move || cluster.events_after(last, POLL_TIMEOUT)).await else {
+            let Ok(page) =
+                tokio::task::spawn_blocking(move || cluster.events_after(last, POLL_TIMEOUT)).await
+            else {
                 return;
             };
             last = page.last_id;
@@ -189,7 +206,11 @@ mod tests {
     }
 
     /// The data of the next `count` events.
-    async fn read(events: &Arc<EventBroadcaster>, from: EventStreamStart, count: usize) -> Vec<String> {
+    async fn read(
+        events: &Arc<EventBroadcaster>,
+        from: EventStreamStart,
+        count: usize,
+    ) -> Vec<String> {
         let mut reader = Arc::clone(events).subscribe(from).into_body().into_data_stream();
         let mut frames = Vec::new();
         // The first frame has no event.
@@ -199,7 +220,9 @@ mod tests {
         }
         assert_eq!(frames[0], "retry: 1000\n\n");
         assert!(frames[1].starts_with("id: ") && frames[1].ends_with("}\n\n"), "{frames:?}");
-        let data = |frame: String| frame.lines().find_map(|line| line.strip_prefix("data: ").map(str::to_owned));
+        let data = |frame: String| {
+            frame.lines().find_map(|line| line.strip_prefix("data: ").map(str::to_owned))
+        };
         frames.into_iter().filter_map(data).collect()
     }
 
@@ -207,7 +230,10 @@ mod tests {
     async fn a_reader_starts_at_its_position_and_gets_new_events() {
         let events = Arc::new(EventBroadcaster::default());
         events.add_events(page(0..10));
-        assert_eq!(read(&events, EventStreamStart::Moment(8), 2).await, ["{\"at_ms\":8}", "{\"at_ms\":9}"]);
+        assert_eq!(
+            read(&events, EventStreamStart::Moment(8), 2).await,
+            ["{\"at_ms\":8}", "{\"at_ms\":9}"]
+        );
         assert_eq!(read(&events, EventStreamStart::After(9), 1).await, ["{\"at_ms\":9}"]);
         let (read, ()) = tokio::join!(read(&events, EventStreamStart::Now, 1), async {
             tokio::task::yield_now().await;
@@ -228,7 +254,10 @@ mod tests {
     #[test]
     fn an_id_of_another_run_restarts_the_stream() {
         let events = EventBroadcaster::default();
-        assert_eq!(events.parse_event_id(&format!("{:x}-17", events.run_id)), Some(EventStreamStart::After(17)));
+        assert_eq!(
+            events.parse_event_id(&format!("{:x}-17", events.run_id)),
+            Some(EventStreamStart::After(17))
+        );
         assert_eq!(events.parse_event_id("1-17"), Some(EventStreamStart::After(0)));
         assert!(["", "17", "x-1", "1-x"].iter().all(|id| events.parse_event_id(id).is_none()));
     }

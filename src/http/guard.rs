@@ -37,7 +37,8 @@ fn host_without_port(authority: &str) -> &str {
 }
 
 fn is_loopback(host: &str) -> bool {
-    host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    host.eq_ignore_ascii_case("localhost")
+        || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 /// The token of an `Authorization` header. Clients that support only `Basic` send it as the password of any user.
@@ -47,7 +48,8 @@ fn parse_token(value: &str) -> Option<String> {
     if scheme.eq_ignore_ascii_case("bearer") {
         return Some(presented.to_owned());
     }
-    let login = scheme.eq_ignore_ascii_case("basic").then(|| STANDARD.decode(presented).ok()).flatten()?;
+    let login =
+        scheme.eq_ignore_ascii_case("basic").then(|| STANDARD.decode(presented).ok()).flatten()?;
     String::from_utf8(login).ok()?.split_once(':').map(|(_, password)| password.to_owned())
 }
 
@@ -78,14 +80,21 @@ impl HttpAccessGuard {
             }
             None => {}
         }
-        let origin =
-            text(&header::ORIGIN).map(|origin| origin.parse::<Uri>().ok().and_then(|uri| uri.into_parts().authority));
+        let origin = text(&header::ORIGIN)
+            .map(|origin| origin.parse::<Uri>().ok().and_then(|uri| uri.into_parts().authority));
         let is_foreign = match origin {
-            Some(authority) => authority.is_none_or(|authority| !authority.as_str().eq_ignore_ascii_case(host)),
-            None => text(&SEC_FETCH_SITE).is_some_and(|site| !matches!(site, "same-origin" | "none")),
+            Some(authority) => {
+                authority.is_none_or(|authority| !authority.as_str().eq_ignore_ascii_case(host))
+            }
+            None => {
+                text(&SEC_FETCH_SITE).is_some_and(|site| !matches!(site, "same-origin" | "none"))
+            }
         };
         if is_foreign {
-            return Err(HttpError(StatusCode::FORBIDDEN, "cross-site requests are not allowed".to_owned()));
+            return Err(HttpError(
+                StatusCode::FORBIDDEN,
+                "cross-site requests are not allowed".to_owned(),
+            ));
         }
         Ok(())
     }
@@ -97,19 +106,35 @@ mod tests {
 
     fn status_of(token: Option<&str>, headers: &[(&'static str, &str)]) -> u16 {
         let guard = HttpAccessGuard::new(token.map(Secret::from).as_ref());
-        let headers =
-            headers.iter().map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
-        guard.check(&headers.collect()).map_or_else(|HttpError(status, _)| status.as_u16(), |()| 200)
+        let headers = headers
+            .iter()
+            .map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
+        guard
+            .check(&headers.collect())
+            .map_or_else(|HttpError(status, _)| status.as_u16(), |()| 200)
     }
 
     #[test]
     fn without_a_token_only_loopback_hosts_are_allowed() {
-        for host in ["localhost", "localhost:9308", "LOCALHOST:1", "127.0.0.1:9308", "127.8.0.1", "[::1]:9308"] {
+        for host in [
+            "localhost",
+            "localhost:9308",
+            "LOCALHOST:1",
+            "127.0.0.1:9308",
+            "127.8.0.1",
+            "[::1]:9308",
+        ] {
             assert_eq!(status_of(None, &[("host", host)]), 200, "{host}");
         }
-        for host in
-            ["", "example.org:9308", "localhost.example.org", "192.168.1.2:9308", "0.0.0.0", "[::]:1", "[fe80::1]:1"]
-        {
+        for host in [
+            "",
+            "example.org:9308",
+            "localhost.example.org",
+            "192.168.1.2:9308",
+            "0.0.0.0",
+            "[::]:1",
+            "[fe80::1]:1",
+        ] {
             assert_eq!(status_of(None, &[("host", host)]), 403, "{host}");
         }
         assert_eq!(status_of(None, &[]), 403, "no host at all");
@@ -123,9 +148,16 @@ mod tests {
             assert_eq!(status_of(None, &[host, ("origin", origin)]), 403, "{origin}");
         }
         assert_eq!(status_of(None, &[host, ("sec-fetch-site", "cross-site")]), 403);
-        assert_eq!(status_of(None, &[host, ("sec-fetch-site", "none")]), 200, "typed into the address line");
+        assert_eq!(
+            status_of(None, &[host, ("sec-fetch-site", "none")]),
+            200,
+            "typed into the address line"
+        );
         let token = ("authorization", "Bearer abc");
-        assert_eq!(status_of(Some("abc"), &[("host", "lab:1"), token, ("origin", "http://example.org")]), 403);
+        assert_eq!(
+            status_of(Some("abc"), &[("host", "lab:1"), token, ("origin", "http://example.org")]),
+            403
+        );
     }
 
     #[test]
@@ -133,9 +165,25 @@ mod tests {
         let host = ("host", "lab.example.org:9308");
         assert_eq!(status_of(Some("abc"), &[host, ("authorization", "Bearer abc")]), 200);
         assert_eq!(status_of(Some("abc"), &[host, ("authorization", "bearer  abc")]), 200);
-        assert_eq!(status_of(Some("abc"), &[host, ("authorization", "Basic YW5uYTphYmM=")]), 200, "anna:abc");
-        for presented in ["Bearer abd", "Bearer", "Basic abc", "Basic YW5uYTphYmQ=", "Basic YWJj", "abc", "Bearer "] {
-            assert_eq!(status_of(Some("abc"), &[host, ("authorization", presented)]), 401, "{presented}");
+        assert_eq!(
+            status_of(Some("abc"), &[host, ("authorization", "Basic YW5uYTphYmM=")]),
+            200,
+            "anna:abc"
+        );
+        for presented in [
+            "Bearer abd",
+            "Bearer",
+            "Basic abc",
+            "Basic YW5uYTphYmQ=",
+            "Basic YWJj",
+            "abc",
+            "Bearer ",
+        ] {
+            assert_eq!(
+                status_of(Some("abc"), &[host, ("authorization", presented)]),
+                401,
+                "{presented}"
+            );
         }
         assert_eq!(status_of(Some("abc"), &[("host", "localhost")]), 401, "on this machine too");
         assert!(!format!("{:?}", HttpAccessGuard::new(Some(&Secret::from("abc")))).contains("abc"));

@@ -72,8 +72,10 @@ fn add_watermark_sample(samples: &mut Vec<WatermarkSample>, sample: WatermarkSam
     samples.push(sample);
     if samples.len() > SAMPLES_MAX {
         // The least important point: the one with the closest neighbours for its age.
-        let gap =
-            |at: usize| (samples[at + 1].0 - samples[at - 1].0) as f64 / (sample.0 - samples[at - 1].0 + 1) as f64;
+        let gap = |at: usize| {
+            (samples[at + 1].0 - samples[at - 1].0) as f64
+                / (sample.0 - samples[at - 1].0 + 1) as f64
+        };
         let min_gap = (1..samples.len() - 1).min_by(|one, other| gap(*one).total_cmp(&gap(*other)));
         min_gap.into_iter().for_each(|at| _ = samples.remove(at));
     }
@@ -109,7 +111,11 @@ mod tests {
     fn lag_in_seconds_is_when_the_end_was_there() {
         let mut history = WatermarkHistory::default();
         history.record(&report(0, 100));
-        assert_eq!((behind(&history, 100), behind(&history, 40)), (Some(0.0), None), "not known yet");
+        assert_eq!(
+            (behind(&history, 100), behind(&history, 40)),
+            (Some(0.0), None),
+            "not known yet"
+        );
         history.record(&report(10_000, 200));
         history.record(&report(20_000, 600));
         assert_eq!(
@@ -122,7 +128,11 @@ mod tests {
         history.record(&report(60_000, 700));
         assert_eq!(behind(&history, 600), Some(10.0), "what came after a rest waits since then");
         history.record(&report(70_000, 50));
-        assert_eq!((behind(&history, 50), behind(&history, 40)), (Some(0.0), None), "the log was reset");
+        assert_eq!(
+            (behind(&history, 50), behind(&history, 40)),
+            (Some(0.0), None),
+            "the log was reset"
+        );
     }
 
     #[test]

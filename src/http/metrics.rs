@@ -145,8 +145,15 @@ fn write_counts_by_leader(
 }
 
 /// A value that the active controller reports.
-fn write_controller_value(source: &MetricInputs, out: &mut MetricSampleWriter, value: impl Display) {
-    out.add_if_known(&[&source.report.controller.unwrap_or_default()], source.report.controller.map(|_| value));
+fn write_controller_value(
+    source: &MetricInputs,
+    out: &mut MetricSampleWriter,
+    value: impl Display,
+) {
+    out.add_if_known(
+        &[&source.report.controller.unwrap_or_default()],
+        source.report.controller.map(|_| value),
+    );
 }
 
 /// A value that Kafka's controller reports, and that follows from the metadata. Without a known controller its label is empty, so
@@ -165,7 +172,10 @@ fn write_offset_sums(
 ) {
     for group in &source.report.groups {
         for of_topic in group.offsets.chunk_by(|one, next| one.topic == next.topic) {
-            out.add_if_known(&[&group.name, &of_topic[0].topic], of_topic.iter().map(&value).sum::<Option<u64>>());
+            out.add_if_known(
+                &[&group.name, &of_topic[0].topic],
+                of_topic.iter().map(&value).sum::<Option<u64>>(),
+            );
         }
     }
 }
@@ -192,28 +202,48 @@ pub static METRICS: &[PrometheusMetric] = &[
     define_gauge("kafka_brokers", &[], "Brokers that are up", |seen, out| {
         out.add(&[], seen.report.brokers.iter().filter(is_broker_up).count());
     }),
-    define_gauge("kafka_broker_info", &["address", "id"], "1 for each broker that is up", |seen, out| {
-        for broker in seen.report.brokers.iter().filter(is_broker_up) {
-            out.add_if_known(
-                &[&broker.address.as_deref().unwrap_or_default(), &broker.id],
-                broker.address.as_ref().map(|_| 1),
-            );
-        }
-    }),
+    define_gauge(
+        "kafka_broker_info",
+        &["address", "id"],
+        "1 for each broker that is up",
+        |seen, out| {
+            for broker in seen.report.brokers.iter().filter(is_broker_up) {
+                out.add_if_known(
+                    &[&broker.address.as_deref().unwrap_or_default(), &broker.id],
+                    broker.address.as_ref().map(|_| 1),
+                );
+            }
+        },
+    ),
     define_gauge("kafka_topic_partitions", &["topic"], "Partitions of a topic", |seen, out| {
         for topic in seen.report.topics() {
             out.add(&[&topic.name], topic.partitions);
         }
     }),
-    define_gauge("kafka_topic_partition_current_offset", PARTITION_LABELS, "The high watermark", |seen, out| {
-        write_per_partition(seen, out, |one| one.high_watermark);
-    }),
-    define_gauge("kafka_topic_partition_oldest_offset", PARTITION_LABELS, "The log start offset", |seen, out| {
-        write_per_partition(seen, out, |one| one.log_start);
-    }),
-    define_gauge("kafka_topic_partition_in_sync_replica", PARTITION_LABELS, "In-sync replicas", |seen, out| {
-        write_per_partition(seen, out, |one| Some(one.isr.len()));
-    }),
+    define_gauge(
+        "kafka_topic_partition_current_offset",
+        PARTITION_LABELS,
+        "The high watermark",
+        |seen, out| {
+            write_per_partition(seen, out, |one| one.high_watermark);
+        },
+    ),
+    define_gauge(
+        "kafka_topic_partition_oldest_offset",
+        PARTITION_LABELS,
+        "The log start offset",
+        |seen, out| {
+            write_per_partition(seen, out, |one| one.log_start);
+        },
+    ),
+    define_gauge(
+        "kafka_topic_partition_in_sync_replica",
+        PARTITION_LABELS,
+        "In-sync replicas",
+        |seen, out| {
+            write_per_partition(seen, out, |one| Some(one.isr.len()));
+        },
+    ),
     define_gauge(
         "kafka_topic_partition_leader",
         PARTITION_LABELS,
@@ -243,21 +273,30 @@ pub static METRICS: &[PrometheusMetric] = &[
         |seen, out| {
             // Without a broker, the ISRs are those of the past.
             let is_current = seen.report.brokers.iter().any(|broker| broker.is_up);
-            write_per_partition(seen, out, |one| is_current.then_some(u8::from(one.under_replicated)));
+            write_per_partition(seen, out, |one| {
+                is_current.then_some(u8::from(one.under_replicated))
+            });
         },
     ),
-    define_gauge("kafka_consumergroup_members", &["consumergroup"], "Members of a group", |seen, out| {
-        for group in &seen.report.groups {
-            out.add_if_known(&[&group.name], group.members.as_ref().map(Vec::len));
-        }
-    }),
+    define_gauge(
+        "kafka_consumergroup_members",
+        &["consumergroup"],
+        "Members of a group",
+        |seen, out| {
+            for group in &seen.report.groups {
+                out.add_if_known(&[&group.name], group.members.as_ref().map(Vec::len));
+            }
+        },
+    ),
     define_gauge(
         "kafka_consumergroup_current_offset",
         OFFSET_LABELS,
         "The committed offset of a group",
         |seen, out| {
             for group in &seen.report.groups {
-                group.offsets.iter().for_each(|one| out.add(&[&group.name, &one.partition, &one.topic], one.committed));
+                group.offsets.iter().for_each(|one| {
+                    out.add(&[&group.name, &one.partition, &one.topic], one.committed)
+                });
             }
         },
     ),
@@ -269,11 +308,18 @@ pub static METRICS: &[PrometheusMetric] = &[
             write_offset_sums(seen, out, |one| u64::try_from(one.committed).ok());
         },
     ),
-    define_gauge("kafka_consumergroup_lag", OFFSET_LABELS, "The lag of a group in records", |seen, out| {
-        for group in &seen.report.groups {
-            group.offsets.iter().for_each(|one| out.add_if_known(&[&group.name, &one.partition, &one.topic], one.lag));
-        }
-    }),
+    define_gauge(
+        "kafka_consumergroup_lag",
+        OFFSET_LABELS,
+        "The lag of a group in records",
+        |seen, out| {
+            for group in &seen.report.groups {
+                group.offsets.iter().for_each(|one| {
+                    out.add_if_known(&[&group.name, &one.partition, &one.topic], one.lag)
+                });
+            }
+        },
+    ),
     define_gauge(
         "kafka_consumergroup_lag_sum",
         GROUP_TOPIC_LABELS,
@@ -289,7 +335,8 @@ pub static METRICS: &[PrometheusMetric] = &[
         |seen, out| {
             for group in &seen.report.groups {
                 for one in &group.offsets {
-                    let seconds = seen.watermarks.lag_seconds(&one.topic, one.partition, one.committed);
+                    let seconds =
+                        seen.watermarks.lag_seconds(&one.topic, one.partition, one.committed);
                     out.add_if_known(
                         &[&group.name, &one.partition, &one.topic],
                         seconds.map(|seconds| format!("{seconds:.3}")),
@@ -298,16 +345,26 @@ pub static METRICS: &[PrometheusMetric] = &[
             }
         },
     ),
-    define_gauge("kafka_log_log_size", &["broker", "partition", "topic"], "Bytes in a replica's log", |seen, out| {
-        for one in &seen.report.partitions {
-            for replica in &one.replicas {
-                out.add_if_known(&[&replica.broker, &one.partition, &one.topic], replica.bytes);
+    define_gauge(
+        "kafka_log_log_size",
+        &["broker", "partition", "topic"],
+        "Bytes in a replica's log",
+        |seen, out| {
+            for one in &seen.report.partitions {
+                for replica in &one.replicas {
+                    out.add_if_known(&[&replica.broker, &one.partition, &one.topic], replica.bytes);
+                }
             }
-        }
-    }),
-    define_gauge("kafka_server_replicamanager_partitioncount", BROKER_LABELS, "Replicas on a broker", |seen, out| {
-        write_per_broker(seen, out, |broker| Some(broker.replicas));
-    }),
+        },
+    ),
+    define_gauge(
+        "kafka_server_replicamanager_partitioncount",
+        BROKER_LABELS,
+        "Replicas on a broker",
+        |seen, out| {
+            write_per_broker(seen, out, |broker| Some(broker.replicas));
+        },
+    ),
     define_gauge(
         "kafka_server_replicamanager_leadercount",
         BROKER_LABELS,
@@ -326,13 +383,17 @@ pub static METRICS: &[PrometheusMetric] = &[
         "kafka_server_replicamanager_underminisrpartitioncount",
         BROKER_LABELS,
         "Partitions that a broker leads and that refuse writes with acks=all: fewer in sync than min.insync.replicas",
-        |seen, out| write_counts_by_leader(seen, out, |one| Some(one.isr.len() < one.min_isr? as usize)),
+        |seen, out| {
+            write_counts_by_leader(seen, out, |one| Some(one.isr.len() < one.min_isr? as usize))
+        },
     ),
     define_gauge(
         "kafka_server_replicamanager_atminisrpartitioncount",
         BROKER_LABELS,
         "Partitions that a broker leads and that refuse writes when one more replica is lost",
-        |seen, out| write_counts_by_leader(seen, out, |one| Some(one.isr.len() == one.min_isr? as usize)),
+        |seen, out| {
+            write_counts_by_leader(seen, out, |one| Some(one.isr.len() == one.min_isr? as usize))
+        },
     ),
     define_counter(
         "kafka_server_replicamanager_isrshrinks_total",
@@ -344,19 +405,25 @@ pub static METRICS: &[PrometheusMetric] = &[
         "kafka_server_replicamanager_isrexpands_total",
         &[],
         "How often replicas have joined an ISR",
-        |seen, out| out.add_if_known(&[], seen.report.failovers.map(|counts| counts.isr_expansions)),
+        |seen, out| {
+            out.add_if_known(&[], seen.report.failovers.map(|counts| counts.isr_expansions))
+        },
     ),
     define_counter(
         "kafka_controller_controllerstats_cleanleaderelections_total",
         &[],
         "Elections of a leader that was in sync or eligible",
-        |seen, out| out.add_if_known(&[], seen.report.failovers.map(|counts| counts.clean_elections)),
+        |seen, out| {
+            out.add_if_known(&[], seen.report.failovers.map(|counts| counts.clean_elections))
+        },
     ),
     define_counter(
         "kafka_controller_controllerstats_uncleanleaderelections_total",
         &[],
         "Elections of a leader that may lack acknowledged records",
-        |seen, out| out.add_if_known(&[], seen.report.failovers.map(|counts| counts.unclean_elections)),
+        |seen, out| {
+            out.add_if_known(&[], seen.report.failovers.map(|counts| counts.unclean_elections))
+        },
     ),
     define_counter(
         "kafka_server_brokertopicmetrics_messagesin_total",
@@ -398,7 +465,11 @@ pub static METRICS: &[PrometheusMetric] = &[
         "kafka_network_requestmetrics_totaltimems_count",
         &["broker", "request"],
         "Responses to clients",
-        |seen, out| write_api_latencies(seen, out, |out, broker, api, took| out.add(&[&broker, &api], took.count)),
+        |seen, out| {
+            write_api_latencies(seen, out, |out, broker, api, took| {
+                out.add(&[&broker, &api], took.count)
+            })
+        },
     ),
     define_gauge(
         "kafka_network_requestmetrics_totaltimems",
@@ -418,9 +489,15 @@ pub static METRICS: &[PrometheusMetric] = &[
         "1 for the active controller; 0 for all if there is none, and missing if that is unknown",
         |seen, out| {
             let is_known = seen.report.controller.is_some() || seen.report.lacks_controller;
-            write_per_broker(seen, out, |broker| is_known.then(|| u8::from(seen.report.controller == Some(broker.id))));
-            let is_listed =
-                seen.report.brokers.iter().filter(is_broker_up).any(|broker| Some(broker.id) == seen.report.controller);
+            write_per_broker(seen, out, |broker| {
+                is_known.then(|| u8::from(seen.report.controller == Some(broker.id)))
+            });
+            let is_listed = seen
+                .report
+                .brokers
+                .iter()
+                .filter(is_broker_up)
+                .any(|broker| Some(broker.id) == seen.report.controller);
             if !is_listed {
                 // The controller is not a running broker.
                 write_controller_value(seen, out, 1);
@@ -432,21 +509,39 @@ pub static METRICS: &[PrometheusMetric] = &[
         BROKER_LABELS,
         "Partitions without a leader",
         |seen, out| {
-            write_metadata_value(seen, out, seen.report.partitions.iter().filter(|one| one.leader.is_none()).count());
+            write_metadata_value(
+                seen,
+                out,
+                seen.report.partitions.iter().filter(|one| one.leader.is_none()).count(),
+            );
         },
     ),
-    define_gauge("kafka_controller_kafkacontroller_globaltopiccount", BROKER_LABELS, "Topics", |seen, out| {
-        write_metadata_value(seen, out, seen.report.topics().len());
-    }),
-    define_gauge("kafka_controller_kafkacontroller_globalpartitioncount", BROKER_LABELS, "Partitions", |seen, out| {
-        write_metadata_value(seen, out, seen.report.partitions.len());
-    }),
+    define_gauge(
+        "kafka_controller_kafkacontroller_globaltopiccount",
+        BROKER_LABELS,
+        "Topics",
+        |seen, out| {
+            write_metadata_value(seen, out, seen.report.topics().len());
+        },
+    ),
+    define_gauge(
+        "kafka_controller_kafkacontroller_globalpartitioncount",
+        BROKER_LABELS,
+        "Partitions",
+        |seen, out| {
+            write_metadata_value(seen, out, seen.report.partitions.len());
+        },
+    ),
     define_gauge(
         "kafka_controller_kafkacontroller_activebrokercount",
         BROKER_LABELS,
         "Brokers that are up",
         |seen, out| {
-            write_metadata_value(seen, out, seen.report.brokers.iter().filter(is_broker_up).count());
+            write_metadata_value(
+                seen,
+                out,
+                seen.report.brokers.iter().filter(is_broker_up).count(),
+            );
         },
     ),
     define_gauge(
@@ -454,7 +549,11 @@ pub static METRICS: &[PrometheusMetric] = &[
         BROKER_LABELS,
         "Brokers that are not up",
         |seen, out| {
-            write_metadata_value(seen, out, seen.report.brokers.iter().filter(|broker| !broker.is_up).count());
+            write_metadata_value(
+                seen,
+                out,
+                seen.report.brokers.iter().filter(|broker| !broker.is_up).count(),
+            );
         },
     ),
     define_gauge(
@@ -462,7 +561,8 @@ pub static METRICS: &[PrometheusMetric] = &[
         BROKER_LABELS,
         "Partitions whose leader is not the preferred replica",
         |seen, out| {
-            let preferred = |one: &PartitionReport| one.replicas.first().map(|replica| replica.broker);
+            let preferred =
+                |one: &PartitionReport| one.replicas.first().map(|replica| replica.broker);
             let others = seen.report.partitions.iter().filter(|one| one.leader != preferred(one));
             write_controller_value(seen, out, others.count());
         },
@@ -477,7 +577,8 @@ pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory)
         let kind = if metric.kind == MetricType::Gauge { "gauge" } else { "counter" };
         let begin = page.len();
         // Writing into a string cannot fail.
-        let _ = writeln!(page, "# HELP {} {}\n# TYPE {} {kind}", metric.name, metric.help, metric.name);
+        let _ =
+            writeln!(page, "# HELP {} {}\n# TYPE {} {kind}", metric.name, metric.help, metric.name);
         let head = page.len();
         (metric.write)(&source, &mut MetricSampleWriter { page: &mut page, metric });
         if page.len() == head {
@@ -491,11 +592,14 @@ pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_view::cluster_api::{CommittedOffsetReport, GroupMemberReport, GroupReport, ReplicaReport};
+    use kafkarium_view::cluster_api::{
+        CommittedOffsetReport, GroupMemberReport, GroupReport, ReplicaReport,
+    };
     use std::sync::Arc;
 
     fn partition(topic: &str, leader: Option<i32>, isr: &[i32]) -> PartitionReport {
-        let replica = |broker| ReplicaReport { broker, log_end: Some(10), behind: Some(0), bytes: Some(700) };
+        let replica =
+            |broker| ReplicaReport { broker, log_end: Some(10), behind: Some(0), bytes: Some(700) };
         PartitionReport {
             topic: Arc::from(topic),
             partition: 0,
@@ -531,8 +635,12 @@ mod tests {
             high_watermark: Some(10),
             lag: Some(6),
         };
-        let member =
-            GroupMemberReport { id: Arc::from("m"), client: Arc::from("c"), host: Arc::from("h"), owns: Vec::new() };
+        let member = GroupMemberReport {
+            id: Arc::from("m"),
+            client: Arc::from("c"),
+            host: Arc::from("h"),
+            owns: Vec::new(),
+        };
         let group = GroupReport {
             name: Arc::from("a \"quoted\"\\\ngroup"),
             state: "Stable",
@@ -552,7 +660,9 @@ mod tests {
     }
 
     fn values<'a>(page: &'a str, name: &str) -> Vec<&'a str> {
-        page.lines().filter_map(|line| line.strip_prefix(name).filter(|rest| rest.starts_with(['{', ' ']))).collect()
+        page.lines()
+            .filter_map(|line| line.strip_prefix(name).filter(|rest| rest.starts_with(['{', ' '])))
+            .collect()
     }
 
     #[test]
@@ -573,9 +683,15 @@ mod tests {
             values(&page, "kafka_server_replicamanager_underminisrpartitioncount"),
             [r#"{broker="1"} 0"#, r#"{broker="2"} 1"#]
         );
-        assert_eq!(values(&page, "kafka_controller_kafkacontroller_offlinepartitionscount"), [r#"{broker="1"} 1"#]);
+        assert_eq!(
+            values(&page, "kafka_controller_kafkacontroller_offlinepartitionscount"),
+            [r#"{broker="1"} 1"#]
+        );
         assert!(values(&page, "kafka_network_requestmetrics_requests_total").is_empty());
-        assert!(!page.contains("kafka_consumergroup_lag_seconds"), "of what is not known there is no head either");
+        assert!(
+            !page.contains("kafka_consumergroup_lag_seconds"),
+            "of what is not known there is no head either"
+        );
         for line in page.lines().filter(|line| !line.starts_with('#')) {
             let value = line.rsplit(' ').next().expect("a value");
             assert!(value.parse::<f64>().is_ok(), "{line}");
@@ -585,7 +701,10 @@ mod tests {
     #[test]
     fn an_unknown_cluster_reports_only_zero_brokers() {
         let page = render_page(&ClusterReport::default(), &WatermarkHistory::default());
-        assert_eq!(page.lines().filter(|line| !line.starts_with('#')).collect::<Vec<_>>(), ["kafka_brokers 0"]);
+        assert_eq!(
+            page.lines().filter(|line| !line.starts_with('#')).collect::<Vec<_>>(),
+            ["kafka_brokers 0"]
+        );
     }
 
     #[test]
@@ -597,8 +716,11 @@ mod tests {
         assert_eq!(values(&lost, controllers), [r#"{broker="1"} 0"#, r#"{broker="2"} 0"#]);
         assert!(!page(ClusterReport { controller: None, ..report() }).contains(controllers));
 
-        let partitions = vec![PartitionReport { min_isr: None, ..partition("orders", Some(2), &[2]) }];
-        assert!(!page(ClusterReport { partitions, ..report() }).contains("underminisrpartitioncount"));
+        let partitions =
+            vec![PartitionReport { min_isr: None, ..partition("orders", Some(2), &[2]) }];
+        assert!(
+            !page(ClusterReport { partitions, ..report() }).contains("underminisrpartitioncount")
+        );
     }
 
     #[test]
@@ -607,7 +729,11 @@ mod tests {
         names.sort_unstable();
         assert!(names.windows(2).all(|pair| pair[0] != pair[1]));
         let is_counted = |name: &str| name.ends_with("_total") || name.ends_with("_count");
-        let is_counter = |metric: &PrometheusMetric| is_counted(metric.name) == (metric.kind == MetricType::Counter);
-        assert!(METRICS.iter().all(|metric| is_counter(metric) && !metric.help.contains(['\n', '\\'])));
+        let is_counter = |metric: &PrometheusMetric| {
+            is_counted(metric.name) == (metric.kind == MetricType::Counter)
+        };
+        assert!(
+            METRICS.iter().all(|metric| is_counter(metric) && !metric.help.contains(['\n', '\\']))
+        );
     }
 }

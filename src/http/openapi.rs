@@ -29,11 +29,19 @@ impl Modify for OpenApiAuthModifier {
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("token", SecurityScheme::Http(token.build()));
         components.responses.insert(name.to_owned(), response);
-        for operation in document.paths.paths.values_mut().flat_map(|path| path.get.iter_mut().chain(&mut path.post)) {
+        for operation in document
+            .paths
+            .paths
+            .values_mut()
+            .flat_map(|path| path.get.iter_mut().chain(&mut path.post))
+        {
             // Generators would name their classes after tags.
             operation.tags = None;
             if operation.security.is_none() {
-                operation.responses.responses.insert("default".to_owned(), Ref::from_response_name(name).into());
+                operation
+                    .responses
+                    .responses
+                    .insert("default".to_owned(), Ref::from_response_name(name).into());
             }
         }
     }

@@ -12,7 +12,9 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kafkarium_command::{DisplayRecord, RawRecordFields};
-use kafkarium_view::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
+use kafkarium_view::record_access::{
+    RecordAccessError, RecordPosition, RecordQuery, RecordToProduce,
+};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::time::Duration;
 use utoipa::ToSchema;
@@ -59,7 +61,9 @@ struct NewRecordHeader {
 }
 
 /// Distinguishes a field that is `null` from a missing one.
-fn deserialize_present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Option<String>>, D::Error> {
+fn deserialize_present<'de, D: Deserializer<'de>>(
+    field: D,
+) -> Result<Option<Option<String>>, D::Error> {
     Option::deserialize(field).map(Some)
 }
 
@@ -114,16 +118,21 @@ impl TryFrom<NewRecord> for RecordToProduce {
             let bytes = text.map(|text| BASE64_STANDARD.decode(text)).transpose();
             bytes.map_err(|error| invalid(format!("`{name}` is not base64: {error}")))
         };
-        let headers = record.headers.into_iter().flatten().map(|header| match header.value_base64 {
-            Some(bytes) => Ok((header.key, decode("value_base64", bytes)?)),
-            None => Ok((header.key, header.value.map(String::into_bytes))),
-        });
+        let headers =
+            record.headers.into_iter().flatten().map(|header| match header.value_base64 {
+                Some(bytes) => Ok((header.key, decode("value_base64", bytes)?)),
+                None => Ok((header.key, header.value.map(String::into_bytes))),
+            });
         let fields = RawRecordFields {
             key: decode("key_base64", record.key_base64)?,
             value: decode("value_base64", record.value_base64)?,
             headers: headers.collect::<Result<_, HttpError>>()?,
         };
-        Ok(RecordToProduce { fields, partition: record.partition, timestamp_ms: record.timestamp_ms })
+        Ok(RecordToProduce {
+            fields,
+            partition: record.partition,
+            timestamp_ms: record.timestamp_ms,
+        })
     }
 }
 
@@ -192,7 +201,12 @@ pub(super) async fn post_consume(
     let ConsumeRequest { topic, condition, count, within_ms } =
         read_json(request, BODY_BYTES_MAX, r#"{"topic": "…"}"#).await?;
     let timeout = Duration::from_millis(within_ms.unwrap_or(DEFAULT_TIMEOUT_MS));
-    let query = RecordQuery { topic, condition: condition.unwrap_or_default(), count: count.unwrap_or(0), timeout };
+    let query = RecordQuery {
+        topic,
+        condition: condition.unwrap_or_default(),
+        count: count.unwrap_or(0),
+        timeout,
+    };
     let records = run_blocking(&service, move |api| api.consume_records(query)).await??;
     Ok(Json(records.into_iter().map(ConsumedRecord::from).collect()))
 }

@@ -63,7 +63,10 @@ impl UrlQueryParams {
                     continue;
                 }
                 Some(_) => format!("the parameter `{name}` is there twice"),
-                None => format!("there is no parameter `{name}`: this page has `{}`", names.join("`, `")),
+                None => format!(
+                    "there is no parameter `{name}`: this page has `{}`",
+                    names.join("`, `")
+                ),
             };
             return Err(HttpError(StatusCode::BAD_REQUEST, problem));
         }
@@ -76,13 +79,17 @@ impl UrlQueryParams {
 /// # Errors
 /// If it is longer than `length_max` bytes, takes too long, or does not come to its end.
 pub(super) async fn read_body(request: Request, length_max: usize) -> Result<Bytes, HttpError> {
-    let timed_out = |_| HttpError(StatusCode::REQUEST_TIMEOUT, "the request did not come to its end".to_owned());
-    let body =
-        tokio::time::timeout(BODY_TIMEOUT, to_bytes(request.into_body(), length_max)).await.map_err(timed_out)?;
+    let timed_out = |_| {
+        HttpError(StatusCode::REQUEST_TIMEOUT, "the request did not come to its end".to_owned())
+    };
+    let body = tokio::time::timeout(BODY_TIMEOUT, to_bytes(request.into_body(), length_max))
+        .await
+        .map_err(timed_out)?;
     body.map_err(|error| match error.into_inner() {
-        error if error.is::<LengthLimitError>() => {
-            HttpError(StatusCode::PAYLOAD_TOO_LARGE, format!("a request has at most {length_max} bytes"))
-        }
+        error if error.is::<LengthLimitError>() => HttpError(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            format!("a request has at most {length_max} bytes"),
+        ),
         error => HttpError(StatusCode::BAD_REQUEST, format!("the request is cut: {error}")),
     })
 }
@@ -101,8 +108,10 @@ mod tests {
             ("%C3%9F=%FF", &["ß=\u{fffd}"]),
         ] {
             let uri = format!("/?{query}").parse().expect("a URI");
-            let Query(UrlQueryParams(pairs)) = Query::try_from_uri(&uri).expect("every query has pairs");
-            let found: Vec<String> = pairs.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            let Query(UrlQueryParams(pairs)) =
+                Query::try_from_uri(&uri).expect("every query has pairs");
+            let found: Vec<String> =
+                pairs.iter().map(|(name, value)| format!("{name}={value}")).collect();
             assert_eq!(found, expected, "{query}");
         }
     }

@@ -21,8 +21,8 @@ use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
 use kafkarium_command::{Command, CommandReplyJson, Reply, ShowPipelineRecordsArgs};
 use kafkarium_view::cluster_api::{
-    BrokerReport, ClusterApi, ClusterReport, ClusterReportScope, GroupReport, PartitionReport, ReportItemSelection,
-    TopicLedger, TopicReport,
+    BrokerReport, ClusterApi, ClusterReport, ClusterReportScope, GroupReport, PartitionReport,
+    ReportItemSelection, TopicLedger, TopicReport,
 };
 use kafkarium_view::{LedgerView, PipelineGraph};
 use serde::Serialize;
@@ -59,7 +59,10 @@ impl HttpApiState {
     async fn report(&self, scope: ClusterReportScope) -> HandlerResult<Arc<ClusterReport>> {
         let (sender, receiver) = oneshot::channel();
         self.report_requests.try_send((scope, sender)).map_err(unavailable_error)?;
-        tokio::time::timeout(QUERY_TIMEOUT, receiver).await.map_err(unavailable_error)?.map_err(unavailable_error)
+        tokio::time::timeout(QUERY_TIMEOUT, receiver)
+            .await
+            .map_err(unavailable_error)?
+            .map_err(unavailable_error)
     }
 
     /// Runs something that may wait for brokers.
@@ -69,7 +72,10 @@ impl HttpApiState {
     ) -> HandlerResult<T> {
         let api = Arc::clone(&self.api);
         let task = tokio::task::spawn_blocking(move || call(&*api));
-        tokio::time::timeout(QUERY_TIMEOUT, task).await.map_err(unavailable_error)?.map_err(unavailable_error)
+        tokio::time::timeout(QUERY_TIMEOUT, task)
+            .await
+            .map_err(unavailable_error)?
+            .map_err(unavailable_error)
     }
 }
 
@@ -81,7 +87,10 @@ impl HttpApiState {
     (status = "4XX", description = "The request is invalid", body = HttpErrorBody),
     (status = 503, description = "Too many commands are running", body = HttpErrorBody),
 ))]
-async fn post_command(State(service): SharedApiState, request: Request) -> HandlerResult<Json<CommandReplyJson>> {
+async fn post_command(
+    State(service): SharedApiState,
+    request: Request,
+) -> HandlerResult<Json<CommandReplyJson>> {
     command::run_command(&service, request).await.map(Json)
 }
 
@@ -138,7 +147,10 @@ fn name_filter(name: Option<&str>) -> ReportItemSelection {
 #[utoipa::path(get, path = "/partitions", operation_id = "partitions",
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The partitions", body = [PartitionReport])))]
-async fn get_partitions(State(service): SharedApiState, query: Query<UrlQueryParams>) -> HandlerResult {
+async fn get_partitions(
+    State(service): SharedApiState,
+    query: Query<UrlQueryParams>,
+) -> HandlerResult {
     let [topic] = query.extract_rejecting_unknown(["topic"])?;
     Ok(Json(&service.report(partition_scope(topic)).await?.partitions).into_response())
 }
@@ -150,7 +162,10 @@ async fn get_partitions(State(service): SharedApiState, query: Query<UrlQueryPar
 async fn get_groups(State(service): SharedApiState, query: Query<UrlQueryParams>) -> HandlerResult {
     let [group] = query.extract_rejecting_unknown(["group"])?;
     let report = service
-        .report(ClusterReportScope { partitions: ReportItemSelection::None, groups: name_filter(group) })
+        .report(ClusterReportScope {
+            partitions: ReportItemSelection::None,
+            groups: name_filter(group),
+        })
         .await?;
     Ok(Json(&report.groups).into_response())
 }
@@ -185,7 +200,8 @@ async fn get_ledger(
     let topics = service.call_api(|api| api.topic_ledgers()).await?;
     let is_wanted = |one: &TopicLedger| topic.is_none_or(|topic| topic == one.topic);
     let topics = topics.map(|topics| topics.into_iter().filter(is_wanted).collect::<Vec<_>>());
-    let sum = |of: fn(&TopicLedger) -> u64| topics.as_ref().map(|topics| topics.iter().map(of).sum());
+    let sum =
+        |of: fn(&TopicLedger) -> u64| topics.as_ref().map(|topics| topics.iter().map(of).sum());
     let acked = sum(|one| one.acked);
     let lost = sum(|one| one.lost);
     let unchecked = sum(|one| one.unchecked);
@@ -202,15 +218,21 @@ async fn get_ledger(
         ("after" = Option<String>, Query, description = "Begin after the event with this id, like the header `Last-Event-ID`"),
     ),
     responses((status = 200, description = "The events", body = String, content_type = "text/event-stream")))]
-async fn get_events(State(service): SharedApiState, query: Query<UrlQueryParams>, headers: HeaderMap) -> HandlerResult {
+async fn get_events(
+    State(service): SharedApiState,
+    query: Query<UrlQueryParams>,
+    headers: HeaderMap,
+) -> HandlerResult {
     let [from_ms, after] = query.extract_rejecting_unknown(["from_ms", "after"])?;
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
-    let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is not a number"))));
+    let from_ms = from_ms
+        .map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is not a number"))));
     let from = match (last.or(after), from_ms.transpose()?) {
-        (Some(id), _) => {
-            service.events.parse_event_id(id).ok_or_else(|| wrong(format!("{id:?} is not the id of an event")))?
-        }
+        (Some(id), _) => service
+            .events
+            .parse_event_id(id)
+            .ok_or_else(|| wrong(format!("{id:?} is not the id of an event")))?,
         (None, Some(at_ms)) => EventStreamStart::Moment(at_ms),
         (None, None) => EventStreamStart::Now,
     };
@@ -225,7 +247,8 @@ async fn get_events(State(service): SharedApiState, query: Query<UrlQueryParams>
 async fn get_recording(State(service): SharedApiState) -> HandlerResult {
     let file = service.call_api(|api| api.recording_file_bytes()).await?;
     let file = file.map_err(|reason| HttpError(StatusCode::NOT_FOUND, reason))?;
-    Ok(([(header::CONTENT_DISPOSITION, "attachment; filename=\"cluster.krec\"")], file).into_response())
+    Ok(([(header::CONTENT_DISPOSITION, "attachment; filename=\"cluster.krec\"")], file)
+        .into_response())
 }
 
 /// Metrics for Prometheus.
@@ -279,7 +302,11 @@ struct OpenApiDocument;
 /// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with the routes, the rules of OpenAPI, and real responses.
 pub static OPENAPI_JSON: LazyLock<String> = LazyLock::new(|| {
     // The descriptions are comments of Rust types, and their readers know JSON.
-    OpenApiDocument::openapi().to_pretty_json().expect("the description is JSON").replace("`None`", "`null`") + "\n"
+    OpenApiDocument::openapi()
+        .to_pretty_json()
+        .expect("the description is JSON")
+        .replace("`None`", "`null`")
+        + "\n"
 });
 
 /// Each endpoint, and its response in a sentence.
@@ -289,7 +316,10 @@ pub fn list_endpoints() -> Vec<(String, String)> {
     let of_path = |(path, methods): (&String, &Value)| {
         let methods = methods.as_object().into_iter().flatten();
         let entries = methods.map(|(method, operation)| {
-            (format!("{} {path}", method.to_uppercase()), operation["summary"].as_str().unwrap_or_default().to_owned())
+            (
+                format!("{} {path}", method.to_uppercase()),
+                operation["summary"].as_str().unwrap_or_default().to_owned(),
+            )
         });
         entries.collect::<Vec<_>>()
     };
@@ -316,9 +346,14 @@ async fn method_not_allowed(allowed: &str) -> HttpError {
 }
 
 /// Refuses requests without access, and keeps browsers from storing the other responses or guessing their type.
-async fn check_access(State(guard): State<HttpAccessGuard>, request: Request, next: Next) -> HandlerResult {
+async fn check_access(
+    State(guard): State<HttpAccessGuard>,
+    request: Request,
+    next: Next,
+) -> HandlerResult {
     guard.check(request.headers())?;
-    let headers = [(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
+    let headers =
+        [(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
     Ok((headers, next.run(request).await).into_response())
 }
 
@@ -355,8 +390,12 @@ fn public_routes() -> Routes {
 pub(super) fn router(state: HttpApiState, guard: HttpAccessGuard) -> Router {
     let state = Arc::new(state);
     let to_router = |routes: Routes| -> Router {
-        let router = routes.into_iter().fold(Router::new(), |router, (path, handlers)| router.route(path, handlers));
-        router.method_not_allowed_fallback(|| method_not_allowed("GET,HEAD")).with_state(Arc::clone(&state))
+        let router = routes
+            .into_iter()
+            .fold(Router::new(), |router, (path, handlers)| router.route(path, handlers));
+        router
+            .method_not_allowed_fallback(|| method_not_allowed("GET,HEAD"))
+            .with_state(Arc::clone(&state))
     };
     // The outer router runs the check before the routing, so that a refusal is the same for every path and method.
     Router::new()
@@ -376,10 +415,13 @@ mod tests {
             .into_iter()
             .map(|(request, _)| request.split(' ').nth(1).expect("a path").to_owned())
             .collect();
-        let routes = guarded_routes().into_iter().chain(public_routes()).map(|(path, _)| path.to_owned());
-        let served: BTreeSet<String> = routes.filter(|path| !["/", "/openapi.json"].contains(&path.as_str())).collect();
+        let routes =
+            guarded_routes().into_iter().chain(public_routes()).map(|(path, _)| path.to_owned());
+        let served: BTreeSet<String> =
+            routes.filter(|path| !["/", "/openapi.json"].contains(&path.as_str())).collect();
         assert_eq!(described, served);
-        let version = serde_json::from_str::<Value>(&OPENAPI_JSON).expect("JSON")["info"]["version"].clone();
+        let version =
+            serde_json::from_str::<Value>(&OPENAPI_JSON).expect("JSON")["info"]["version"].clone();
         assert_eq!(version, env!("CARGO_PKG_VERSION"));
     }
 }

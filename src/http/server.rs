@@ -70,7 +70,8 @@ impl HttpServer {
         let connections_max = api.max_connections();
         let commands = Arc::new(Semaphore::new(CONCURRENT_COMMANDS_MAX));
         let cluster = Arc::clone(&api);
-        let state = HttpApiState { api, events, commands, report_requests, watermarks: Default::default() };
+        let state =
+            HttpApiState { api, events, commands, report_requests, watermarks: Default::default() };
         let router = routes::router(state, HttpAccessGuard::new(token));
         let server = HttpServer::spawn(runtime, listener, tls, router, connections_max)?;
         cluster.set_http_url(&server.url());
@@ -88,7 +89,13 @@ impl HttpServer {
         registry: Arc<SchemaRegistry>,
     ) -> io::Result<HttpServer> {
         let router = schema_registry::router(registry, HttpAccessGuard::new(token));
-        HttpServer::spawn(build_runtime(REGISTRY_THREADS_MAX)?, listener, tls, router, REGISTRY_CONNECTIONS_MAX)
+        HttpServer::spawn(
+            build_runtime(REGISTRY_THREADS_MAX)?,
+            listener,
+            tls,
+            router,
+            REGISTRY_CONNECTIONS_MAX,
+        )
     }
 
     fn spawn(
@@ -152,7 +159,12 @@ struct HttpAcceptor {
     permits: Arc<Semaphore>,
 }
 
-fn serve(runtime: Runtime, listener: TcpListener, acceptor: &HttpAcceptor, shutdown_receiver: oneshot::Receiver<()>) {
+fn serve(
+    runtime: Runtime,
+    listener: TcpListener,
+    acceptor: &HttpAcceptor,
+    shutdown_receiver: oneshot::Receiver<()>,
+) {
     runtime.block_on(async {
         let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
         tokio::select! {
@@ -180,7 +192,9 @@ async fn accept_connections(listener: &tokio::net::TcpListener, acceptor: &HttpA
             match tls {
                 None => serve_connection(stream, router).await,
                 Some(tls) => {
-                    if let Ok(Ok(stream)) = tokio::time::timeout(HEAD_TIMEOUT, tls.accept(stream)).await {
+                    if let Ok(Ok(stream)) =
+                        tokio::time::timeout(HEAD_TIMEOUT, tls.accept(stream)).await
+                    {
                         serve_connection(stream, router).await;
                     }
                 }
@@ -198,7 +212,10 @@ async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin + 'static,
 }
 
 /// Builds a report for waiting requests. Those of the same scope that came before it share it.
-async fn serve_report_requests(api: Arc<dyn ClusterApi>, mut requests: mpsc::Receiver<ReportRequest>) {
+async fn serve_report_requests(
+    api: Arc<dyn ClusterApi>,
+    mut requests: mpsc::Receiver<ReportRequest>,
+) {
     let mut waiting = Vec::new();
     while requests.recv_many(&mut waiting, REPORT_REQUESTS_MAX).await > 0 {
         while let Some((scope, _)) = waiting.first() {
@@ -207,7 +224,9 @@ async fn serve_report_requests(api: Arc<dyn ClusterApi>, mut requests: mpsc::Rec
             let same = waiting.extract_if(.., |(requested, _)| *requested == scope);
             let same: Vec<_> = same.map(|(_, sender)| sender).collect();
             // After a panic waiting requests get no response, and the next one starts a new thread.
-            if let Ok(report) = tokio::task::spawn_blocking(move || Arc::new(api.report(&scope))).await {
+            if let Ok(report) =
+                tokio::task::spawn_blocking(move || Arc::new(api.report(&scope))).await
+            {
                 for sender in same {
                     let _ = sender.send(Arc::clone(&report));
                 }

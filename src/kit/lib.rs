@@ -38,7 +38,9 @@ use kafkarium_http::HttpServer;
 use kafkarium_live::LiveCluster;
 use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_text::escape;
-use kafkarium_view::cluster_api::{ClusterApi, ClusterReportScope, ReportItemSelection, TopicLedger};
+use kafkarium_view::cluster_api::{
+    ClusterApi, ClusterReportScope, ReportItemSelection, TopicLedger,
+};
 use serde_json::Value;
 use std::fmt::{self, Display};
 use std::fs::{self, OpenOptions};
@@ -265,7 +267,8 @@ impl Builder {
         live.wait_ready(START_TIMEOUT)?;
         live.wait_for_leaders();
         live.create_users()?;
-        let schema_registry = self.has_schema_registry.then(|| start_schema_registry(&live)).transpose()?;
+        let schema_registry =
+            self.has_schema_registry.then(|| start_schema_registry(&live)).transpose()?;
         let schema_registry_url = schema_registry.as_ref().map(HttpServer::url);
         // The test needs none, and the path of its folder may be too long for one.
         let control = ControlSocketServer::bind(&socket, live.control_socket_api()).ok();
@@ -298,7 +301,12 @@ impl Cluster {
         let data_location = DataDirLocation::Ephemeral;
         let durability = Durability::Memory;
         Builder {
-            options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() },
+            options: ClusterOptions {
+                first_port: 0,
+                data_location,
+                durability,
+                ..ClusterOptions::default()
+            },
             has_schema_registry: false,
         }
     }
@@ -331,8 +339,15 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Refused`] as for [`Cluster::topic`], and if a setting is invalid.
-    pub fn topic_with(&self, name: &str, partitions: u32, settings: &[(&str, &str)]) -> Result<(), Error> {
-        let option = |(key, value): &(&str, &str)| format!(" --config {}", quote_word(&format!("{key}={value}")));
+    pub fn topic_with(
+        &self,
+        name: &str,
+        partitions: u32,
+        settings: &[(&str, &str)],
+    ) -> Result<(), Error> {
+        let option = |(key, value): &(&str, &str)| {
+            format!(" --config {}", quote_word(&format!("{key}={value}")))
+        };
         let options: String = settings.iter().map(option).collect();
         self.run(&format!("topic create {name} --partitions {partitions}{options}")).map(drop)
     }
@@ -406,12 +421,18 @@ impl Cluster {
     ///
     /// A seed injects the same faults in the same order: `chaos(4711)`. `chaos(None)` chooses one, which the report of a failed test shows.
     pub fn chaos(&self, seed: impl Into<Option<u64>>) -> Chaos<'_> {
-        let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
+        let seed = seed
+            .into()
+            .unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
         self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
         let line = format!("chaos --seed {seed} --for {CHAOS_MAX}");
         let live = self.running_cluster().live.clone();
         let command = parse_line(&line).expect("a line of ours");
-        Chaos { cluster: self, line, chaos_thread: Some(thread::spawn(move || live.execute(command))) }
+        Chaos {
+            cluster: self,
+            line,
+            chaos_thread: Some(thread::spawn(move || live.execute(command))),
+        }
     }
 
     /// Waits until a condition is true: `"isr orders-0 = 1,2,3"`, `"lag billing = 0"`. `kafkarium ctl wait --help` lists the conditions.
@@ -453,11 +474,17 @@ impl Cluster {
     /// The seeds of [`Cluster::chaos`], the last 40 faults since the cluster was ready, and the last 40 events about the test's topics and
     /// clients, as lines of text with their time in seconds.
     pub fn facts(&self) -> Vec<String> {
-        let facts = on_own_thread(|| self.running_cluster().api.events_after(self.start_event, Duration::ZERO)).events;
+        let facts = on_own_thread(|| {
+            self.running_cluster().api.events_after(self.start_event, Duration::ZERO)
+        })
+        .events;
         let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let events = facts.iter().map(|event| &event.json).filter(|event| !is_about_internal_topic(event));
+        let events =
+            facts.iter().map(|event| &event.json).filter(|event| !is_about_internal_topic(event));
         let parts: (Vec<_>, Vec<_>) = events.partition(|event| event["event"] == "host");
-        let last = [&parts.0, &parts.1].into_iter().flat_map(|part| &part[part.len().saturating_sub(EVENTS_SHOWN)..]);
+        let last = [&parts.0, &parts.1]
+            .into_iter()
+            .flat_map(|part| &part[part.len().saturating_sub(EVENTS_SHOWN)..]);
         let last = last.map(|event| format_event(event));
         seeds.iter().map(|seed| format!("chaos with seed {seed}")).chain(last).collect()
     }
@@ -477,7 +504,8 @@ impl Cluster {
         fs::create_dir_all(&folder).map_err(|error| failed(&folder, error))?;
         let path = folder.join(unique_recording_name(name));
         let file = OpenOptions::new().write(true).create_new(true).open(&path);
-        file.and_then(|mut file| file.write_all(&recording)).map_err(|error| failed(&path, error))?;
+        file.and_then(|mut file| file.write_all(&recording))
+            .map_err(|error| failed(&path, error))?;
         Ok(path)
     }
 
@@ -488,7 +516,8 @@ impl Cluster {
     /// Runs a command, and returns the ids of the brokers that it affected.
     fn run_broker_command(&self, line: &str) -> Result<String, Error> {
         let output = self.run(line)?;
-        let brokers = output.data["brokers"].as_array().expect("a command about brokers names them");
+        let brokers =
+            output.data["brokers"].as_array().expect("a command about brokers names them");
         Ok(brokers.iter().map(Value::to_string).collect::<Vec<_>>().join(" "))
     }
 
@@ -497,7 +526,9 @@ impl Cluster {
     }
 
     fn topic_ledger(&self, topic: &str) -> Result<TopicLedger, Error> {
-        self.flag_if_error(on_own_thread(|| self.count_acked_records(topic, Instant::now() + LEDGER_TIMEOUT)))
+        self.flag_if_error(on_own_thread(|| {
+            self.count_acked_records(topic, Instant::now() + LEDGER_TIMEOUT)
+        }))
     }
 
     fn count_acked_records(&self, topic: &str, until: Instant) -> Result<TopicLedger, Error> {
@@ -511,14 +542,19 @@ impl Cluster {
         }
         let mut version = 0;
         loop {
-            let counts = api.topic_ledgers().unwrap_or_default().into_iter().find(|one| one.topic == topic);
+            let counts =
+                api.topic_ledgers().unwrap_or_default().into_iter().find(|one| one.topic == topic);
             // No producer has written to it yet.
             let Some(counts) = counts else { return Ok(TopicLedger::default()) };
             if counts.unchecked == 0 {
                 return Ok(counts);
             }
             if Instant::now() >= until {
-                return Err(Error::Unchecked { topic: counts.topic, acked: counts.acked, unchecked: counts.unchecked });
+                return Err(Error::Unchecked {
+                    topic: counts.topic,
+                    acked: counts.acked,
+                    unchecked: counts.unchecked,
+                });
             }
             version = live.wait_for_change(version, POLL_INTERVAL);
         }
@@ -541,7 +577,10 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if thread::panicking() || self.has_error.load(Ordering::Relaxed) {
             // The test's runner keeps this for the report of a test that has failed.
-            eprintln!("What the cluster saw:\n{}", escape::escape_controls(self.facts().join("\n").as_bytes()));
+            eprintln!(
+                "What the cluster saw:\n{}",
+                escape::escape_controls(self.facts().join("\n").as_bytes())
+            );
         }
         if thread::panicking() {
             let test = thread::current().name().unwrap_or("cluster").to_owned();
@@ -593,7 +632,8 @@ impl Chaos<'_> {
         let chaos_thread = self.chaos_thread.take().expect("it ends once");
         while !chaos_thread.is_finished() {
             // It may not have begun yet, and then continues after the first.
-            let _ = self.cluster.running_cluster().live.execute(parse_line("heal").expect("a command"));
+            let _ =
+                self.cluster.running_cluster().live.execute(parse_line("heal").expect("a command"));
             thread::sleep(POLL_INTERVAL);
         }
         let reply = chaos_thread.join().unwrap_or_else(|panic| resume_unwind(panic));
@@ -632,11 +672,19 @@ fn reply_to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
 /// A name that no other recording has, with nothing in it that a folder or a shell takes for something else.
 fn unique_recording_name(test_name: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
-    let is_plain = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
-    let plain: String =
-        test_name.chars().map(|character| if is_plain(character) { character } else { '-' }).take(NAME_MAX).collect();
+    let is_plain =
+        |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
+    let plain: String = test_name
+        .chars()
+        .map(|character| if is_plain(character) { character } else { '-' })
+        .take(NAME_MAX)
+        .collect();
     let moment = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
-    format!("{plain}-{moment}-{}-{}.krec", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
+    format!(
+        "{plain}-{moment}-{}-{}.krec",
+        std::process::id(),
+        COUNT.fetch_add(1, Ordering::Relaxed)
+    )
 }
 
 /// Does something on a thread of its own. A test's thread may belong to a tokio runtime, where another one can neither be waited for nor dropped.
@@ -645,7 +693,8 @@ fn on_own_thread<T: Send>(action: impl FnOnce() -> T + Send) -> T {
 }
 
 fn is_about_internal_topic(event: &Value) -> bool {
-    let of_partition = event["partition"].as_str().and_then(|name| name.rsplit_once('-')).map(|(topic, _)| topic);
+    let of_partition =
+        event["partition"].as_str().and_then(|name| name.rsplit_once('-')).map(|(topic, _)| topic);
     of_partition.into_iter().chain(event["topic"].as_str()).any(kafkarium_view::is_internal)
 }
 
@@ -653,8 +702,18 @@ fn is_about_internal_topic(event: &Value) -> bool {
 fn format_event(event: &Value) -> String {
     let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let is_shown = |name: &str| !["at_ms", "event", "fact", "what", "id", "cause"].contains(&name);
-    let fields = event.as_object().into_iter().flatten().filter(|(name, value)| is_shown(name) && !value.is_null());
-    let fields: Vec<String> = fields.map(|(name, value)| format!("{name}={}", plain(value))).collect();
+    let fields = event
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(name, value)| is_shown(name) && !value.is_null());
+    let fields: Vec<String> =
+        fields.map(|(name, value)| format!("{name}={}", plain(value))).collect();
     let name = event.get("fact").unwrap_or(&event["event"]);
-    format!("{:8.3} s  {}  {}", event["at_ms"].as_f64().unwrap_or(0.0) / 1000.0, plain(name), fields.join(" "))
+    format!(
+        "{:8.3} s  {}  {}",
+        event["at_ms"].as_f64().unwrap_or(0.0) / 1000.0,
+        plain(name),
+        fields.join(" ")
+    )
 }

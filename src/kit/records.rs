@@ -2,7 +2,9 @@
 
 use crate::{Cluster, Error, on_own_thread};
 use kafkarium_command::{DisplayRecord, RawRecordFields};
-use kafkarium_view::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
+use kafkarium_view::record_access::{
+    RecordAccessError, RecordPosition, RecordQuery, RecordToProduce,
+};
 use std::time::Duration;
 
 /// How long [`Cluster::consume`] waits for partitions without a leader.
@@ -93,9 +95,20 @@ impl From<String> for NewRecord {
 
 impl Record {
     fn from_display(record: DisplayRecord) -> Record {
-        let RawRecordFields { key: key_bytes, value: value_bytes, headers: header_bytes } = record.original_bytes();
+        let RawRecordFields { key: key_bytes, value: value_bytes, headers: header_bytes } =
+            record.original_bytes();
         let DisplayRecord { partition, offset, timestamp_ms, key, value, headers, .. } = record;
-        Record { partition, offset, timestamp_ms, key, value, key_bytes, value_bytes, headers, header_bytes }
+        Record {
+            partition,
+            offset,
+            timestamp_ms,
+            key,
+            value,
+            key_bytes,
+            value_bytes,
+            headers,
+            header_bytes,
+        }
     }
 }
 
@@ -136,9 +149,15 @@ impl Cluster {
         count: usize,
         within: Duration,
     ) -> Result<Vec<Record>, Error> {
-        let query = RecordQuery { topic: topic.to_owned(), condition: condition.to_owned(), count, timeout: within };
+        let query = RecordQuery {
+            topic: topic.to_owned(),
+            condition: condition.to_owned(),
+            count,
+            timeout: within,
+        };
         let read = on_own_thread(|| self.running_cluster().api.consume_records(query));
-        let records = self.flag_if_error(read.map_err(|error| to_error(format!("consume {topic}"), &error)))?;
+        let records =
+            self.flag_if_error(read.map_err(|error| to_error(format!("consume {topic}"), &error)))?;
         Ok(records.into_iter().map(Record::from_display).collect())
     }
 }
@@ -147,6 +166,8 @@ fn to_error(line: String, error: &RecordAccessError) -> Error {
     let reason = error.to_string();
     match error {
         RecordAccessError::TimedOut(_) => Error::TimedOut { line, reason },
-        RecordAccessError::Refused(_) | RecordAccessError::Unsupported => Error::Refused { line, reason },
+        RecordAccessError::Refused(_) | RecordAccessError::Unsupported => {
+            Error::Refused { line, reason }
+        }
     }
 }

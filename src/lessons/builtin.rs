@@ -79,9 +79,12 @@ pub const LESSON_ALIASES: &[(&str, &str)] = &[("not-enough-replicas", "acks-all-
 pub fn parse_builtin(name: &str) -> Option<Lesson> {
     let name = LESSON_ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
     let find = |folder: &str, all: &[(&str, &'static str)]| {
-        all.iter().find(|(known, _)| *known == name).map(|(_, source)| (format!("{folder}/{name}.md"), *source))
+        all.iter()
+            .find(|(known, _)| *known == name)
+            .map(|(_, source)| (format!("{folder}/{name}.md"), *source))
     };
-    let (file, source) = find("demos", BUILTIN_LESSONS).or_else(|| find("demos/incidents", BUILTIN_INCIDENTS))?;
+    let (file, source) =
+        find("demos", BUILTIN_LESSONS).or_else(|| find("demos/incidents", BUILTIN_INCIDENTS))?;
     Some(crate::parse_lesson(&file, source).unwrap_or_else(|error| panic!("{error}")))
 }
 
@@ -95,15 +98,17 @@ pub fn is_builtin(lesson: &Lesson) -> bool {
 
 /// All shipped lessons, in the order in which they teach.
 pub fn lessons() -> &'static [Arc<Lesson>] {
-    static LESSONS: LazyLock<Vec<Arc<Lesson>>> =
-        LazyLock::new(|| BUILTIN_LESSONS.iter().filter_map(|(name, _)| parse_builtin(name)).map(Arc::new).collect());
+    static LESSONS: LazyLock<Vec<Arc<Lesson>>> = LazyLock::new(|| {
+        BUILTIN_LESSONS.iter().filter_map(|(name, _)| parse_builtin(name)).map(Arc::new).collect()
+    });
     &LESSONS
 }
 
 /// All shipped incidents, from easy to hard, each with the seed of its file.
 pub fn incidents() -> &'static [Arc<Lesson>] {
-    static INCIDENTS: LazyLock<Vec<Arc<Lesson>>> =
-        LazyLock::new(|| BUILTIN_INCIDENTS.iter().filter_map(|(name, _)| parse_builtin(name)).map(Arc::new).collect());
+    static INCIDENTS: LazyLock<Vec<Arc<Lesson>>> = LazyLock::new(|| {
+        BUILTIN_INCIDENTS.iter().filter_map(|(name, _)| parse_builtin(name)).map(Arc::new).collect()
+    });
     &INCIDENTS
 }
 
@@ -145,12 +150,20 @@ mod tests {
     fn every_file_of_the_folder_ships_and_is_without_mistakes() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../demos");
         let files = std::fs::read_dir(folder).expect("the folder of demos");
-        let files = files.map(|file| file.expect("a file").file_name().to_string_lossy().into_owned());
-        let files: BTreeSet<String> = files.filter_map(|name| Some(name.strip_suffix(".md")?.to_owned())).collect();
-        let known = BUILTIN_LESSONS.iter().map(|(name, _)| name).chain(LESSON_ALIASES.iter().map(|(old, _)| old));
+        let files =
+            files.map(|file| file.expect("a file").file_name().to_string_lossy().into_owned());
+        let files: BTreeSet<String> =
+            files.filter_map(|name| Some(name.strip_suffix(".md")?.to_owned())).collect();
+        let known = BUILTIN_LESSONS
+            .iter()
+            .map(|(name, _)| name)
+            .chain(LESSON_ALIASES.iter().map(|(old, _)| old));
         let known: BTreeSet<String> = known.map(|name| (*name).to_owned()).collect();
         assert_eq!(files, known);
-        assert_eq!(std::fs::read_dir(format!("{folder}/incidents")).expect("the folder").count(), incidents().len());
+        assert_eq!(
+            std::fs::read_dir(format!("{folder}/incidents")).expect("the folder").count(),
+            incidents().len()
+        );
         for (name, _) in BUILTIN_LESSONS {
             let parsed = parse_builtin(name).expect("it ships");
             let has_question = parsed
@@ -168,7 +181,8 @@ mod tests {
             assert_eq!(parse_builtin(old).expect("it went into another").name, *now);
             assert_eq!(lesson(old).expect("it went into another").name, *now);
         }
-        let levels: Vec<_> = lessons().iter().map(|lesson| lesson.level.expect("a level")).collect();
+        let levels: Vec<_> =
+            lessons().iter().map(|lesson| lesson.level.expect("a level")).collect();
         assert!(levels.is_sorted(), "{levels:?}");
     }
 }

@@ -33,7 +33,9 @@ pub(crate) fn fit_claims(spans: &mut Vec<LessonTextSpan>) {
 
 /// If the span at `start` opens parentheses that hold only claims: the index of the span that closes them.
 fn end_of_parentheses(spans: &[LessonTextSpan], start: usize) -> Option<usize> {
-    let is_evidence = |span: &&LessonTextSpan| matches!(span, Claim(..)) || matches!(span, Plain(text) if text == ", ");
+    let is_evidence = |span: &&LessonTextSpan| {
+        matches!(span, Claim(..)) || matches!(span, Plain(text) if text == ", ")
+    };
     let end = start + 1 + spans[start + 1..].iter().take_while(is_evidence).count();
 
     let opens = matches!(&spans[start], Plain(text) if text.ends_with('('));
@@ -63,7 +65,13 @@ mod tests {
         let lesson = crate::parse_lesson("a.md", source).expect("a lesson");
         let paragraph = lesson.prose().next().expect("a paragraph");
 
-        assert_eq!(paragraph.text(), "Both have it. Broker 2 leads t-0, and the number of lost records is 0 (so far).");
-        assert_eq!(paragraph.spans.iter().filter(|span| matches!(span, super::Claim(..))).count(), 4);
+        assert_eq!(
+            paragraph.text(),
+            "Both have it. Broker 2 leads t-0, and the number of lost records is 0 (so far)."
+        );
+        assert_eq!(
+            paragraph.spans.iter().filter(|span| matches!(span, super::Claim(..))).count(),
+            4
+        );
     }
 }

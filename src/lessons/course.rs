@@ -39,7 +39,12 @@ pub enum CourseItemKind {
     Other(&'static str),
 }
 
-const fn define_lesson_item(minutes: usize, name: &'static str, question: usize, common_answer: usize) -> CourseItem {
+const fn define_lesson_item(
+    minutes: usize,
+    name: &'static str,
+    question: usize,
+    common_answer: usize,
+) -> CourseItem {
     CourseItem { minutes, content: CourseItemKind::Lesson { name, question, common_answer } }
 }
 
@@ -104,15 +109,22 @@ impl CourseItem {
     /// # Panics
     /// If there is no such lesson or question, which a test prevents.
     pub fn lesson_and_question(&self) -> Option<(&'static Lesson, &'static QuizQuestion, usize)> {
-        let CourseItemKind::Lesson { name, question, common_answer } = self.content else { return None };
+        let CourseItemKind::Lesson { name, question, common_answer } = self.content else {
+            return None;
+        };
         let found = lesson(name).expect("it ships");
-        let mut question_parts = found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-            LessonSceneElement::Question(question_parts) => Some(question_parts),
-            LessonSceneElement::Text(_) | LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {
-                None
-            }
-        });
-        Some((found, question_parts.nth(question).expect("the lesson has this question"), common_answer))
+        let mut question_parts =
+            found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
+                LessonSceneElement::Question(question_parts) => Some(question_parts),
+                LessonSceneElement::Text(_)
+                | LessonSceneElement::Commands(_)
+                | LessonSceneElement::HiddenCommands(_) => None,
+            });
+        Some((
+            found,
+            question_parts.nth(question).expect("the lesson has this question"),
+            common_answer,
+        ))
     }
 }
 
@@ -123,9 +135,16 @@ mod tests {
     #[test]
     fn a_course_has_its_stated_duration_and_every_lesson_has_its_time() {
         for course in &COURSES {
-            assert_eq!(course.items.iter().map(|item| item.minutes).sum::<usize>(), course.minutes, "{}", course.name);
+            assert_eq!(
+                course.items.iter().map(|item| item.minutes).sum::<usize>(),
+                course.minutes,
+                "{}",
+                course.name
+            );
             for item in course.items {
-                let Some((found, question, common_answer)) = item.lesson_and_question() else { continue };
+                let Some((found, question, common_answer)) = item.lesson_and_question() else {
+                    continue;
+                };
                 let choice = question.choices.get(common_answer).expect("a choice");
                 assert!(!choice.is_right, "{}: {} is right", found.name, choice.text);
                 assert!(

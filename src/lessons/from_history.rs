@@ -11,8 +11,9 @@
 use kafkarium_base::format::{capitalize, format_counted_noun};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand,
-    DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand, TopicCommand, UserLoginFaultCommand,
+    BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg,
+    ConsumeCommand, DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand,
+    TopicCommand, UserLoginFaultCommand,
 };
 use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use std::collections::BTreeSet;
@@ -62,7 +63,9 @@ fn command_role(command: &Command) -> HistoryCommandKind {
         | Command::Undo { .. }
         | Command::Heal => HistoryCommandKind::Fault,
         // The lesson does not recreate the groups and transactions of these, so it would fail there.
-        Command::Broker(BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. })
+        Command::Broker(
+            BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. },
+        )
         | Command::Group(_)
         | Command::Transaction(_) => HistoryCommandKind::Ignored,
         Command::Broker(_)
@@ -96,7 +99,9 @@ fn command_topics(command: &Command) -> Vec<String> {
         | Command::Disk(DiskFaultCommand::Corrupt { partition: Some(partition), .. })
         | Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => topic(partition),
         Command::Topic(TopicCommand::Alter { name, .. } | TopicCommand::Delete { name })
-        | Command::Config(ConfigCommand::Alter { entity: ConfigResourceArg::Topic(name), .. }) => vec![name.clone()],
+        | Command::Config(ConfigCommand::Alter {
+            entity: ConfigResourceArg::Topic(name), ..
+        }) => vec![name.clone()],
         Command::Produce(ProduceOrStopCommand::Records(produce)) => vec![produce.topic.clone()],
         Command::Consume(ConsumeCommand::Records(consume)) => vec![consume.topic.clone()],
         Command::Consume(ConsumeCommand::Join(join)) => vec![join.consume.topic.clone()],
@@ -104,7 +109,11 @@ fn command_topics(command: &Command) -> Vec<String> {
         Command::Reassign(_) | Command::Elect(_) => {
             let line = command.to_string();
             let named = line.split_whitespace().skip(2).take_while(|word| !word.starts_with("--"));
-            named.map(|word| word.parse().map_or(word.to_owned(), |partition: PartitionArg| partition.topic)).collect()
+            named
+                .map(|word| {
+                    word.parse().map_or(word.to_owned(), |partition: PartitionArg| partition.topic)
+                })
+                .collect()
         }
         _ => Vec::new(),
     }
@@ -131,7 +140,8 @@ fn external_topic_create_commands(
                     .filter(|name| !kafkarium_protocol::topic_names::is_internal(name))
                 {
                     if known.insert(name.clone()) {
-                        let create_command = existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
+                        let create_command =
+                            existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
                         needed.push(create_command.cloned().unwrap_or(TopicCommand::Create {
                             name,
                             partitions: None,
@@ -145,7 +155,8 @@ fn external_topic_create_commands(
             }
         }
     }
-    let others = existing.iter().filter(|one| name_of(one).is_some_and(|name| !known.contains(&name)));
+    let others =
+        existing.iter().filter(|one| name_of(one).is_some_and(|name| !known.contains(&name)));
     needed.extend(others.take(OTHER_TOPICS_MAX).cloned());
     let entry = |command| CommandHistoryEntry {
         started_at: Duration::ZERO,
@@ -158,9 +169,9 @@ fn external_topic_create_commands(
 /// The index of the first command after the last heal before the last fault. `None`: there was no fault.
 fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
     let is_heal = |entry: &CommandHistoryEntry| entry.command == Command::Heal;
-    let last = entries
-        .iter()
-        .rposition(|entry| command_role(&entry.command) == HistoryCommandKind::Fault && !is_heal(entry))?;
+    let last = entries.iter().rposition(|entry| {
+        command_role(&entry.command) == HistoryCommandKind::Fault && !is_heal(entry)
+    })?;
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
@@ -183,15 +194,26 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let all = &history.entries;
     let begin = lesson_start_index(all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
-    let first = since.iter().position(|entry| command_role(&entry.command) == HistoryCommandKind::Fault).unwrap_or(0);
-    let mut set_up: Vec<CommandHistoryEntry> =
-        before.iter().filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp).cloned().collect();
+    let first = since
+        .iter()
+        .position(|entry| command_role(&entry.command) == HistoryCommandKind::Fault)
+        .unwrap_or(0);
+    let mut set_up: Vec<CommandHistoryEntry> = before
+        .iter()
+        .filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp)
+        .cloned()
+        .collect();
 
     set_up.extend(
-        since[..first].iter().filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp).cloned(),
+        since[..first]
+            .iter()
+            .filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp)
+            .cloned(),
     );
-    let done: Vec<&CommandHistoryEntry> =
-        since[first..].iter().filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored).collect();
+    let done: Vec<&CommandHistoryEntry> = since[first..]
+        .iter()
+        .filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored)
+        .collect();
     let included: Vec<&CommandHistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
     let mut made = external_topic_create_commands(&included, &history.topics);
     made.append(&mut set_up);
@@ -200,7 +222,12 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     write_setup_commands(&mut text, &made, done[0].started_at);
     let mut until = done[0].started_at;
     for entry in &done {
-        write_history_entry(&mut text, entry, entry.started_at.saturating_sub(until), history.seed.is_some());
+        write_history_entry(
+            &mut text,
+            entry,
+            entry.started_at.saturating_sub(until),
+            history.seed.is_some(),
+        );
         until = entry.ended_at;
     }
     if let Some(line) = format_run_line(history.now.saturating_sub(until)) {
@@ -216,8 +243,11 @@ pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let since = &all[lesson_start_index(all).unwrap_or(0)..];
     let mut duration = Duration::ZERO;
     let mut until = None;
-    let from_fault = since.iter().skip_while(|entry| command_role(&entry.command) != HistoryCommandKind::Fault);
-    for entry in from_fault.filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored) {
+    let from_fault =
+        since.iter().skip_while(|entry| command_role(&entry.command) != HistoryCommandKind::Fault);
+    for entry in
+        from_fault.filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored)
+    {
         duration += round_pause(entry.started_at.saturating_sub(until.unwrap_or(entry.started_at)));
         duration += entry.ended_at.saturating_sub(entry.started_at);
         until = Some(entry.ended_at);
@@ -243,7 +273,9 @@ fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str
 /// A user's text, so that Markdown shows it as it is.
 fn escape_markdown(text: &str) -> String {
     let needs_escape = |letter: &char| "\\`*_[]<>&#!".contains(*letter);
-    text.chars().flat_map(|letter| needs_escape(&letter).then_some('\\').into_iter().chain([letter])).collect()
+    text.chars()
+        .flat_map(|letter| needs_escape(&letter).then_some('\\').into_iter().chain([letter]))
+        .collect()
 }
 
 /// Writes the commands before the first fault, at most two seconds apart.
@@ -255,20 +287,32 @@ fn write_setup_commands(text: &mut String, set_up: &[CommandHistoryEntry], end: 
     let next = set_up.iter().skip(1).map(|entry| entry.started_at).chain([end]);
     for (entry, next) in set_up.iter().zip(next) {
         writeln!(text, "{}", entry.command).expect("a string takes it");
-        if let Some(line) = format_run_line(next.saturating_sub(entry.ended_at).min(SET_UP_PAUSE_MAX)) {
+        if let Some(line) =
+            format_run_line(next.saturating_sub(entry.ended_at).min(SET_UP_PAUSE_MAX))
+        {
             writeln!(text, "{line}").expect("a string takes it");
         }
     }
     text.push_str("```\n");
 }
 
-fn write_history_entry(text: &mut String, entry: &CommandHistoryEntry, after: Duration, has_output: bool) {
+fn write_history_entry(
+    text: &mut String,
+    entry: &CommandHistoryEntry,
+    after: Duration,
+    has_output: bool,
+) {
     if let Some(line) = format_run_line(after) {
-        writeln!(text, "\nThe cluster continues.\n\n```kafkarium\n{line}\n```").expect("a string takes it");
+        writeln!(text, "\nThe cluster continues.\n\n```kafkarium\n{line}\n```")
+            .expect("a string takes it");
     }
     let title = escape_markdown(&capitalize(&entry.command.to_string()));
-    writeln!(text, "\n## {title}\n\nWatch how the cluster reacts.\n\n```kafkarium\n{}", entry.command)
-        .expect("a string takes it");
+    writeln!(
+        text,
+        "\n## {title}\n\nWatch how the cluster reacts.\n\n```kafkarium\n{}",
+        entry.command
+    )
+    .expect("a string takes it");
     if has_output {
         writeln!(text, "----\n{OUTPUT_PLACEHOLDER}").expect("a string takes it");
     }

@@ -16,7 +16,11 @@ pub struct GlossaryTerm {
     pub lesson: &'static str,
 }
 
-const fn define_term(name: &'static str, lesson: &'static str, sentence: &'static str) -> GlossaryTerm {
+const fn define_term(
+    name: &'static str,
+    lesson: &'static str,
+    sentence: &'static str,
+) -> GlossaryTerm {
     GlossaryTerm { name, sentence, lesson }
 }
 
@@ -37,20 +41,36 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "at-most-at-least",
         "Each record is processed, and after a crash some are processed twice.",
     ),
-    define_term("at most once", "at-most-at-least", "Each record is processed once or, after a crash, not at all."),
+    define_term(
+        "at most once",
+        "at-most-at-least",
+        "Each record is processed once or, after a crash, not at all.",
+    ),
     define_term(
         "bootstrap server",
         "cannot-connect",
         "The broker that a client asks first, to get the addresses of all brokers.",
     ),
-    define_term("broker", "what-kafka-is-for", "One of Kafka's servers. Several brokers together are a cluster."),
+    define_term(
+        "broker",
+        "what-kafka-is-for",
+        "One of Kafka's servers. Several brokers together are a cluster.",
+    ),
     define_term(
         "broker epoch",
         "wiped-disk",
         "A number that a broker gets each time it starts, so that requests from its previous run are rejected.",
     ),
-    define_term("candidate", "split-vote", "A voter that asks the other voters to make it the controller."),
-    define_term("cleaner", "compaction", "The part of a broker that removes old records from compacted topics."),
+    define_term(
+        "candidate",
+        "split-vote",
+        "A voter that asks the other voters to make it the controller.",
+    ),
+    define_term(
+        "cleaner",
+        "compaction",
+        "The part of a broker that removes old records from compacted topics.",
+    ),
     define_term(
         "committed",
         "follow-one-record",
@@ -61,7 +81,11 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "at-most-at-least",
         "The offset from which a group resumes a partition after a restart or a rebalance.",
     ),
-    define_term("compaction", "compaction", "Kafka eventually deletes a record if a newer one has the same key."),
+    define_term(
+        "compaction",
+        "compaction",
+        "Kafka eventually deletes a record if a newer one has the same key.",
+    ),
     define_term("consumer", "what-kafka-is-for", "A program that reads records."),
     define_term(
         "consumer group",
@@ -114,17 +138,33 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "one-to-four-consumers",
         "A consumer group's counter, which increases with each rebalance.",
     ),
-    define_term("group coordinator", "consumer-dies", "The broker that keeps track of a consumer group."),
+    define_term(
+        "group coordinator",
+        "consumer-dies",
+        "The broker that keeps track of a consumer group.",
+    ),
     define_term("heartbeat", "consumer-dies", "A message that says “I am alive”."),
-    define_term("high watermark", "follow-one-record", "A mark in the log: consumers can read the records below it."),
+    define_term(
+        "high watermark",
+        "follow-one-record",
+        "A mark in the log: consumers can read the records below it.",
+    ),
     define_term(
         "idempotent",
         "exactly-once",
         "A producer with an id and sequence numbers, so that its retries write no duplicates.",
     ),
-    define_term("in sync", "follow-one-record", "A replica is in sync while it keeps up with its leader."),
+    define_term(
+        "in sync",
+        "follow-one-record",
+        "A replica is in sync while it keeps up with its leader.",
+    ),
     define_term("ISR", "leader-failover", "The set of a partition's in-sync replicas."),
-    define_term("key", "keys-and-partitions", "A part of the record that decides which partition the record goes to."),
+    define_term(
+        "key",
+        "keys-and-partitions",
+        "A part of the record that decides which partition the record goes to.",
+    ),
     define_term(
         "lag",
         "one-to-four-consumers",
@@ -135,9 +175,21 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "open-transaction",
         "Consumers with read_committed read up to here: what follows may belong to an open transaction.",
     ),
-    define_term("leader", "what-kafka-is-for", "The replica that producers write to and that the others copy."),
-    define_term("leader epoch", "leader-failover", "A partition's counter, which increases with each new leader."),
-    define_term("log", "follow-one-record", "The records of a partition, in order. New ones are appended to the end."),
+    define_term(
+        "leader",
+        "what-kafka-is-for",
+        "The replica that producers write to and that the others copy.",
+    ),
+    define_term(
+        "leader epoch",
+        "leader-failover",
+        "A partition's counter, which increases with each new leader.",
+    ),
+    define_term(
+        "log",
+        "follow-one-record",
+        "The records of a partition, in order. New ones are appended to the end.",
+    ),
     define_term("member", "one-to-four-consumers", "A consumer that belongs to a consumer group."),
     define_term(
         "metadata log",
@@ -149,13 +201,21 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "follow-one-record",
         "The leader rejects a write with acks=all while fewer replicas than this are in sync.",
     ),
-    define_term("offset", "follow-one-record", "A record's position in the log of its partition, counted from 0."),
+    define_term(
+        "offset",
+        "follow-one-record",
+        "A record's position in the log of its partition, counted from 0.",
+    ),
     define_term(
         "partition",
         "what-kafka-is-for",
         "A part of a topic with its own log. Kafka keeps order only within a partition.",
     ),
-    define_term("pre-vote", "split-vote", "A voter asks whether it would be elected, before it calls an election."),
+    define_term(
+        "pre-vote",
+        "split-vote",
+        "A voter asks whether it would be elected, before it calls an election.",
+    ),
     define_term(
         "preferred leader",
         "leaders-pile-up",
@@ -184,15 +244,27 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "A consumer group assigns its partitions again, because a member has joined or left.",
     ),
     define_term("record", "what-kafka-is-for", "What a producer writes: a value, and often a key."),
-    define_term("replica", "what-kafka-is-for", "One of the copies of a partition, each on a different broker."),
-    define_term("retention", "retention-overtakes", "How long Kafka keeps records before it deletes them."),
+    define_term(
+        "replica",
+        "what-kafka-is-for",
+        "One of the copies of a partition, each on a different broker.",
+    ),
+    define_term(
+        "retention",
+        "retention-overtakes",
+        "How long Kafka keeps records before it deletes them.",
+    ),
     define_term("schema", "renamed-on-friday", "Which fields records have, and what they mean."),
     define_term(
         "schema registry",
         "renamed-on-friday",
         "A server that stores schemas, and rejects a new version that fails its compatibility check.",
     ),
-    define_term("segment", "retention-overtakes", "One of the files of a log. Retention deletes only whole segments."),
+    define_term(
+        "segment",
+        "retention-overtakes",
+        "One of the files of a log. Retention deletes only whole segments.",
+    ),
     define_term(
         "session",
         "consumer-dies",
@@ -218,7 +290,11 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "compaction",
         "A record with a key and no value. It deletes the key from a compacted topic.",
     ),
-    define_term("topic", "what-kafka-is-for", "A named collection of records, divided into partitions."),
+    define_term(
+        "topic",
+        "what-kafka-is-for",
+        "A named collection of records, divided into partitions.",
+    ),
     define_term(
         "transaction",
         "exactly-once",
@@ -229,15 +305,26 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "acks-all-is-not-enough",
         "A replica that was not in sync is made the leader. Records may be lost.",
     ),
-    define_term("under-replicated", "rolling-restart", "At least one replica of the partition is not in sync."),
-    define_term("voter", "kill-the-controller", "A server that takes part in electing the controller."),
+    define_term(
+        "under-replicated",
+        "rolling-restart",
+        "At least one replica of the partition is not in sync.",
+    ),
+    define_term(
+        "voter",
+        "kill-the-controller",
+        "A server that takes part in electing the controller.",
+    ),
     define_term("zombie", "zombie-leader", "A leader that has been replaced and does not know it."),
 ];
 
 impl GlossaryTerm {
     /// The title of its lesson, without parsing all lessons: the help is opened often.
     pub fn lesson_title(&self) -> &'static str {
-        let source = BUILTIN_LESSONS.iter().find(|(name, _)| *name == self.lesson).map_or("", |(_, source)| source);
+        let source = BUILTIN_LESSONS
+            .iter()
+            .find(|(name, _)| *name == self.lesson)
+            .map_or("", |(_, source)| source);
         source.lines().find_map(|line| line.strip_prefix("title: ")).unwrap_or(self.lesson)
     }
 
@@ -265,7 +352,8 @@ fn find_word(text: &str, word: &str) -> Option<usize> {
         // `replica.lag.time.max.ms` is no use of “lag”.
         let after = after.strip_prefix('.').unwrap_or(after);
         let is_inside = |letter: char| is_part(letter) || letter == '.';
-        !text[..*at].chars().next_back().is_some_and(is_inside) && !after.chars().next().is_some_and(is_part)
+        !text[..*at].chars().next_back().is_some_and(is_inside)
+            && !after.chars().next().is_some_and(is_part)
     };
     text.match_indices(&word).map(|(at, _)| at).find(is_full_word)
 }
@@ -283,7 +371,8 @@ mod tests {
             match part {
                 LessonSceneElement::Text(paragraph) => {
                     for span in &paragraph.spans {
-                        let mark = if matches!(span, LessonTextSpan::Strong(_)) { "**" } else { "" };
+                        let mark =
+                            if matches!(span, LessonTextSpan::Strong(_)) { "**" } else { "" };
                         text.extend([mark, span.text(), mark]);
                     }
                 }
@@ -304,11 +393,13 @@ mod tests {
     fn without_titles(text: &str) -> String {
         text.split('“')
             .enumerate()
-            .map(
-                |(index, piece)| {
-                    if index == 0 { piece } else { piece.split_once('”').map_or(piece, |(_, rest)| rest) }
-                },
-            )
+            .map(|(index, piece)| {
+                if index == 0 {
+                    piece
+                } else {
+                    piece.split_once('”').map_or(piece, |(_, rest)| rest)
+                }
+            })
             .collect()
     }
 
@@ -316,13 +407,17 @@ mod tests {
     fn every_term_has_a_lesson_that_explains_it_before_it_is_used() {
         let mut wrong = Vec::new();
         for term in GLOSSARY {
-            let Some(lesson) = parse_builtin(term.lesson).filter(|lesson| lesson.title == term.lesson_title()) else {
+            let Some(lesson) =
+                parse_builtin(term.lesson).filter(|lesson| lesson.title == term.lesson_title())
+            else {
                 wrong.push(format!("{}: there is no lesson {}", term.name, term.lesson));
                 continue;
             };
             let source = lesson.source.as_str();
             let is_explained = term.synonyms().any(|word| {
-                let bold = |word: &str| source.to_lowercase().contains(&format!("**{}", word.to_lowercase()));
+                let bold = |word: &str| {
+                    source.to_lowercase().contains(&format!("**{}", word.to_lowercase()))
+                };
                 bold(word)
             });
             if !is_explained {
@@ -336,7 +431,11 @@ mod tests {
     fn terms_are_in_order_and_each_is_there_once() {
         let names: Vec<String> = GLOSSARY.iter().map(|term| term.name.to_lowercase()).collect();
         assert!(names.is_sorted() && names.windows(2).all(|pair| pair[0] != pair[1]), "{names:?}");
-        assert!(GLOSSARY.iter().all(|term| term.sentence.ends_with('.') && term.sentence.chars().count() <= 110));
+        assert!(
+            GLOSSARY
+                .iter()
+                .all(|term| term.sentence.ends_with('.') && term.sentence.chars().count() <= 110)
+        );
     }
 
     #[test]
@@ -346,14 +445,22 @@ mod tests {
         for (index, lesson) in lessons().iter().enumerate() {
             let text = visible_text(lesson);
             for term in GLOSSARY {
-                let (Some(used), Some(explained)) = (term.find_in(&text), index_of(term.lesson)) else { continue };
-                let bold =
-                    term.synonyms().filter_map(|word| text.to_lowercase().find(&format!("**{}", word.to_lowercase())));
-                let is_late = index < explained || (index == explained && bold.min().is_some_and(|bold| used < bold));
+                let (Some(used), Some(explained)) = (term.find_in(&text), index_of(term.lesson))
+                else {
+                    continue;
+                };
+                let bold = term.synonyms().filter_map(|word| {
+                    text.to_lowercase().find(&format!("**{}", word.to_lowercase()))
+                });
+                let is_late = index < explained
+                    || (index == explained && bold.min().is_some_and(|bold| used < bold));
                 if is_late {
                     let from = text[..used].rfind('\n').map_or(0, |newline| newline + 1);
                     let line = text[from..].lines().next().unwrap_or_default();
-                    wrong.push(format!("{} uses {} before it is explained: {line}", lesson.name, term.name));
+                    wrong.push(format!(
+                        "{} uses {} before it is explained: {line}",
+                        lesson.name, term.name
+                    ));
                 }
             }
         }

@@ -35,18 +35,27 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         }
         // The parser draws them when it knows the seed.
         "vary" => {}
-        "checks" => lesson.incident.get_or_insert_default().standard_checks = parse_standard_checks(value)?,
+        "checks" => {
+            lesson.incident.get_or_insert_default().standard_checks = parse_standard_checks(value)?
+        }
         "level" => lesson.level = Some(value.parse()?),
         "seed" => lesson.seed = number(value)?,
-        "live" => lesson.is_live = value.parse().map_err(|_| format!("live is true or false, not `{value}`"))?,
+        "live" => {
+            lesson.is_live =
+                value.parse().map_err(|_| format!("live is true or false, not `{value}`"))?
+        }
         "secure" => {
-            lesson.is_secure = value.parse().map_err(|_| format!("secure is true or false, not `{value}`"))?;
+            lesson.is_secure =
+                value.parse().map_err(|_| format!("secure is true or false, not `{value}`"))?;
             // A simulated cluster has neither TLS nor users.
             lesson.is_live |= lesson.is_secure;
         }
         "dedicated-controllers" => {
-            let count = u8::try_from(number(value)?).ok().filter(|count| *count <= DEDICATED_CONTROLLERS_MAX);
-            lesson.dedicated_controllers = count.ok_or("a cluster has 0 to 9 dedicated controllers")?;
+            let count = u8::try_from(number(value)?)
+                .ok()
+                .filter(|count| *count <= DEDICATED_CONTROLLERS_MAX);
+            lesson.dedicated_controllers =
+                count.ok_or("a cluster has 0 to 9 dedicated controllers")?;
         }
         "needs" => {
             let count = value.split_whitespace().next().unwrap_or_default();
@@ -70,7 +79,8 @@ fn parse_broker_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
     let mut config = ClusterConfig::for_timing(Timing::Lab, "", 3);
     let setting = |text: &str| {
         let setting = KeyValueArg::from_str(text)?;
-        set_static_config(&mut config, &setting.key, &setting.value).map_err(|error| error.to_string())?;
+        set_static_config(&mut config, &setting.key, &setting.value)
+            .map_err(|error| error.to_string())?;
         Ok(setting)
     };
     text.split_whitespace().map(setting).collect()

@@ -6,8 +6,8 @@ use kafkarium_base::config::dedicated_controller_ids;
 use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand, TopicCommand};
 use kafkarium_view::incident_model::{EvidenceKind, EvidenceSubject, StandardCheck};
 use kafkarium_view::lesson_model::{
-    Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction,
-    LessonTextSpan,
+    Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonSceneElement,
+    LessonScriptAction, LessonTextSpan,
 };
 use std::collections::BTreeSet;
 
@@ -21,7 +21,12 @@ pub(crate) fn parse_standard_checks(value: &str) -> Result<Vec<StandardCheck>, S
     let waived = match &words[..] {
         ["standard"] => &[],
         ["standard", "except", waived @ ..] if !waived.is_empty() => waived,
-        _ => return Err(format!("checks is `standard`, or `standard except` and some of {}", names.join(", "))),
+        _ => {
+            return Err(format!(
+                "checks is `standard`, or `standard except` and some of {}",
+                names.join(", ")
+            ));
+        }
     };
     if let Some(unknown) = waived.iter().find(|word| !names.contains(word)) {
         return Err(format!("`{unknown}` is not a standard check: {}", names.join(", ")));
@@ -37,7 +42,8 @@ pub(crate) fn add_incident_block(
     text: &str,
 ) -> Result<(), String> {
     let with_comments = |commands| {
-        let mut comments = text.lines().skip(1).map_while(|line| Some(line.trim().strip_prefix('#')?.trim()));
+        let mut comments =
+            text.lines().skip(1).map_while(|line| Some(line.trim().strip_prefix('#')?.trim()));
         let missing = || format!("a {role} begins with its requirement: `# No record is lost.`");
         let requirement = comments.next().ok_or_else(missing)?.to_owned();
         let consequence = comments.collect::<Vec<_>>().join(" ");
@@ -47,7 +53,9 @@ pub(crate) fn add_incident_block(
         "setup" => incident.setup.lines.extend(commands.lines),
         "constraint" => incident.constraints.push(with_comments(commands)?),
         "cause" => incident.cause.lines.extend(commands.lines),
-        "symptom" if incident.symptom.is_some() => return Err("an incident has one symptom".to_owned()),
+        "symptom" if incident.symptom.is_some() => {
+            return Err("an incident has one symptom".to_owned());
+        }
         "symptom" => incident.symptom = Some(with_comments(commands)?),
         "check" => incident.checks.push(with_comments(commands)?),
         "solution" => incident.solution.lines.extend(commands.lines),
@@ -68,8 +76,14 @@ pub(crate) fn incident_problem(lesson: &Lesson, incident: &Incident) -> Option<S
     let requirements = [
         (!incident.cause.lines.is_empty(), "a block `kafkarium cause`"),
         (!incident.question.choices.is_empty(), "a question `> [!CAUSE]`"),
-        (has_symptom || incident.standard_checks.is_empty(), "a block `kafkarium symptom` for its standard checks"),
-        (has_symptom || !incident.checks.is_empty(), "a block `kafkarium symptom` or `kafkarium check`"),
+        (
+            has_symptom || incident.standard_checks.is_empty(),
+            "a block `kafkarium symptom` for its standard checks",
+        ),
+        (
+            has_symptom || !incident.checks.is_empty(),
+            "a block `kafkarium symptom` or `kafkarium check`",
+        ),
         (!incident.solution.lines.is_empty(), "a block `kafkarium solution`"),
         (lesson.scenes.len() >= 2, "its symptom, and then a heading with what happened"),
         (
@@ -77,7 +91,10 @@ pub(crate) fn incident_problem(lesson: &Lesson, incident: &Incident) -> Option<S
             "a second word in every tag, and no [!PREDICT]",
         ),
     ];
-    requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, what)| format!("an incident needs {what}"))
+    requirements
+        .into_iter()
+        .find(|(is_met, _)| !is_met)
+        .map(|(_, what)| format!("an incident needs {what}"))
 }
 
 /// The partitions, groups and clients that a command creates.
@@ -87,12 +104,18 @@ fn created_by(command: &Command) -> Vec<(EvidenceKind, String)> {
         Command::Topic(TopicCommand::Create { name, partitions, assignment, .. }) => {
             let assigned = assignment.as_ref().map(|assignment| assignment.0.len());
             let count = assigned.or_else(|| usize::try_from((*partitions)?).ok()).unwrap_or(1);
-            (0..count.min(SUBJECTS_MAX)).map(|number| (EvidenceKind::Partition, format!("{name}-{number}"))).collect()
+            (0..count.min(SUBJECTS_MAX))
+                .map(|number| (EvidenceKind::Partition, format!("{name}-{number}")))
+                .collect()
         }
-        Command::Produce(ProduceOrStopCommand::Records(produce)) if produce.records.rate.is_some() => {
+        Command::Produce(ProduceOrStopCommand::Records(produce))
+            if produce.records.rate.is_some() =>
+        {
             vec![(EvidenceKind::Client, produce.workload_name().to_owned())]
         }
-        Command::Consume(ConsumeCommand::Records(consume)) => group(&consume.membership.group).into_iter().collect(),
+        Command::Consume(ConsumeCommand::Records(consume)) => {
+            group(&consume.membership.group).into_iter().collect()
+        }
         Command::Consume(ConsumeCommand::Join(join)) => group(&join.consume.membership.group)
             .into_iter()
             .chain([(EvidenceKind::Client, join.name.clone())])
@@ -109,9 +132,12 @@ pub(crate) fn list_evidence_subjects(
 ) -> Result<(), (usize, String)> {
     let Some(evidence) = &mut incident.evidence else { return Ok(()) };
     // Sorted by name, so that the order of the file gives nothing away.
-    let mut all: BTreeSet<_> = (1..=brokers).map(|id| (EvidenceKind::Broker, id.to_string())).collect();
+    let mut all: BTreeSet<_> =
+        (1..=brokers).map(|id| (EvidenceKind::Broker, id.to_string())).collect();
     all.extend(
-        dedicated_controller_ids().take(controllers.into()).map(|id| (EvidenceKind::Controller, id.to_string())),
+        dedicated_controller_ids()
+            .take(controllers.into())
+            .map(|id| (EvidenceKind::Controller, id.to_string())),
     );
     for line in incident.setup.lines.iter().chain(&incident.cause.lines) {
         if let LessonScriptAction::Command(command) = &line.action {
@@ -137,13 +163,20 @@ pub(crate) fn list_evidence_subjects(
             None => {}
         }
     }
-    if evidence.subjects.chunk_by(|one, next| one.kind == next.kind).any(|kind| kind.len() > SUBJECTS_MAX) {
+    if evidence
+        .subjects
+        .chunk_by(|one, next| one.kind == next.kind)
+        .any(|kind| kind.len() > SUBJECTS_MAX)
+    {
         return error(format!(
             "an incident with evidence has at most {SUBJECTS_MAX} partitions, groups and clients each"
         ));
     }
     if !evidence.subjects.iter().any(|subject| subject.is_right) {
-        return error("the evidence names its broker, partition, group or client as code: `broker 2`".to_owned());
+        return error(
+            "the evidence names its broker, partition, group or client as code: `broker 2`"
+                .to_owned(),
+        );
     }
     Ok(())
 }

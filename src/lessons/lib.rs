@@ -28,5 +28,7 @@ pub use builtin::{
 };
 pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
 pub use glossary::{GLOSSARY, GlossaryTerm};
-pub use parse::{FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan, reseed_incident};
+pub use parse::{
+    FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan, reseed_incident,
+};
 pub use summary::{duration_minutes, takeaway};

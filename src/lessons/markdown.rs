@@ -8,7 +8,9 @@
 use crate::claims::fit_claims;
 use kafkarium_base::spelling::edits_within;
 use kafkarium_command::ClusterPredicate;
-use kafkarium_view::lesson_model::{ColumnAlignment, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind};
+use kafkarium_view::lesson_model::{
+    ColumnAlignment, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind,
+};
 use pulldown_cmark::{Alignment, CodeBlockKind, Event, LinkType, Tag, TagEnd};
 use std::ops::Range;
 
@@ -94,10 +96,13 @@ impl MarkdownReader {
             link.has_text = true;
         }
         match event {
-            Event::Start(Tag::CodeBlock(CodeBlockKind::Indented)) if begins_with_commands(&source[range.clone()]) => {
+            Event::Start(Tag::CodeBlock(CodeBlockKind::Indented))
+                if begins_with_commands(&source[range.clone()]) =>
+            {
                 return Err((
                     line,
-                    "commands do not run if they are indented as code: indent the block less".to_owned(),
+                    "commands do not run if they are indented as code: indent the block less"
+                        .to_owned(),
                 ));
             }
             Event::Start(tag) => self.start_tag(tag)?,
@@ -107,7 +112,12 @@ impl MarkdownReader {
             }
             Event::End(TagEnd::TableHead | TagEnd::TableRow) => {
                 // The parser drops the cells that the head has no column for.
-                let excess = source.get(self.cell_end..range.end).unwrap_or_default().trim().trim_matches('|').trim();
+                let excess = source
+                    .get(self.cell_end..range.end)
+                    .unwrap_or_default()
+                    .trim()
+                    .trim_matches('|')
+                    .trim();
                 self.open_paragraph().spans.pop();
                 if !excess.is_empty() {
                     self.push_text(&format!(" | {excess}"));
@@ -131,7 +141,9 @@ impl MarkdownReader {
             Event::SoftBreak | Event::HardBreak if self.is_in_choice() => self.end_paragraph()?,
             // A marker after other text of its quote gets its error as a paragraph of its own.
             Event::SoftBreak
-                if self.is_in_quote() && self.marked_quote.is_none() && begins_with_marker(&source[range.end..]) =>
+                if self.is_in_quote()
+                    && self.marked_quote.is_none()
+                    && begins_with_marker(&source[range.end..]) =>
             {
                 self.end_paragraph()?;
             }
@@ -180,7 +192,9 @@ impl MarkdownReader {
                     Alignment::Center => ColumnAlignment::Center,
                     Alignment::Right => ColumnAlignment::Right,
                 };
-                self.start_block(ParagraphKind::Table(columns.into_iter().map(alignment).collect()))?;
+                self.start_block(ParagraphKind::Table(
+                    columns.into_iter().map(alignment).collect(),
+                ))?;
             }
             Tag::Emphasis | Tag::Strong => self.emphasis_depth += 1,
             Tag::Link { link_type, dest_url, title, .. } => {
@@ -190,7 +204,11 @@ impl MarkdownReader {
             }
             Tag::Image { dest_url, title, .. } => {
                 self.push_text("[image: ");
-                self.links.push(OpenLink { address: dest_url.to_string(), title: title.to_string(), has_text: false });
+                self.links.push(OpenLink {
+                    address: dest_url.to_string(),
+                    title: title.to_string(),
+                    has_text: false,
+                });
             }
             _ => {}
         }
@@ -202,13 +220,18 @@ impl MarkdownReader {
             TagEnd::Heading(_) => {
                 self.emphasis_depth = 0;
                 let is_scene = !self.is_in_quote();
-                let title = self.paragraph.take_if(|_| is_scene).map(|heading| heading.text().replace('\n', " "));
+                let title = self
+                    .paragraph
+                    .take_if(|_| is_scene)
+                    .map(|heading| heading.text().replace('\n', " "));
                 self.blocks.extend(title.map(MarkdownBlock::Heading));
             }
             TagEnd::BlockQuote(_) | TagEnd::Item => {
                 self.end_paragraph()?;
                 let quote = self.marked_quote.take_if(|quote| quote.depth == self.containers.len());
-                self.blocks.extend(quote.map(|quote| MarkdownBlock::MarkedQuote(quote.marker, quote.paragraphs)));
+                self.blocks.extend(
+                    quote.map(|quote| MarkdownBlock::MarkedQuote(quote.marker, quote.paragraphs)),
+                );
                 self.containers.pop();
                 self.is_quote_new = false;
             }
@@ -246,7 +269,8 @@ impl MarkdownReader {
             self.push_text(&address);
         }
         let last_span = self.open_paragraph().spans.last();
-        let is_shown = is_image || last_span.is_some_and(|span| span.text().rsplit(' ').next() == Some(&*address));
+        let is_shown = is_image
+            || last_span.is_some_and(|span| span.text().rsplit(' ').next() == Some(&*address));
         let notes = [if is_shown { "" } else { &address }, &title];
         let notes: Vec<&str> = notes.into_iter().filter(|note| !note.is_empty()).collect();
         if !notes.is_empty() {
@@ -290,7 +314,10 @@ impl MarkdownReader {
     fn start_container(&mut self, container: ParagraphContainer) -> Result<(), ErrorAtLine> {
         self.end_paragraph()?;
         if self.containers.len() == DEPTH_MAX {
-            return Err((self.line, format!("lists and quotes are nested more than {DEPTH_MAX} levels deep")));
+            return Err((
+                self.line,
+                format!("lists and quotes are nested more than {DEPTH_MAX} levels deep"),
+            ));
         }
         self.containers.push(container);
         self.is_quote_new = container == ParagraphContainer::Quote;
@@ -310,7 +337,11 @@ impl MarkdownReader {
     fn open_paragraph(&mut self) -> &mut Paragraph {
         let line = self.line;
         let containers = &self.containers;
-        self.paragraph.get_or_insert_with(|| Paragraph { line, containers: containers.clone(), ..Paragraph::default() })
+        self.paragraph.get_or_insert_with(|| Paragraph {
+            line,
+            containers: containers.clone(),
+            ..Paragraph::default()
+        })
     }
 
     fn push_span(&mut self, span: LessonTextSpan) {
@@ -324,16 +355,17 @@ impl MarkdownReader {
         let text = if spans.is_empty() { text.trim_start() } else { text };
         match (spans.last_mut(), is_strong) {
             _ if text.is_empty() => {}
-            (Some(LessonTextSpan::Plain(before)), false) | (Some(LessonTextSpan::Strong(before)), true) => {
-                before.push_str(text)
-            }
+            (Some(LessonTextSpan::Plain(before)), false)
+            | (Some(LessonTextSpan::Strong(before)), true) => before.push_str(text),
             (_, true) => spans.push(LessonTextSpan::Strong(text.to_owned())),
             (_, false) => spans.push(LessonTextSpan::Plain(text.to_owned())),
         }
     }
 
     fn is_in_choice(&self) -> bool {
-        let (Some(quote), Some(paragraph)) = (&self.marked_quote, &self.paragraph) else { return false };
+        let (Some(quote), Some(paragraph)) = (&self.marked_quote, &self.paragraph) else {
+            return false;
+        };
         QUESTION_MARKERS.contains(&quote.marker)
             && paragraph.is_item
             && paragraph.containers.len() == quote.depth + 1
@@ -349,7 +381,8 @@ impl MarkdownReader {
         if paragraph.spans.last() == Some(&LessonTextSpan::LineBreak) {
             paragraph.spans.pop();
         }
-        if paragraph.spans.is_empty() && !paragraph.is_item && paragraph.kind != ParagraphKind::Rule {
+        if paragraph.spans.is_empty() && !paragraph.is_item && paragraph.kind != ParagraphKind::Rule
+        {
             return Ok(());
         }
         self.read_marker(&mut paragraph).map_err(|reason| (paragraph.line, reason))?;
@@ -367,7 +400,9 @@ impl MarkdownReader {
     /// Takes the marker from the first paragraph of a quote, and refuses one in any other place.
     fn read_marker(&mut self, paragraph: &mut Paragraph) -> Result<(), String> {
         let begins_quote = std::mem::take(&mut self.is_quote_new);
-        let Some(LessonTextSpan::Plain(text) | LessonTextSpan::Strong(text)) = paragraph.spans.first_mut() else {
+        let Some(LessonTextSpan::Plain(text) | LessonTextSpan::Strong(text)) =
+            paragraph.spans.first_mut()
+        else {
             return Ok(());
         };
         let word = text.trim_start_matches(['[', '!', ' ']);
@@ -386,14 +421,19 @@ impl MarkdownReader {
                 let written = text.split_inclusive(']').next().unwrap_or_default();
                 return Err(format!("`{written}` is not a marker: did you mean `[!{marker}]`?"));
             };
-            let quotes = self.containers.iter().filter(|container| **container == ParagraphContainer::Quote);
+            let quotes =
+                self.containers.iter().filter(|container| **container == ParagraphContainer::Quote);
             if !begins_quote || quotes.count() > 1 {
                 return Err(format!(
                     "`[!{marker}]` begins a quote of its own: write `> [!{marker}]` after an empty line"
                 ));
             }
             *text = rest;
-            self.marked_quote = Some(OpenMarkedQuote { marker, depth: self.containers.len(), paragraphs: Vec::new() });
+            self.marked_quote = Some(OpenMarkedQuote {
+                marker,
+                depth: self.containers.len(),
+                paragraphs: Vec::new(),
+            });
         }
         Ok(())
     }
@@ -428,7 +468,9 @@ fn check_code_tag(tag: &str) -> Result<(), String> {
         Some(_) if tag.split_whitespace().next() == Some(COMMAND_BLOCK_TAG) => {
             Err("commands do not run inside a quote: move the block out of it".to_owned())
         }
-        Some(_) => Err(format!("`{tag}` is not the tag of commands: did you mean `{COMMAND_BLOCK_TAG}`?")),
+        Some(_) => {
+            Err(format!("`{tag}` is not the tag of commands: did you mean `{COMMAND_BLOCK_TAG}`?"))
+        }
     }
 }
 
@@ -460,7 +502,10 @@ mod tests {
             ("> [!NOTE]\n> a\n>\n> ## b\n> > c", "> Note: a¶> b¶> > c"),
             ("```kafka\n<a>\n\n\tb\n```\n\n    c", "<a>\n\n    b¶c"),
             ("a  \nb <!-- c -->\n\n<!-- d --> e\n\n<p>\nf<!-- g --></p>", "a\nb ¶e¶<p> f</p>"),
-            ("[a](b 'c') <http://d> [e](e) ![f](g) ![](h)", "a (b, c) http://d e [image: f] [image: h]"),
+            (
+                "[a](b 'c') <http://d> [e](e) ![f](g) ![](h)",
+                "a (b, c) http://d e [image: f] [image: h]",
+            ),
             ("a | b\n-|-\nc\nd | e | f", "a | b\nc | \nd | e | f"),
             ("a\n\n---\nb\n\n---", "a¶¶b¶"),
             ("---\ntitle: t\n...\na", "a"),
@@ -472,13 +517,15 @@ mod tests {
 
     #[test]
     fn a_heading_without_text_joins_the_next_one() {
-        let titles: Vec<String> = lesson("# a\n## b\n### c").scenes.into_iter().map(|scene| scene.title).collect();
+        let titles: Vec<String> =
+            lesson("# a\n## b\n### c").scenes.into_iter().map(|scene| scene.title).collect();
         assert_eq!(titles, ["b: c"]);
     }
 
     #[test]
     fn commands_run_in_a_list() {
-        let lesson = lesson("1. a\n   ```kafkarium\n   broker list\n   ----\n   b\n     c\n   ```\n2. d");
+        let lesson =
+            lesson("1. a\n   ```kafkarium\n   broker list\n   ----\n   b\n     c\n   ```\n2. d");
         let block = lesson.command_blocks().next().expect("a block");
         assert_eq!((block.lines[0].number, block.lines[0].text.as_str()), (3, "broker list"));
         assert_eq!(block.expected.as_ref().expect("an output").text, "b\n  c");

@@ -26,8 +26,8 @@ use kafkarium_command::{Command, CommandParseError, parse_line};
 use kafkarium_view::incident_model::IncidentEvidence;
 use kafkarium_view::lesson_model::LessonScreenshot;
 use kafkarium_view::lesson_model::{
-    ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement, LessonScriptAction,
-    LessonScriptLine, Paragraph,
+    ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement,
+    LessonScriptAction, LessonScriptLine, Paragraph,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
@@ -81,7 +81,12 @@ pub fn parse_lesson_with_plan(
 /// # Errors
 /// If one of these values makes a line invalid.
 pub fn reseed_incident(incident: &Lesson, seed: u64) -> Result<Lesson, LessonParseError> {
-    parse_with_seed(&incident.file, &incident.source, |_| Err("an incident has none".to_owned()), Some(seed))
+    parse_with_seed(
+        &incident.file,
+        &incident.source,
+        |_| Err("an incident has none".to_owned()),
+        Some(seed),
+    )
 }
 
 fn parse_with_seed(
@@ -112,16 +117,23 @@ fn parse_with_seed(
         source: source.to_owned(),
     };
     let error_at = |line, reason| LessonParseError { file: file.to_owned(), line, reason };
-    let header =
-        || source.lines().zip(1..).skip(1).take_while(|(line, _)| source.starts_with("---") && line.trim() != "---");
+    let header = || {
+        source
+            .lines()
+            .zip(1..)
+            .skip(1)
+            .take_while(|(line, _)| source.starts_with("---") && line.trim() != "---")
+    };
     let field = |key: &'static str| {
-        header().filter_map(move |(line, number)| Some((line.trim().strip_prefix(key)?.trim(), number)))
+        header()
+            .filter_map(move |(line, number)| Some((line.trim().strip_prefix(key)?.trim(), number)))
     };
     let seed = seed.or_else(|| field("seed:").last()?.0.parse().ok());
     let mut random = Prng::new(seed.unwrap_or(lesson.seed));
     let mut variables = Vec::new();
     for (line, number) in field("vary:") {
-        variables.extend(draw_variables(line, &mut random).map_err(|reason| error_at(number, reason))?);
+        variables
+            .extend(draw_variables(line, &mut random).map_err(|reason| error_at(number, reason))?);
     }
     let text = replace_variables(source, &variables);
     let options = Options::ENABLE_TABLES | Options::ENABLE_TASKLISTS;
@@ -137,7 +149,9 @@ fn parse_with_seed(
                 .map_err(|(line, reason)| error_at(line, reason))?;
             lesson.seed = seed.unwrap_or(lesson.seed);
         }
-        (None, Some((_, number))) => return Err(error_at(number, "only an incident has variables".to_owned())),
+        (None, Some((_, number))) => {
+            return Err(error_at(number, "only an incident has variables".to_owned()));
+        }
         (None, None) => {}
     }
     Ok(lesson)
@@ -170,20 +184,25 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         if self.lesson.title.is_empty() {
             self.lesson.title.clone_from(&self.lesson.name);
         }
-        self.lesson.scenes.push(LessonScene { title: self.lesson.title.clone(), parts: Vec::new() });
+        self.lesson
+            .scenes
+            .push(LessonScene { title: self.lesson.title.clone(), parts: Vec::new() });
         let mut text = MarkdownReader::default();
         while let Some((event, range)) = self.events.next() {
             self.parse_event(event, range, &mut text)?;
         }
         self.remove_empty_scenes();
         let (problem, teaches) = match &self.lesson.incident {
-            Some(incident) => {
-                (incident_problem(&self.lesson, incident), "to find the cause of an incident, and to repair it")
-            }
+            Some(incident) => (
+                incident_problem(&self.lesson, incident),
+                "to find the cause of an incident, and to repair it",
+            ),
             None => {
                 let is_empty = self.lesson.command_lines().next().is_none();
                 (
-                    is_empty.then(|| format!("nothing happens: no block is tagged `{COMMAND_BLOCK_TAG}`")),
+                    is_empty.then(|| {
+                        format!("nothing happens: no block is tagged `{COMMAND_BLOCK_TAG}`")
+                    }),
                     "what these commands do",
                 )
             }
@@ -206,11 +225,14 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         let opening = match &event {
             _ if text.is_in_quote() => "",
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) => &**tag,
-            Event::Start(Tag::HtmlBlock) => source[range.clone()].lines().next().unwrap_or_default().trim(),
+            Event::Start(Tag::HtmlBlock) => {
+                source[range.clone()].lines().next().unwrap_or_default().trim()
+            }
             _ => "",
         };
-        let role =
-            opening.strip_prefix(COMMAND_BLOCK_TAG).filter(|role| role.is_empty() || role.starts_with([' ', '\t']));
+        let role = opening
+            .strip_prefix(COMMAND_BLOCK_TAG)
+            .filter(|role| role.is_empty() || role.starts_with([' ', '\t']));
         let is_hidden = opening == HIDDEN_BLOCK_MARKERS.0 && event == Event::Start(Tag::HtmlBlock);
         if role.is_none() && !is_hidden && opening != PLAN_BLOCK_TAG {
             let result = text.read(event, source, range, line);
@@ -226,10 +248,17 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             None if is_hidden => {
                 let block = self.parse_hidden_block(&range)?;
                 self.push_scene_element(LessonSceneElement::HiddenCommands(block));
-                let after = source[range.clone()].split_once(HIDDEN_BLOCK_MARKERS.1).map_or("", |(_, after)| after);
-                self.take_text(text.read_html_block(after, self.line_number_at(range.end - 1)), text)?;
+                let after = source[range.clone()]
+                    .split_once(HIDDEN_BLOCK_MARKERS.1)
+                    .map_or("", |(_, after)| after);
+                self.take_text(
+                    text.read_html_block(after, self.line_number_at(range.end - 1)),
+                    text,
+                )?;
             }
-            None => self.parse_fault_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?,
+            None => self
+                .parse_fault_plan()
+                .map_err(|reason| (range.start, format!("in the plan: {reason}")))?,
         }
         Ok(())
     }
@@ -243,10 +272,15 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         result.map_err(|error| self.error_at_offset(error))?;
         for block in text.blocks.drain(..) {
             match block {
-                MarkdownBlock::Heading(title) => self.lesson.scenes.push(LessonScene { title, parts: Vec::new() }),
-                MarkdownBlock::Text(paragraph) => self.push_scene_element(LessonSceneElement::Text(paragraph)),
+                MarkdownBlock::Heading(title) => {
+                    self.lesson.scenes.push(LessonScene { title, parts: Vec::new() })
+                }
+                MarkdownBlock::Text(paragraph) => {
+                    self.push_scene_element(LessonSceneElement::Text(paragraph))
+                }
                 MarkdownBlock::MarkedQuote(marker, paragraphs) => {
-                    self.parse_quote(marker, paragraphs).map_err(|error| self.error_at_offset(error))?;
+                    self.parse_quote(marker, paragraphs)
+                        .map_err(|error| self.error_at_offset(error))?;
                 }
             }
         }
@@ -256,7 +290,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     /// A heading without parts joins the next one. In an incident it may stand above hidden blocks, and is left out.
     fn remove_empty_scenes(&mut self) {
         let Lesson { scenes, title, incident, .. } = &mut self.lesson;
-        scenes.retain(|scene| !scene.parts.is_empty() || incident.is_none() && scene.title != *title);
+        scenes
+            .retain(|scene| !scene.parts.is_empty() || incident.is_none() && scene.title != *title);
         scenes.dedup_by(|scene, previous| {
             let joins = previous.parts.is_empty();
             if joins {
@@ -268,7 +303,11 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses a block of an incident. `role` is the second word of its tag.
-    fn parse_incident_block(&mut self, role: &str, range: &Range<usize>) -> Result<(), ParseErrorAtOffset> {
+    fn parse_incident_block(
+        &mut self,
+        role: &str,
+        range: &Range<usize>,
+    ) -> Result<(), ParseErrorAtOffset> {
         let commands = self.parse_command_block(range)?;
         let incident = self.lesson.incident.get_or_insert_default();
         add_incident_block(incident, role, commands, &self.source[range.clone()])
@@ -278,12 +317,27 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     /// Parses a question, or a hint.
     fn parse_quote(&mut self, marker: &str, paragraphs: Vec<Paragraph>) -> Result<(), ErrorAtLine> {
         match marker {
-            "PREDICT" => self.push_scene_element(LessonSceneElement::Question(parse_question(paragraphs)?)),
-            "CAUSE" => self.lesson.incident.get_or_insert_default().question = parse_question(paragraphs)?,
-            "HINT" => self.lesson.incident.get_or_insert_default().hints.push(join_paragraphs(&paragraphs)),
-            "REPAIR" => self.lesson.incident.get_or_insert_default().repair_hints.push(join_paragraphs(&paragraphs)),
+            "PREDICT" => {
+                self.push_scene_element(LessonSceneElement::Question(parse_question(paragraphs)?))
+            }
+            "CAUSE" => {
+                self.lesson.incident.get_or_insert_default().question = parse_question(paragraphs)?
+            }
+            "HINT" => self
+                .lesson
+                .incident
+                .get_or_insert_default()
+                .hints
+                .push(join_paragraphs(&paragraphs)),
+            "REPAIR" => self
+                .lesson
+                .incident
+                .get_or_insert_default()
+                .repair_hints
+                .push(join_paragraphs(&paragraphs)),
             "EVIDENCE" => {
-                let evidence = IncidentEvidence { text: join_paragraphs(&paragraphs), subjects: Vec::new() };
+                let evidence =
+                    IncidentEvidence { text: join_paragraphs(&paragraphs), subjects: Vec::new() };
                 self.lesson.incident.get_or_insert_default().evidence = Some(evidence);
             }
             _ => self.push_scene_element(LessonSceneElement::Text(join_paragraphs(&paragraphs))),
@@ -298,8 +352,11 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     /// Parses the header between the `---` at the beginning. It has its own parser, which would take the text between
     /// two later rules for a header too.
     fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
-        let mut events = Parser::new_ext(self.source, Options::ENABLE_YAML_STYLE_METADATA_BLOCKS).into_offset_iter();
-        let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), header)) = events.next() else {
+        let mut events = Parser::new_ext(self.source, Options::ENABLE_YAML_STYLE_METADATA_BLOCKS)
+            .into_offset_iter();
+        let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), header)) =
+            events.next()
+        else {
             return Ok(());
         };
         while self.events.next_if(|(_, range)| range.start < header.end).is_some() {}
@@ -308,7 +365,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 Event::Text(text) => {
                     let mut at = range.start;
                     for line in text.split_inclusive('\n') {
-                        parse_header_line(&mut self.lesson, line.trim()).map_err(|reason| (at, reason))?;
+                        parse_header_line(&mut self.lesson, line.trim())
+                            .map_err(|reason| (at, reason))?;
                         at += line.len();
                     }
                 }
@@ -337,7 +395,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses commands and their output.
-    fn parse_command_block(&mut self, outer: &Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
+    fn parse_command_block(
+        &mut self,
+        outer: &Range<usize>,
+    ) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
         let mut end = outer.start;
         for (event, range) in self.events.by_ref() {
             match event {
@@ -349,7 +410,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses hidden commands.
-    fn parse_hidden_block(&mut self, outer: &Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
+    fn parse_hidden_block(
+        &mut self,
+        outer: &Range<usize>,
+    ) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
         for (event, _) in self.events.by_ref() {
             if matches!(event, Event::End(TagEnd::HtmlBlock)) {
                 break;
@@ -363,7 +427,9 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         match block.lines.iter().find(|line| {
             !matches!(
                 line.action,
-                LessonScriptAction::Command(_) | LessonScriptAction::Advance(_) | LessonScriptAction::ExpectBroken(_)
+                LessonScriptAction::Command(_)
+                    | LessonScriptAction::Advance(_)
+                    | LessonScriptAction::ExpectBroken(_)
             )
         }) {
             Some(line) => Err((outer.start, format!("`{}`: an aside has no reader", line.text))),
@@ -372,7 +438,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses the commands after the first line, which only opens the block, and the output of the last one.
-    fn parse_commands(&self, outer: Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
+    fn parse_commands(
+        &self,
+        outer: Range<usize>,
+    ) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
         let mut block = LessonCommandBlock::default();
         let end = outer.end;
         let opened = &self.source[outer.clone()];
@@ -387,13 +456,17 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 let indent = &rest[..rest.len() - rest.trim_start().len()];
                 let lines = self.source[range.clone()].trim_end().split_inclusive('\n');
                 let output = lines.map(|line| line.strip_prefix(indent).unwrap_or(line)).collect();
-                block.expected =
-                    Some(ExpectedLessonOutput { line: self.line_number_at(range.start), range, text: output });
+                block.expected = Some(ExpectedLessonOutput {
+                    line: self.line_number_at(range.start),
+                    range,
+                    text: output,
+                });
                 break;
             }
             if !text.is_empty() && !text.starts_with('#') {
                 let refused = text.strip_prefix(MUST_FAIL_PREFIX);
-                let action = parse_action(refused.unwrap_or(text)).map_err(|reason| (at, reason))?;
+                let action =
+                    parse_action(refused.unwrap_or(text)).map_err(|reason| (at, reason))?;
                 let must_fail = refused.is_some();
                 if must_fail && !matches!(action, LessonScriptAction::Command(_)) {
                     return Err((at, format!("`{text}`: only a command can be refused")));
@@ -419,14 +492,17 @@ fn parse_screenshot(arguments: &str) -> Result<LessonScreenshot, String> {
     let (name, caption) = arguments.split_once(' ').unwrap_or((arguments, ""));
     let caption = caption.trim();
     // Quotes around the whole caption are a habit from the shell.
-    let unquoted = ['"', '\'']
-        .into_iter()
-        .find_map(|quote| caption.strip_prefix(quote)?.strip_suffix(quote).filter(|inside| !inside.contains(quote)));
+    let unquoted = ['"', '\''].into_iter().find_map(|quote| {
+        caption.strip_prefix(quote)?.strip_suffix(quote).filter(|inside| !inside.contains(quote))
+    });
 
-    let is_plain =
-        name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter)) && !name.starts_with('.');
+    let is_plain = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter))
+        && !name.starts_with('.');
     if is_plain && [".svg", ".txt", ".ans"].iter().any(|ending| name.ends_with(ending)) {
-        return Ok(LessonScreenshot { file: name.to_owned(), caption: unquoted.unwrap_or(caption).to_owned() });
+        return Ok(LessonScreenshot {
+            file: name.to_owned(),
+            caption: unquoted.unwrap_or(caption).to_owned(),
+        });
     }
     Err("name a file without a folder, with .svg, .txt or .ans: `play --screenshots DIR` names the folder".to_owned())
 }
@@ -454,11 +530,17 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
         "mark" if !rest.is_empty() => Ok(LessonScriptAction::Mark(rest.to_owned())),
         "mark" => Err("`mark` needs a name".to_owned()),
         _ => {
-            let line = rest.strip_prefix("until ").filter(|_| verb == "run").map(|what| format!("wait {what}"));
-            let command = parse_line(line.as_deref().unwrap_or(text)).map_err(|error| match error {
-                CommandParseError::Usage { reason, usage } if !usage.is_empty() => format!("{reason} ({usage})"),
-                error => error.to_string(),
-            })?;
+            let line = rest
+                .strip_prefix("until ")
+                .filter(|_| verb == "run")
+                .map(|what| format!("wait {what}"));
+            let command =
+                parse_line(line.as_deref().unwrap_or(text)).map_err(|error| match error {
+                    CommandParseError::Usage { reason, usage } if !usage.is_empty() => {
+                        format!("{reason} ({usage})")
+                    }
+                    error => error.to_string(),
+                })?;
             if command.is_console_local() {
                 return Err(format!("`{verb}` is about a console, not about a cluster"));
             }
@@ -477,7 +559,8 @@ mod tests {
     const HEADER: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 5 brokers\nseed: 7\nlive: true\n---\n";
 
     fn lesson(body: &str) -> Lesson {
-        parse_lesson("demos/leader-failover.md", &format!("{HEADER}{body}")).unwrap_or_else(|error| panic!("{error}"))
+        parse_lesson("demos/leader-failover.md", &format!("{HEADER}{body}"))
+            .unwrap_or_else(|error| panic!("{error}"))
     }
 
     fn parse_error(source: &str) -> String {
@@ -497,23 +580,34 @@ mod tests {
         );
         let titles: Vec<&str> = lesson.scenes.iter().map(|scene| scene.title.as_str()).collect();
         assert_eq!(titles, ["The leader dies", "Again"]);
-        let LessonSceneElement::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
+        let LessonSceneElement::Text(paragraph) = &lesson.scenes[0].parts[0] else {
+            panic!("text")
+        };
         assert_eq!((paragraph.line, paragraph.spans.len()), (8, 5));
         assert!(
             matches!(&paragraph.spans[3], LessonTextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "broker 1 leads orders-0")
         );
-        let lines: Vec<(usize, &str)> = lesson.command_lines().map(|line| (line.number, line.text.as_str())).collect();
+        let lines: Vec<(usize, &str)> =
+            lesson.command_lines().map(|line| (line.number, line.text.as_str())).collect();
         assert_eq!(lines[..2], [(12, "run 2s"), (13, "kill leader of orders-0")]);
         let LessonSceneElement::Text(item) = &lesson.scenes[1].parts[0] else { panic!("an item") };
-        assert!(item.is_item && matches!(&item.spans[1], LessonTextSpan::Code(code) if code == "acks"));
+        assert!(
+            item.is_item && matches!(&item.spans[1], LessonTextSpan::Code(code) if code == "acks")
+        );
         assert!(
             matches!(&lesson.scenes[1].parts[1], LessonSceneElement::Text(item) if item.spans == [LessonTextSpan::Strong("two".to_owned())])
         );
-        let expected = lesson.command_blocks().last().and_then(|block| block.expected.clone()).expect("an answer");
+        let expected = lesson
+            .command_blocks()
+            .last()
+            .and_then(|block| block.expected.clone())
+            .expect("an answer");
         assert_eq!((expected.text.as_str(), expected.line), ("1 up\n2 up", 23));
         assert_eq!(&lesson.source[expected.range], "1 up\n2 up\n");
-        assert!(matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonScriptAction::Command(wait)
-            if matches!(**wait, Command::Wait { .. })));
+        assert!(
+            matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonScriptAction::Command(wait)
+            if matches!(**wait, Command::Wait { .. }))
+        );
     }
 
     #[test]
@@ -522,11 +616,16 @@ mod tests {
             "> [!PREDICT] What happens\n> to writes?\n> - [ ] They are `lost`.\n>   No: they are\n>   on both.\n\
              > - [x] They are retried.\n\n```kafkarium\nrun 1s\n```\n",
         );
-        let LessonSceneElement::Question(question) = &lesson.scenes[0].parts[0] else { panic!("a question") };
+        let LessonSceneElement::Question(question) = &lesson.scenes[0].parts[0] else {
+            panic!("a question")
+        };
         assert_eq!(question.text, "What happens to writes?");
         assert_eq!(question.choices[0].text, "They are lost.");
         assert_eq!(question.choices[0].explanation, "No: they are on both.");
-        assert_eq!(question.choices.iter().map(|choice| choice.is_right).collect::<Vec<_>>(), [false, true]);
+        assert_eq!(
+            question.choices.iter().map(|choice| choice.is_right).collect::<Vec<_>>(),
+            [false, true]
+        );
     }
 
     #[test]
@@ -535,11 +634,15 @@ mod tests {
             "> [!PREDICT] Why?\n> - [x] A\n> - [ ] B\n>   No.\n> - [ ] C\n>   Never.\n>   > Quoted.\n\nText.\n\n\
              ```kafkarium\nrun 1s\n```\n",
         );
-        let [LessonSceneElement::Question(question), LessonSceneElement::Text(after), _] = &lesson.scenes[0].parts[..]
+        let [LessonSceneElement::Question(question), LessonSceneElement::Text(after), _] =
+            &lesson.scenes[0].parts[..]
         else {
             panic!("a question, a text and commands");
         };
-        assert_eq!((question.choices[2].explanation.as_str(), after.is_item), ("Never.\n> Quoted.", false));
+        assert_eq!(
+            (question.choices[2].explanation.as_str(), after.is_item),
+            ("Never.\n> Quoted.", false)
+        );
     }
 
     #[test]
@@ -558,7 +661,8 @@ mod tests {
         else {
             panic!("{parts:?}")
         };
-        let lines: Vec<(usize, &str)> = aside.lines.iter().map(|line| (line.number, line.text.as_str())).collect();
+        let lines: Vec<(usize, &str)> =
+            aside.lines.iter().map(|line| (line.number, line.text.as_str())).collect();
         assert_eq!(lines, [(11, "kill 2"), (12, "! expect alive = 3")]);
         let expected = aside.expected.as_ref().expect("an answer");
         assert_eq!((expected.line, expected.text.as_str()), (14, "alive is 2."));
@@ -575,13 +679,26 @@ mod tests {
         let source = &crate::incidents()[0].source;
         let error = |from: &str, to: &str| parse_error(&source.replacen(from, to, 1));
         assert!(
-            error("kafkarium solution", "kafkarium wrong").ends_with("an incident needs a block `kafkarium solution`")
+            error("kafkarium solution", "kafkarium wrong")
+                .ends_with("an incident needs a block `kafkarium solution`")
         );
-        assert!(error("kafkarium setup", "kafkarium").ends_with("a second word in every tag, and no [!PREDICT]"));
-        assert!(error("kafkarium setup", "kafkarium start").contains("`start` is not a block of an incident"));
+        assert!(
+            error("kafkarium setup", "kafkarium")
+                .ends_with("a second word in every tag, and no [!PREDICT]")
+        );
+        assert!(
+            error("kafkarium setup", "kafkarium start")
+                .contains("`start` is not a block of an incident")
+        );
         assert!(error("check\n#", "check\n\n#").contains("a check begins with its requirement"));
-        assert!(error("kafkarium symptom", "kafkarium check").ends_with("`kafkarium symptom` for its standard checks"));
-        assert!(error("checks: standard", "checks: standard except speed").contains("`speed` is not a standard check"));
+        assert!(
+            error("kafkarium symptom", "kafkarium check")
+                .ends_with("`kafkarium symptom` for its standard checks")
+        );
+        assert!(
+            error("checks: standard", "checks: standard except speed")
+                .contains("`speed` is not a standard check")
+        );
         assert!(error("`broker {a}`", "`broker 7`").contains("the incident has no broker 7"));
         assert_eq!(
             parse_error("---\nvary: a from 1\n---\n```kafkarium\nkill {a}\n```\n"),
@@ -592,7 +709,8 @@ mod tests {
     #[test]
     fn an_error_has_its_line_and_the_nearest_command() {
         assert!(parse_error("Hello.\n").contains("no block is tagged `kafkarium`"));
-        let bare = parse_lesson("a.md", "```kafkarium\nkill 1\n```\n").expect("the header is optional");
+        let bare =
+            parse_lesson("a.md", "```kafkarium\nkill 1\n```\n").expect("the header is optional");
         assert_eq!((bare.title.as_str(), bare.brokers), ("a", 3));
         assert!(parse_error("```kafkarium\nsleep 1s\n```\n").ends_with("did you mean `run`?"));
         assert_eq!(
@@ -603,10 +721,16 @@ mod tests {
         let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));
         assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");
         assert!(parse_error(&format!("{HEADER}Text only.\n")).contains("nothing happens"));
-        assert!(parse_error(&format!("{HEADER}> [!PREDICT] Who?\n> - [ ] I.\n> - [x] You.\n")).contains("say why"));
-        assert!(parse_error(&format!("{HEADER}```kafkarium\nquit\n```\n")).contains("about a console"));
         assert!(
-            parse_error(&format!("{HEADER}```kafkarium\n! run 2s\n```\n")).contains("only a command can be refused")
+            parse_error(&format!("{HEADER}> [!PREDICT] Who?\n> - [ ] I.\n> - [x] You.\n"))
+                .contains("say why")
+        );
+        assert!(
+            parse_error(&format!("{HEADER}```kafkarium\nquit\n```\n")).contains("about a console")
+        );
+        assert!(
+            parse_error(&format!("{HEADER}```kafkarium\n! run 2s\n```\n"))
+                .contains("only a command can be refused")
         );
     }
 

@@ -5,14 +5,17 @@
 //! Not here: finding the marker (`markdown`).
 
 use crate::markdown::{ErrorAtLine, TASK_PREFIXES};
-use kafkarium_view::lesson_model::{LessonTextSpan, Paragraph, ParagraphKind, QuizChoice, QuizQuestion};
+use kafkarium_view::lesson_model::{
+    LessonTextSpan, Paragraph, ParagraphKind, QuizChoice, QuizQuestion,
+};
 
 /// Joins paragraphs into one, in which bullets, numbers and the marks of quotes are text.
 pub(crate) fn join_paragraphs(paragraphs: &[Paragraph]) -> Paragraph {
     let mut spans = Vec::new();
     for paragraph in paragraphs {
         let (first, rest) = paragraph.margins("- ", "> ");
-        let margin = |text: &str| (!text.is_empty()).then(|| LessonTextSpan::Plain(text.to_owned()));
+        let margin =
+            |text: &str| (!text.is_empty()).then(|| LessonTextSpan::Plain(text.to_owned()));
         if !spans.is_empty() {
             spans.push(LessonTextSpan::LineBreak);
         }
@@ -25,7 +28,11 @@ pub(crate) fn join_paragraphs(paragraphs: &[Paragraph]) -> Paragraph {
             spans.extend(margin(&rest).filter(|_| *span == LessonTextSpan::LineBreak));
         }
     }
-    Paragraph { line: paragraphs.first().map_or(0, |first| first.line), spans, ..Paragraph::default() }
+    Paragraph {
+        line: paragraphs.first().map_or(0, |first| first.line),
+        spans,
+        ..Paragraph::default()
+    }
 }
 
 /// The question of a quote. Its tasks are the choices, and everything outside of them is its text.
@@ -38,7 +45,9 @@ pub(crate) fn parse_question(paragraphs: Vec<Paragraph>) -> Result<QuizQuestion,
     let mut paragraphs = paragraphs.into_iter().peekable();
     while let Some(paragraph) = paragraphs.next() {
         let words = paragraph.text();
-        let task = TASK_PREFIXES.iter().position(|prefix| starts_item(&paragraph) && words.starts_with(prefix));
+        let task = TASK_PREFIXES
+            .iter()
+            .position(|prefix| starts_item(&paragraph) && words.starts_with(prefix));
         // A bullet among the choices is a choice that lacks its brackets.
         let unmarked = match task {
             Some(_) => text.last().filter(|last| last.containers == paragraph.containers),
@@ -52,23 +61,30 @@ pub(crate) fn parse_question(paragraphs: Vec<Paragraph>) -> Result<QuizQuestion,
             continue;
         };
         let mut explanation = Vec::new();
-        while let Some(mut next) =
-            paragraphs.next_if(|next| next.containers.starts_with(&paragraph.containers) && !starts_item(next))
-        {
+        while let Some(mut next) = paragraphs.next_if(|next| {
+            next.containers.starts_with(&paragraph.containers) && !starts_item(next)
+        }) {
             next.containers.remove(0);
             explanation.push(next);
         }
         let answer = words[TASK_PREFIXES[task].len()..].trim().to_owned();
-        let choice = QuizChoice { text: answer, is_right: task == 1, explanation: text_of(&explanation) };
+        let choice =
+            QuizChoice { text: answer, is_right: task == 1, explanation: text_of(&explanation) };
         if !choice.is_right && choice.explanation.is_empty() {
-            return Err((paragraph.line, format!("`{}` is wrong: say why on the next line", choice.text)));
+            return Err((
+                paragraph.line,
+                format!("`{}` is wrong: say why on the next line", choice.text),
+            ));
         }
         choices.push(choice);
     }
     let question = QuizQuestion { line, text: text_of(&text), choices };
     let right = question.choices.iter().filter(|choice| choice.is_right).count();
     if question.text.is_empty() || right != 1 || question.choices.len() < 2 {
-        return Err((line, "a question needs its text, two choices at least, and one that is right".to_owned()));
+        return Err((
+            line,
+            "a question needs its text, two choices at least, and one that is right".to_owned(),
+        ));
     }
     Ok(question)
 }
@@ -83,12 +99,16 @@ mod tests {
         let source = "> [!PREDICT] What is in <topic>?\n>\n> ```java\n> a(\n>   b)\n> ```\n> - [x] List<A>\n> - [ ] List<B>\n\
                       >   No <B>.\n>\n>   1. Never.\n>\n> Think.\n\n```kafkarium\nrun 1s\n```\n";
         let lesson = parse_lesson("a.md", source).expect("a lesson");
-        let LessonSceneElement::Question(question) = &lesson.scenes[0].parts[0] else { panic!("a question") };
+        let LessonSceneElement::Question(question) = &lesson.scenes[0].parts[0] else {
+            panic!("a question")
+        };
         assert_eq!(question.text, "What is in <topic>?\na(\n  b)\nThink.");
-        let choices: Vec<_> = question.choices.iter().map(|choice| (&*choice.text, &*choice.explanation)).collect();
+        let choices: Vec<_> =
+            question.choices.iter().map(|choice| (&*choice.text, &*choice.explanation)).collect();
         assert_eq!(choices, [("List<A>", ""), ("List<B>", "No <B>.\n1. Never.")]);
         for choice in ["[x] List", "[ ] List"] {
-            let error = parse_lesson("a.md", &source.replace(choice, "List")).expect_err("no brackets");
+            let error =
+                parse_lesson("a.md", &source.replace(choice, "List")).expect_err("no brackets");
             assert!(error.reason.starts_with("a choice begins with"), "{error}");
         }
     }
@@ -96,9 +116,14 @@ mod tests {
     #[test]
     fn a_hint_keeps_further_paragraphs_out_of_the_symptom() {
         let incident = &crate::incidents()[0];
-        let source = incident.source.replacen("> [!HINT]", "> [!HINT] In <topic>.\n>\n> - More.\n>\n>", 1);
+        let source =
+            incident.source.replacen("> [!HINT]", "> [!HINT] In <topic>.\n>\n> - More.\n>\n>", 1);
         let changed = parse_lesson("a.md", &source).expect("an incident");
         assert_eq!(changed.scenes[0].parts.len(), incident.scenes[0].parts.len());
-        assert!(changed.incident.expect("an incident").hints[0].text().starts_with(" In <topic>.\n- More.\n"));
+        assert!(
+            changed.incident.expect("an incident").hints[0]
+                .text()
+                .starts_with(" In <topic>.\n- More.\n")
+        );
     }
 }

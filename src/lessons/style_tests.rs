@@ -26,7 +26,10 @@ fn texts(lesson: &Lesson) -> Vec<String> {
                 LessonSceneElement::Question(question) => {
                     texts.push(question.text.clone());
                     texts.extend(
-                        question.choices.iter().flat_map(|choice| [choice.text.clone(), choice.explanation.clone()]),
+                        question
+                            .choices
+                            .iter()
+                            .flat_map(|choice| [choice.text.clone(), choice.explanation.clone()]),
                     );
                 }
                 LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {}
@@ -54,7 +57,11 @@ fn sentences_are_short() {
                 if !continues {
                     let words = sentence.split_whitespace().count();
                     if words > WORDS_MAX {
-                        problems.push(format!("{}: {words} words: {}", lesson.name, sentence.trim()));
+                        problems.push(format!(
+                            "{}: {words} words: {}",
+                            lesson.name,
+                            sentence.trim()
+                        ));
                     }
                     sentence.clear();
                 }
@@ -73,15 +80,22 @@ fn known_times(lesson: &Lesson) -> Vec<String> {
         format_with_kafka_default(here.replica_lag_time_max_ms, kafka.replica_lag_time_max_ms),
         format_with_kafka_default(here.quorum_fetch_timeout_ms, kafka.quorum_fetch_timeout_ms),
         // A lesson about retention sets its own.
-        format_with_kafka_default(here.own_retention_check_interval_ms, kafka.own_retention_check_interval_ms),
+        format_with_kafka_default(
+            here.own_retention_check_interval_ms,
+            kafka.own_retention_check_interval_ms,
+        ),
     ];
     let consumers = GroupMemberClientOptions::new("", &[]);
     for line in lesson.command_lines() {
         let LessonScriptAction::Command(command) = &line.action else { continue };
         let Command::Consume(ConsumeCommand::Join(join)) = &**command else { continue };
-        let session_ms = u64::try_from(join.consume.membership.session_timeout.as_millis()).expect("a short time");
+        let session_ms = u64::try_from(join.consume.membership.session_timeout.as_millis())
+            .expect("a short time");
         known.push(format_with_kafka_default(session_ms, u64::from(consumers.session_timeout_ms)));
-        known.push(format_with_kafka_default(session_ms / 10, u64::from(consumers.heartbeat_interval_ms)));
+        known.push(format_with_kafka_default(
+            session_ms / 10,
+            u64::from(consumers.heartbeat_interval_ms),
+        ));
     }
     known
 }
@@ -94,7 +108,8 @@ fn times_that_are_shorter_than_kafkas_are_stated_correctly() {
         let known = known_times(lesson);
         for text in texts(lesson) {
             // `200 ms here, …`: only times have a unit before “here”.
-            let is_time = |at: &usize| [" s", " ms", " min"].iter().any(|unit| text[..*at].ends_with(unit));
+            let is_time =
+                |at: &usize| [" s", " ms", " min"].iter().any(|unit| text[..*at].ends_with(unit));
             for at in text.match_indices(" here, ").map(|(at, _)| at).filter(is_time) {
                 mentions += 1;
                 let is_mentioned = |time: &String| {

@@ -18,7 +18,9 @@ pub fn duration_minutes(lesson: &Lesson) -> usize {
     let parts = || lesson.scenes.iter().flat_map(|scene| &scene.parts);
     let seconds = |part: &LessonSceneElement| match part {
         LessonSceneElement::Text(paragraph) => reading_seconds(&paragraph.text()),
-        LessonSceneElement::Question(question) => QUESTION_SECONDS + reading_seconds(&question_text(question)),
+        LessonSceneElement::Question(question) => {
+            QUESTION_SECONDS + reading_seconds(&question_text(question))
+        }
         LessonSceneElement::Commands(_) => BLOCK_SECONDS,
         LessonSceneElement::HiddenCommands(_) => 0,
     };
@@ -29,18 +31,21 @@ pub fn duration_minutes(lesson: &Lesson) -> usize {
 pub fn takeaway(lesson: &Lesson) -> Option<String> {
     let last = lesson.scenes.last()?.parts.iter().rev().find_map(|part| match part {
         LessonSceneElement::Text(paragraph) => Some(paragraph.text()),
-        LessonSceneElement::Question(_) | LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {
-            None
-        }
+        LessonSceneElement::Question(_)
+        | LessonSceneElement::Commands(_)
+        | LessonSceneElement::HiddenCommands(_) => None,
     })?;
     let remembered = last.strip_prefix(TAKEAWAY_PREFIX)?;
     let end = remembered.find(". ").map_or(remembered.len(), |at| at + 1);
     let mut letters = remembered[..end].chars();
     let first = letters.next()?;
     // Settings keep Kafka's spelling.
-    let is_word = letters.clone().next().is_some_and(|letter| letter.is_lowercase() || letter == ' ');
-    let is_setting = remembered.split(' ').next().is_some_and(|word| word.contains(['.', '=', '_']));
-    let first = if is_word && !is_setting { first.to_uppercase().to_string() } else { first.to_string() };
+    let is_word =
+        letters.clone().next().is_some_and(|letter| letter.is_lowercase() || letter == ' ');
+    let is_setting =
+        remembered.split(' ').next().is_some_and(|word| word.contains(['.', '=', '_']));
+    let first =
+        if is_word && !is_setting { first.to_uppercase().to_string() } else { first.to_string() };
     Some(format!("{first}{}", letters.as_str()))
 }
 
@@ -49,7 +54,10 @@ fn reading_seconds(text: &str) -> usize {
 }
 
 fn question_text(question: &QuizQuestion) -> String {
-    let choices = question.choices.iter().flat_map(|choice| [choice.text.as_str(), choice.explanation.as_str()]);
+    let choices = question
+        .choices
+        .iter()
+        .flat_map(|choice| [choice.text.as_str(), choice.explanation.as_str()]);
     std::iter::once(question.text.as_str()).chain(choices).collect::<Vec<_>>().join(" ")
 }
 
@@ -59,16 +67,26 @@ mod tests {
     use crate::lessons;
 
     fn lesson_ending_with(end: &str) -> Lesson {
-        let source = format!("---\ntitle: a\nteaches: b\n---\nText.\n\n```kafkarium\nrun 1s\n```\n{end}\n");
+        let source =
+            format!("---\ntitle: a\nteaches: b\n---\nText.\n\n```kafkarium\nrun 1s\n```\n{end}\n");
         crate::parse_lesson("a.md", &source).unwrap_or_else(|mistake| panic!("{mistake}"))
     }
 
     #[test]
     fn the_takeaway_is_the_first_sentence_of_what_to_remember() {
         let takeaway_of = |end: &str| takeaway(&lesson_ending_with(end));
-        assert_eq!(takeaway_of("**Remember:** brokers keep bytes. More.").as_deref(), Some("Brokers keep bytes."));
-        assert_eq!(takeaway_of("**Remember:** a log of `a.b` ends.").as_deref(), Some("A log of a.b ends."));
-        assert_eq!(takeaway_of("**Remember:** `acks=all` waits.").as_deref(), Some("acks=all waits."));
+        assert_eq!(
+            takeaway_of("**Remember:** brokers keep bytes. More.").as_deref(),
+            Some("Brokers keep bytes.")
+        );
+        assert_eq!(
+            takeaway_of("**Remember:** a log of `a.b` ends.").as_deref(),
+            Some("A log of a.b ends.")
+        );
+        assert_eq!(
+            takeaway_of("**Remember:** `acks=all` waits.").as_deref(),
+            Some("acks=all waits.")
+        );
         assert_eq!(takeaway_of("Nothing to remember."), None);
     }
 
@@ -84,7 +102,13 @@ mod tests {
     fn a_longer_text_takes_longer() {
         assert_eq!(duration_minutes(&lesson_ending_with("")), 1);
         assert_eq!(duration_minutes(&lesson_ending_with(&"word ".repeat(300))), 3);
-        let longest = lessons().iter().max_by_key(|lesson| duration_minutes(lesson)).expect("a lesson");
-        assert!(duration_minutes(longest) <= 10, "{} takes {} minutes", longest.name, duration_minutes(longest));
+        let longest =
+            lessons().iter().max_by_key(|lesson| duration_minutes(lesson)).expect("a lesson");
+        assert!(
+            duration_minutes(longest) <= 10,
+            "{} takes {} minutes",
+            longest.name,
+            duration_minutes(longest)
+        );
     }
 }

@@ -59,7 +59,11 @@ impl SaslAccount {
         let login_failures = self.login_failures_guard();
         let (count, reason) = &*login_failures;
         let is_over = *count >= LOGIN_FAILURES_MAX;
-        is_over.then(|| format!("{reason}. No further attempt is made after {count}, because accounts get locked"))
+        is_over.then(|| {
+            format!(
+                "{reason}. No further attempt is made after {count}, because accounts get locked"
+            )
+        })
     }
 
     /// The credentials for a new login.
@@ -68,14 +72,17 @@ impl SaslAccount {
     /// Why there is no token.
     pub async fn credentials(&self) -> Result<SaslCredentials, String> {
         Ok(match &self.source {
-            SaslCredentialSource::Password { user, password, is_delegation_token } => SaslCredentials::Password {
-                user: user.clone(),
-                password: password.clone(),
-                is_delegation_token: *is_delegation_token,
-            },
-            SaslCredentialSource::Tokens(tokens) => {
-                SaslCredentials::Token { token: tokens.token().await?, extensions: tokens.extensions.clone() }
+            SaslCredentialSource::Password { user, password, is_delegation_token } => {
+                SaslCredentials::Password {
+                    user: user.clone(),
+                    password: password.clone(),
+                    is_delegation_token: *is_delegation_token,
+                }
             }
+            SaslCredentialSource::Tokens(tokens) => SaslCredentials::Token {
+                token: tokens.token().await?,
+                extensions: tokens.extensions.clone(),
+            },
         })
     }
 
@@ -99,7 +106,9 @@ impl SaslAccount {
     pub(crate) fn display_name(&self) -> String {
         match &self.source {
             SaslCredentialSource::Password { user, .. } => format!("{user}, by {}", self.mechanism),
-            SaslCredentialSource::Tokens(_) => format!("whom the token names, by {}", self.mechanism),
+            SaslCredentialSource::Tokens(_) => {
+                format!("whom the token names, by {}", self.mechanism)
+            }
         }
     }
 }

@@ -28,7 +28,8 @@ impl BrokerAddress {
     /// Why the first invalid address is invalid.
     pub fn parse_list(text: &str) -> Result<Vec<BrokerAddress>, String> {
         let addresses = text.split(',').map(str::trim).filter(|address| !address.is_empty());
-        let addresses = addresses.map(str::parse).collect::<Result<Vec<BrokerAddress>, String>>()?;
+        let addresses =
+            addresses.map(str::parse).collect::<Result<Vec<BrokerAddress>, String>>()?;
         if addresses.is_empty() {
             Err("where the cluster is, is missing: write HOST:PORT".to_owned())
         } else {
@@ -60,8 +61,8 @@ impl FromStr for BrokerAddress {
             None => rest.rsplit_once(':').map_or((rest, None), |(host, port)| (host, Some(port))),
         };
         let port = port.map_or(Ok(DEFAULT_PORT), str::parse).map_err(|_| wrong())?;
-        let is_name =
-            !host.is_empty() && !host.contains(|character: char| character.is_whitespace() || character == '/');
+        let is_name = !host.is_empty()
+            && !host.contains(|character: char| character.is_whitespace() || character == '/');
         if is_name { Ok(BrokerAddress { host: host.to_owned(), port }) } else { Err(wrong()) }
     }
 }
@@ -74,8 +75,11 @@ impl fmt::Display for BrokerAddress {
 
 /// The security protocol after which the listener of one of these addresses is named, except plain text.
 pub fn listener_protocol(list: &str) -> Option<&str> {
-    let mut listeners = list.split(',').filter_map(|address| Some(address.split_once("://")?.0.trim()));
-    listeners.find(|listener| SECURE_PROTOCOLS.iter().any(|protocol| protocol.eq_ignore_ascii_case(listener)))
+    let mut listeners =
+        list.split(',').filter_map(|address| Some(address.split_once("://")?.0.trim()));
+    listeners.find(|listener| {
+        SECURE_PROTOCOLS.iter().any(|protocol| protocol.eq_ignore_ascii_case(listener))
+    })
 }
 
 /// `HOST:PORT` as every client reads it: IPv6 in brackets.
@@ -99,9 +103,15 @@ mod tests {
             ("::1:19092", "::1", 19_092, "[::1]:19092"),
             ("::1", "::1", 9_092, "[::1]:9092"),
             ("2001:db8:0:0:0:0:0:5", "2001:db8:0:0:0:0:0:5", 9_092, "[2001:db8:0:0:0:0:0:5]:9092"),
-            ("2001:db8:0:0:0:0:0:5:9093", "2001:db8:0:0:0:0:0:5", 9_093, "[2001:db8:0:0:0:0:0:5]:9093"),
+            (
+                "2001:db8:0:0:0:0:0:5:9093",
+                "2001:db8:0:0:0:0:0:5",
+                9_093,
+                "[2001:db8:0:0:0:0:0:5]:9093",
+            ),
         ] {
-            let address: BrokerAddress = text.parse().unwrap_or_else(|error| panic!("{text}: {error}"));
+            let address: BrokerAddress =
+                text.parse().unwrap_or_else(|error| panic!("{text}: {error}"));
             assert_eq!((address.host.as_str(), address.port), (host, port), "{text}");
             assert_eq!(address.to_string(), written);
             assert_eq!(written.parse(), Ok(address));
@@ -129,7 +139,11 @@ mod tests {
     fn a_listener_may_be_named_after_its_security() {
         assert_eq!(listener_protocol("a:1, SASL_SSL://b:2"), Some("SASL_SSL"));
         assert_eq!(
-            (listener_protocol("a:1"), listener_protocol("PLAINTEXT://a:1"), listener_protocol("INSIDE://a:1")),
+            (
+                listener_protocol("a:1"),
+                listener_protocol("PLAINTEXT://a:1"),
+                listener_protocol("INSIDE://a:1")
+            ),
             (None, None, None)
         );
     }

@@ -33,7 +33,9 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
     match request {
         Request::FindCoordinator(original) if version < BATCHED_COORDINATORS_VERSION => {
             let [key] = &original.coordinator_keys[..] else { return None };
-            let request = FindCoordinatorRequest::default().with_key(key.clone()).with_key_type(original.key_type);
+            let request = FindCoordinatorRequest::default()
+                .with_key(key.clone())
+                .with_key_type(original.key_type);
             Some((Request::FindCoordinator(request), key.clone()))
         }
         Request::OffsetFetch(original) if version < BATCHED_GROUPS_VERSION => {
@@ -45,22 +47,40 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
                 };
                 topics.iter().map(topic).collect()
             });
-            let request = OffsetFetchRequest::default().with_group_id(group.group_id.clone()).with_topics(topics);
-            let request = request.with_require_stable(original.require_stable && version >= REQUIRE_STABLE_VERSION);
+            let request = OffsetFetchRequest::default()
+                .with_group_id(group.group_id.clone())
+                .with_topics(topics);
+            let request = request
+                .with_require_stable(original.require_stable && version >= REQUIRE_STABLE_VERSION);
             Some((Request::OffsetFetch(request), group.group_id.0.clone()))
         }
-        Request::TxnOffsetCommit(original) if version < MEMBER_ID_VERSION && original.generation_id >= 0 => {
-            let request = original.clone().with_generation_id(-1).with_member_id(StrBytes::default());
-            Some((Request::TxnOffsetCommit(request.with_group_instance_id(None)), StrBytes::default()))
+        Request::TxnOffsetCommit(original)
+            if version < MEMBER_ID_VERSION && original.generation_id >= 0 =>
+        {
+            let request =
+                original.clone().with_generation_id(-1).with_member_id(StrBytes::default());
+            Some((
+                Request::TxnOffsetCommit(request.with_group_instance_id(None)),
+                StrBytes::default(),
+            ))
         }
         Request::LeaveGroup(original) if version < BATCHED_LEAVE_VERSION => {
             let [member] = &original.members[..] else { return None };
             let request = LeaveGroupRequest::default().with_group_id(original.group_id.clone());
-            Some((Request::LeaveGroup(request.with_member_id(member.member_id.clone())), member.member_id.clone()))
+            Some((
+                Request::LeaveGroup(request.with_member_id(member.member_id.clone())),
+                member.member_id.clone(),
+            ))
         }
         Request::DeleteTopics(original) if version < TOPIC_IDS_VERSION => {
-            let names = original.topics.iter().map(|topic| topic.name.clone()).collect::<Option<Vec<_>>>()?;
-            let request = DeleteTopicsRequest::default().with_topic_names(names).with_timeout_ms(original.timeout_ms);
+            let names = original
+                .topics
+                .iter()
+                .map(|topic| topic.name.clone())
+                .collect::<Option<Vec<_>>>()?;
+            let request = DeleteTopicsRequest::default()
+                .with_topic_names(names)
+                .with_timeout_ms(original.timeout_ms);
             Some((Request::DeleteTopics(request), StrBytes::default()))
         }
         _ => None,
@@ -91,15 +111,19 @@ pub(super) fn upgrade_response(response: Response, name: StrBytes) -> Response {
                         .with_metadata(partition.metadata.clone())
                         .with_error_code(partition.error_code)
                 });
-                OffsetFetchResponseTopics::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
+                OffsetFetchResponseTopics::default()
+                    .with_name(topic.name.clone())
+                    .with_partitions(partitions.collect())
             });
-            let group =
-                OffsetFetchResponseGroup::default().with_group_id(GroupId(name)).with_error_code(body.error_code);
+            let group = OffsetFetchResponseGroup::default()
+                .with_group_id(GroupId(name))
+                .with_error_code(body.error_code);
             body.groups = vec![group.with_topics(topics.collect())];
             Response::OffsetFetch(body)
         }
         Response::LeaveGroup(mut left) => {
-            let member = MemberResponse::default().with_member_id(name).with_error_code(left.error_code);
+            let member =
+                MemberResponse::default().with_member_id(name).with_error_code(left.error_code);
             left.members = vec![member];
             Response::LeaveGroup(left)
         }
@@ -118,21 +142,28 @@ mod tests {
     use kafkarium_protocol::codec::{RequestHeader, encode_request};
 
     fn can_encode(api: ApiKey, version: i16, request: &Request) -> bool {
-        let header = RequestHeader { api, version, correlation_id: 1, client_id: None, client_host: None };
+        let header =
+            RequestHeader { api, version, correlation_id: 1, client_id: None, client_host: None };
         encode_request(&header, request).is_ok()
     }
 
     #[test]
     fn every_older_version_encodes_a_request_with_one_key() {
         let name = StrBytes::from_static_str("billing");
-        let find =
-            Request::FindCoordinator(FindCoordinatorRequest::default().with_coordinator_keys(vec![name.clone()]));
-        let group =
-            OffsetFetchRequestGroup::default().with_group_id(GroupId(name.clone())).with_topics(Some(Vec::new()));
-        let fetch = OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
+        let find = Request::FindCoordinator(
+            FindCoordinatorRequest::default().with_coordinator_keys(vec![name.clone()]),
+        );
+        let group = OffsetFetchRequestGroup::default()
+            .with_group_id(GroupId(name.clone()))
+            .with_topics(Some(Vec::new()));
+        let fetch =
+            OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
         let fetch = Request::OffsetFetch(fetch);
-        let member = MemberIdentity::default().with_member_id(name.clone()).with_reason(Some(name.clone()));
-        let leave = LeaveGroupRequest::default().with_group_id(GroupId(name.clone())).with_members(vec![member]);
+        let member =
+            MemberIdentity::default().with_member_id(name.clone()).with_reason(Some(name.clone()));
+        let leave = LeaveGroupRequest::default()
+            .with_group_id(GroupId(name.clone()))
+            .with_members(vec![member]);
         let topic = DeleteTopicState::default().with_name(Some(TopicName(name.clone())));
         let delete = DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
         for (original, several, repeats) in [
@@ -151,18 +182,25 @@ mod tests {
                 );
                 assert_eq!(body.is_empty(), repeats, "whether the response repeats the name");
             }
-            assert!(downgrade_request(&original, several).is_none() && can_encode(api, several, &original));
+            assert!(
+                downgrade_request(&original, several).is_none()
+                    && can_encode(api, several, &original)
+            );
         }
     }
 
     #[test]
     fn an_upgraded_response_has_the_requested_key() {
         let found = FindCoordinatorResponse::default().with_node_id(BrokerId(2)).with_port(9092);
-        let Response::FindCoordinator(body) = upgrade_response(found.into(), StrBytes::from_static_str("billing"))
+        let Response::FindCoordinator(body) =
+            upgrade_response(found.into(), StrBytes::from_static_str("billing"))
         else {
             panic!("another kind")
         };
         let coordinator = &body.coordinators[0];
-        assert_eq!((&*coordinator.key, coordinator.node_id, coordinator.port), ("billing", BrokerId(2), 9092));
+        assert_eq!(
+            (&*coordinator.key, coordinator.node_id, coordinator.port),
+            ("billing", BrokerId(2), 9092)
+        );
     }
 }

@@ -53,15 +53,22 @@ impl SchemaRegistryClientConfig {
     /// # Errors
     /// If it is no URL. The error omits the text, which may contain a password.
     pub fn from_url(url: &str) -> Result<SchemaRegistryClientConfig, String> {
-        let wrong = || "the schema registry has no URL of this kind: http://localhost:8081".to_owned();
-        let (scheme, rest) = url.trim().trim_end_matches('/').split_once("://").ok_or_else(wrong)?;
+        let wrong =
+            || "the schema registry has no URL of this kind: http://localhost:8081".to_owned();
+        let (scheme, rest) =
+            url.trim().trim_end_matches('/').split_once("://").ok_or_else(wrong)?;
         if !matches!(scheme, "http" | "https") || rest.is_empty() {
             return Err(wrong());
         }
-        let (authorization, authority) =
-            rest.rsplit_once('@').map_or((None, rest), |(authorization, authority)| (Some(authorization), authority));
+        let (authorization, authority) = rest
+            .rsplit_once('@')
+            .map_or((None, rest), |(authorization, authority)| (Some(authorization), authority));
         let authorization = authorization.map(SchemaRegistryClientConfig::basic_auth_header);
-        Ok(SchemaRegistryClientConfig { url: format!("{scheme}://{authority}"), authorization, trusted_cas: None })
+        Ok(SchemaRegistryClientConfig {
+            url: format!("{scheme}://{authority}"),
+            authorization,
+            trusted_cas: None,
+        })
     }
 
     /// A login of a user and a password, as `user:password`.
@@ -80,7 +87,8 @@ pub(crate) fn is_mutating_request(request: &Request) -> bool {
     match request {
         // A broker may create a topic when a client requests its metadata.
         Request::Metadata(request) => {
-            request.allow_auto_topic_creation && request.topics.as_ref().is_some_and(|topics| !topics.is_empty())
+            request.allow_auto_topic_creation
+                && request.topics.as_ref().is_some_and(|topics| !topics.is_empty())
         }
         request => matches!(
             request.api(),

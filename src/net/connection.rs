@@ -18,7 +18,9 @@ use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, SaslClientExchange, SaslSessionLifetime};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::SaslCredentials;
-use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequestResult, max_request_version};
+use kafkarium_client::{
+    ClientRequestError, ClientRequestErrorKind, ClientRequestResult, max_request_version,
+};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -146,13 +148,16 @@ impl ConnectError {
             return ConnectError { step: ConnectionSetupStep::Tls, kind, reason };
         }
         match error.kind() {
-            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => ConnectError {
+            io::ErrorKind::UnexpectedEof
+            | io::ErrorKind::ConnectionReset
+            | io::ErrorKind::BrokenPipe => ConnectError {
                 kind: ConnectionCloseReason::Closed,
                 ..ConnectError::new(step, "it closed the connection")
             },
-            io::ErrorKind::ConnectionRefused => {
-                ConnectError { kind: ConnectionCloseReason::Refused, ..ConnectError::new(step, error) }
-            }
+            io::ErrorKind::ConnectionRefused => ConnectError {
+                kind: ConnectionCloseReason::Refused,
+                ..ConnectError::new(step, error)
+            },
             _ => ConnectError { step, kind, reason: error.to_string() },
         }
     }
@@ -172,7 +177,10 @@ impl ConnectError {
         if config.has_client_certificate || self.kind != ConnectionCloseReason::ClientCertRejected {
             return self;
         }
-        ConnectError { reason: "it requires a client certificate: ssl.keystore.location".to_owned(), ..self }
+        ConnectError {
+            reason: "it requires a client certificate: ssl.keystore.location".to_owned(),
+            ..self
+        }
     }
 
     /// The same error with another reason, if the other side closed the connection.
@@ -243,7 +251,10 @@ impl ConnectionActivityTracker {
     }
 
     /// Gets the credentials for a login. The broker's silence counts only from then on.
-    async fn await_credentials(&self, account: &SaslAccount) -> Result<SaslCredentials, ConnectError> {
+    async fn await_credentials(
+        &self,
+        account: &SaslAccount,
+    ) -> Result<SaslCredentials, ConnectError> {
         let _wait = TokenWait::begin(self);
         account.credentials().await.map_err(|reason| ConnectError {
             kind: ConnectionCloseReason::NoToken,
@@ -252,7 +263,8 @@ impl ConnectionActivityTracker {
     }
 
     fn record_sent(&self, bytes: usize) {
-        let arrives_ms = self.now_ms() + (bytes as u64 / SLOWEST_BYTES_PER_MS).min(SEND_GRACE_MS_MAX);
+        let arrives_ms =
+            self.now_ms() + (bytes as u64 / SLOWEST_BYTES_PER_MS).min(SEND_GRACE_MS_MAX);
         self.activity.last_activity_ms.fetch_max(arrives_ms, Ordering::Relaxed);
     }
 }
@@ -278,15 +290,24 @@ impl Drop for TokenWait<'_> {
 pub(crate) type ApiVersionRanges = BTreeMap<i16, (i16, i16)>;
 
 /// Resolves the name of a broker.
-pub(crate) async fn resolve_broker_address(address: &BrokerAddress) -> Result<Vec<SocketAddr>, ConnectError> {
+pub(crate) async fn resolve_broker_address(
+    address: &BrokerAddress,
+) -> Result<Vec<SocketAddr>, ConnectError> {
     let future = tokio::net::lookup_host((address.host.as_str(), address.port));
     let found = tokio::time::timeout(STEP_TIMEOUT, future).await;
     let found = found.map_err(|_| {
-        ConnectError::new(ConnectionSetupStep::Resolve, format!("the name lookup of {} timed out", address.host))
+        ConnectError::new(
+            ConnectionSetupStep::Resolve,
+            format!("the name lookup of {} timed out", address.host),
+        )
     })?;
     let found: Vec<SocketAddr> =
         found.map_err(|error| ConnectError::new(ConnectionSetupStep::Resolve, error))?.collect();
-    if found.is_empty() { Err(ConnectError::new(ConnectionSetupStep::Resolve, "it has no address")) } else { Ok(found) }
+    if found.is_empty() {
+        Err(ConnectError::new(ConnectionSetupStep::Resolve, "it has no address"))
+    } else {
+        Ok(found)
+    }
 }
 
 /// Connects to the first of these addresses that answers.
@@ -313,7 +334,8 @@ async fn with_step_timeout<T>(
     work: impl Future<Output = io::Result<T>>,
 ) -> Result<T, ConnectError> {
     let outcome = tokio::time::timeout(STEP_TIMEOUT, work).await;
-    let silent = || ConnectError::new(step, format!("no answer within {} s", STEP_TIMEOUT.as_secs()));
+    let silent =
+        || ConnectError::new(step, format!("no answer within {} s", STEP_TIMEOUT.as_secs()));
     outcome.map_err(|_| silent())?.map_err(|error| ConnectError::from_io(step, &error))
 }
 
@@ -334,13 +356,22 @@ impl ClientSocketStream {
                 encryption: None,
             });
         };
-        let stream = with_step_timeout(ConnectionSetupStep::Tls, tls.handshake(stream, &address.host)).await?;
+        let stream =
+            with_step_timeout(ConnectionSetupStep::Tls, tls.handshake(stream, &address.host))
+                .await?;
         let (_, session) = stream.get_ref();
-        let version = session.protocol_version().map(|version| format!("{version:?}").replace('_', "."));
+        let version =
+            session.protocol_version().map(|version| format!("{version:?}").replace('_', "."));
         let suite = session.negotiated_cipher_suite().map(|suite| format!("{:?}", suite.suite()));
-        let encryption = Some([version, suite].into_iter().flatten().collect::<Vec<_>>().join(", "));
+        let encryption =
+            Some([version, suite].into_iter().flatten().collect::<Vec<_>>().join(", "));
         let (reader, writer) = tokio::io::split(stream);
-        Ok(ClientSocketStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption })
+        Ok(ClientSocketStream {
+            reader: Box::new(reader),
+            writer: Box::new(writer),
+            tracker,
+            encryption,
+        })
     }
 
     /// Sends a frame and returns the response, without its length.
@@ -351,23 +382,33 @@ impl ClientSocketStream {
     }
 
     /// Asks for the versions that the other side supports, in version 0, which every broker answers.
-    pub(crate) async fn request_api_versions(&mut self, client_id: &str) -> Result<ApiVersionRanges, ConnectError> {
+    pub(crate) async fn request_api_versions(
+        &mut self,
+        client_id: &str,
+    ) -> Result<ApiVersionRanges, ConnectError> {
         let header = request_header(ApiKey::ApiVersions, 0, 0, client_id);
         let request = Request::ApiVersions(ApiVersionsRequest::default());
         let frame = codec::encode_request(&header, &request)
             .map_err(|error| ConnectError::new(ConnectionSetupStep::ApiVersions, error))?;
-        let result = with_step_timeout(ConnectionSetupStep::ApiVersions, self.exchange(&frame.to_bytes())).await;
+        let result =
+            with_step_timeout(ConnectionSetupStep::ApiVersions, self.exchange(&frame.to_bytes()))
+                .await;
         let frame = match self.encryption {
             Some(_) => result?,
             // As servers do that expect TLS.
             None => result.map_err(|failure| {
-                failure.with_reason_if_closed("it closed the connection at the first request: it may speak TLS there")
+                failure.with_reason_if_closed(
+                    "it closed the connection at the first request: it may speak TLS there",
+                )
             })?,
         };
         match codec::decode_response(ApiKey::ApiVersions, 0, frame) {
             Ok((_, Response::ApiVersions(response))) => {
-                let versions: ApiVersionRanges =
-                    response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect();
+                let versions: ApiVersionRanges = response
+                    .api_keys
+                    .iter()
+                    .map(|api| (api.api_key, (api.min_version, api.max_version)))
+                    .collect();
                 match versions.contains_key(&ApiKey::Metadata.key()) {
                     true => Ok(versions),
                     false => Err(ConnectError::new(
@@ -389,14 +430,16 @@ impl ClientSocketStream {
     ) -> Result<(), ConnectError> {
         let step = ConnectionSetupStep::Connect;
         let api = ApiKey::Metadata;
-        let version = versions.get(&api.key()).map_or(0, |(_, newest)| *newest).min(api.max_version());
+        let version =
+            versions.get(&api.key()).map_or(0, |(_, newest)| *newest).min(api.max_version());
         // Versions below 4 cannot express `false`, and without topics nothing is created.
         let request = ClientMetadataCache::build_request(Some(&[]), version < 4);
-        let frame = codec::encode_request(&request_header(api, version, 0, &config.client_id), &request)
-            .map_err(|error| ConnectError::new(step, error))?;
+        let frame =
+            codec::encode_request(&request_header(api, version, 0, &config.client_id), &request)
+                .map_err(|error| ConnectError::new(step, error))?;
         let frame = with_step_timeout(step, self.exchange(&frame.to_bytes())).await?;
-        let (_, response) =
-            codec::decode_response(api, version, frame).map_err(|error| ConnectError::new(step, error))?;
+        let (_, response) = codec::decode_response(api, version, frame)
+            .map_err(|error| ConnectError::new(step, error))?;
         let kind = ConnectionCloseReason::OtherCluster;
         config.identity.verify(&response).map_err(|reason| ConnectError { step, kind, reason })
     }
@@ -407,11 +450,15 @@ impl ClientSocketStream {
         config: &ConnectionConfig,
         versions: &ApiVersionRanges,
     ) -> Result<Option<SaslSessionLifetime>, ConnectError> {
-        let Some(mut login) = begin_login(config, versions, &self.tracker).await? else { return Ok(None) };
+        let Some(mut login) = begin_login(config, versions, &self.tracker).await? else {
+            return Ok(None);
+        };
         for correlation_id in 0.. {
-            let frame =
-                with_step_timeout(ConnectionSetupStep::Login, self.exchange(&login.next_request(correlation_id)))
-                    .await?;
+            let frame = with_step_timeout(
+                ConnectionSetupStep::Login,
+                self.exchange(&login.next_request(correlation_id)),
+            )
+            .await?;
             match login.on_response(frame) {
                 Ok(None) => {}
                 Ok(session) => {
@@ -448,21 +495,39 @@ async fn begin_login(
     }
     let credentials = tracker.await_credentials(account).await?;
     let newest = versions.get(&SASL_AUTHENTICATE).map_or(0, |(_, newest)| *newest);
-    let login =
-        SaslClientExchange::new(account.mechanism, &credentials, &account::random_nonce(), &config.client_id, newest);
+    let login = SaslClientExchange::new(
+        account.mechanism,
+        &credentials,
+        &account::random_nonce(),
+        &config.client_id,
+        newest,
+    );
     login.map(Some).map_err(|login_error| ConnectError::from_login_error(&login_error))
 }
 
 async fn on_login_error(config: &ConnectionConfig, login_error: &LoginError) -> ConnectError {
     let failure = ConnectError::from_login_error(login_error);
-    if let Some(account) = config.account.as_ref().filter(|_| failure.kind == ConnectionCloseReason::AuthFailed) {
+    if let Some(account) =
+        config.account.as_ref().filter(|_| failure.kind == ConnectionCloseReason::AuthFailed)
+    {
         account.on_login_failure(&failure.reason).await;
     }
     failure
 }
 
-fn request_header(api: ApiKey, version: i16, correlation_id: i32, client_id: &str) -> RequestHeader {
-    RequestHeader { api, version, correlation_id, client_id: Some(client_id.to_owned()), client_host: None }
+fn request_header(
+    api: ApiKey,
+    version: i16,
+    correlation_id: i32,
+    client_id: &str,
+) -> RequestHeader {
+    RequestHeader {
+        api,
+        version,
+        correlation_id,
+        client_id: Some(client_id.to_owned()),
+        client_host: None,
+    }
 }
 
 /// What to do with the response to a request.
@@ -476,7 +541,11 @@ enum ReceivedResponseDestination {
 /// Requests that wait for their response on a connection, in order of correlation id.
 type InFlightRequests = Arc<Mutex<BTreeMap<i32, ReceivedResponseDestination>>>;
 
-fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ReceivedResponseDestination) {
+fn register_in_flight(
+    in_flight: &InFlightRequests,
+    correlation_id: i32,
+    pending: ReceivedResponseDestination,
+) {
     in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);
 }
 
@@ -538,13 +607,16 @@ pub(super) async fn open_first_reachable(
             },
         };
         match ended {
-            Some(Ok((address, Err(failure)))) if failure.kind != ConnectionCloseReason::AuthFailed => {
+            Some(Ok((address, Err(failure))))
+                if failure.kind != ConnectionCloseReason::AuthFailed =>
+            {
                 first_error.get_or_insert((address, failure));
             }
             Some(Ok(ended)) => return ended,
             Some(Err(broken)) => std::panic::resume_unwind(broken.into_panic()),
             None => {
-                let (address, failure) = first_error.expect("there is an address, and every attempt has failed");
+                let (address, failure) =
+                    first_error.expect("there is an address, and every attempt has failed");
                 return (address, Err(failure));
             }
         }
@@ -563,8 +635,11 @@ pub(super) async fn run_connection(
     // Only responses after the setup count as received.
     tracker.activity.received_bytes.store(0, Ordering::Relaxed);
     let in_flight = InFlightRequests::default();
-    let NegotiatedBrokerConnection { broker_stream: ClientSocketStream { reader, writer, .. }, versions, session } =
-        connection;
+    let NegotiatedBrokerConnection {
+        broker_stream: ClientSocketStream { reader, writer, .. },
+        versions,
+        session,
+    } = connection;
     let request_writer = ConnectionWriteHalf {
         writer,
         config,
@@ -590,7 +665,9 @@ pub(super) async fn run_connection(
     match !has_response && config.account.is_none() {
         // Without a login, a listener that requires one answers only ApiVersions.
         true => outcome.map_err(|failure| {
-            failure.with_reason_if_closed("it closed the connection before it answered: it may want a login")
+            failure.with_reason_if_closed(
+                "it closed the connection before it answered: it may want a login",
+            )
         }),
         false => outcome,
     }
@@ -616,21 +693,31 @@ struct ConnectionWriteHalf<'a> {
 }
 
 impl ConnectionWriteHalf<'_> {
-    async fn run(mut self, mut requests: mpsc::UnboundedReceiver<UnsentClientRequest>) -> Result<(), ConnectError> {
+    async fn run(
+        mut self,
+        mut requests: mpsc::UnboundedReceiver<UnsentClientRequest>,
+    ) -> Result<(), ConnectError> {
         while let Some(queued) = requests.recv().await {
             if self.reauth_at.is_some_and(|at| Instant::now() >= at) {
                 self.reauthenticate().await?;
             }
-            self.send(queued).await.map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
+            self.send(queued)
+                .await
+                .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
         }
         // An orderly shutdown: the last request arrives before it.
-        self.writer.shutdown().await.map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))
+        self.writer
+            .shutdown()
+            .await
+            .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))
     }
 
     async fn send(&mut self, queued: UnsentClientRequest) -> io::Result<()> {
         let api = queued.request.api();
         let newest = match &queued.request {
-            Request::Produce(produce) if produce.topic_data.iter().any(|topic| !topic.topic_id.is_nil()) => {
+            Request::Produce(produce)
+                if produce.topic_data.iter().any(|topic| !topic.topic_id.is_nil()) =>
+            {
                 api.max_version()
             }
             _ => max_request_version(api),
@@ -642,16 +729,21 @@ impl ConnectionWriteHalf<'_> {
         let encoded = match version {
             Some(version) => {
                 self.correlation_id = self.correlation_id.wrapping_add(1);
-                let header = request_header(api, version, self.correlation_id, &self.config.client_id);
+                let header =
+                    request_header(api, version, self.correlation_id, &self.config.client_id);
                 let (older, name) = compat::downgrade_request(&queued.request, version).unzip();
                 let request = older.as_ref().unwrap_or(&queued.request);
                 let frame = codec::encode_request(&header, request).map_err(|error| {
-                    ClientRequestError::new(ClientRequestErrorKind::UnsupportedField, error.to_string())
+                    ClientRequestError::new(
+                        ClientRequestErrorKind::UnsupportedField,
+                        error.to_string(),
+                    )
                 });
                 frame.map(|frame| (version, name, frame))
             }
             None => {
-                let message = format!("the cluster does not serve {} in a version that we know", api.name());
+                let message =
+                    format!("the cluster does not serve {} in a version that we know", api.name());
                 Err(ClientRequestError::new(ClientRequestErrorKind::UnsupportedApi, message))
             }
         };
@@ -673,12 +765,13 @@ impl ConnectionWriteHalf<'_> {
             Err(reason) => {
                 let result = match &queued.request {
                     // Consumers continue without it.
-                    Request::OffsetForLeaderEpoch(request) => {
-                        ClientRequestResult::Response(Box::new(validation::build_unsupported_response(request)))
-                    }
+                    Request::OffsetForLeaderEpoch(request) => ClientRequestResult::Response(
+                        Box::new(validation::build_unsupported_response(request)),
+                    ),
                     _ => ClientRequestResult::Failed(reason),
                 };
-                let _ = self.events.send(ClientTransportEvent::Completed { call: queued.call, result });
+                let _ =
+                    self.events.send(ClientTransportEvent::Completed { call: queued.call, result });
             }
         }
         Ok(())
@@ -686,18 +779,26 @@ impl ConnectionWriteHalf<'_> {
 
     /// Logs in again. Responses to earlier requests may still arrive meanwhile.
     async fn reauthenticate(&mut self) -> Result<(), ConnectError> {
-        let Some(mut login) = begin_login(self.config, &self.versions, self.tracker).await? else { return Ok(()) };
+        let Some(mut login) = begin_login(self.config, &self.versions, self.tracker).await? else {
+            return Ok(());
+        };
         loop {
             self.correlation_id = self.correlation_id.wrapping_add(1);
             let (sender, receiver) = oneshot::channel();
-            register_in_flight(self.in_flight, self.correlation_id, ReceivedResponseDestination::Login(sender));
+            register_in_flight(
+                self.in_flight,
+                self.correlation_id,
+                ReceivedResponseDestination::Login(sender),
+            );
             let future = async {
                 self.writer.write_all(&login.next_request(self.correlation_id)).await?;
                 self.writer.flush().await?;
                 receiver.await.map_err(|_| io::ErrorKind::UnexpectedEof.into())
             };
             // No timeout here: a broker may hold an earlier response for minutes.
-            let frame = future.await.map_err(|error| ConnectError::from_io(ConnectionSetupStep::Login, &error))?;
+            let frame = future
+                .await
+                .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Login, &error))?;
             match login.on_response(frame) {
                 Ok(None) => {}
                 Ok(session) => {
@@ -705,7 +806,13 @@ impl ConnectionWriteHalf<'_> {
                     return Ok(());
                 }
                 // A broker refuses a token of another principal only on this connection (KIP-368), so a new one is opened at once.
-                Err(login_error) if self.config.account.as_ref().is_some_and(|account| account.uses_tokens()) => {
+                Err(login_error)
+                    if self
+                        .config
+                        .account
+                        .as_ref()
+                        .is_some_and(|account| account.uses_tokens()) =>
+                {
                     return Err(ConnectError::new(ConnectionSetupStep::Login, login_error));
                 }
                 Err(login_error) => return Err(on_login_error(self.config, &login_error).await),
@@ -726,10 +833,13 @@ async fn read_responses(
         let frame = read_frame(&mut reader, tracker)
             .await
             .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
-        let id = codec::response_correlation_id(&frame).ok_or_else(|| broken("an answer that is cut short"))?;
+        let id = codec::response_correlation_id(&frame)
+            .ok_or_else(|| broken("an answer that is cut short"))?;
         let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let (call, api, version, name) = match pending {
-            Some(ReceivedResponseDestination::Request(call, api, version, name)) => (call, api, version, name),
+            Some(ReceivedResponseDestination::Request(call, api, version, name)) => {
+                (call, api, version, name)
+            }
             Some(ReceivedResponseDestination::Login(login)) => {
                 let _ = login.send(frame);
                 continue;
@@ -741,7 +851,9 @@ async fn read_responses(
                 Some(name) => compat::upgrade_response(response, name),
                 None => response,
             })),
-            Err(error) => ClientRequestResult::Failed(ClientRequestError::connection_failed(error.to_string())),
+            Err(error) => ClientRequestResult::Failed(ClientRequestError::connection_failed(
+                error.to_string(),
+            )),
         };
         on_result(&result);
         if events.send(ClientTransportEvent::Completed { call, result }).is_err() {
@@ -751,17 +863,24 @@ async fn read_responses(
 }
 
 /// The next frame, without its length.
-async fn read_frame(reader: &mut (impl AsyncRead + Unpin), tracker: &ConnectionActivityTracker) -> io::Result<Bytes> {
+async fn read_frame(
+    reader: &mut (impl AsyncRead + Unpin),
+    tracker: &ConnectionActivityTracker,
+) -> io::Result<Bytes> {
     let mut prefix = [0; 4];
     reader.read_exact(&mut prefix).await?;
     tracker.record_received(prefix.len());
     let length = match prefix {
         // The first bytes of a TLS alert, and of a web server's response.
         [0x15, 3, ..] => {
-            return Err(io::Error::other("it speaks TLS there: security.protocol=SSL, or SASL_SSL with a login"));
+            return Err(io::Error::other(
+                "it speaks TLS there: security.protocol=SSL, or SASL_SSL with a login",
+            ));
         }
         [b'H', b'T', b'T', b'P'] => return Err(io::Error::other("it is a web server")),
-        prefix => usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| io::ErrorKind::InvalidData)?,
+        prefix => {
+            usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| io::ErrorKind::InvalidData)?
+        }
     };
     if length > RESPONSE_BYTES_MAX {
         return Err(io::Error::other(format!("a response of {length} bytes")));

@@ -10,8 +10,8 @@
 use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::connection::{
-    ClientSocketStream, ConnectError, ConnectionActivityTracker, ConnectionCloseReason, ConnectionSetupStep,
-    connect_tcp, prefetch_token, resolve_broker_address,
+    ClientSocketStream, ConnectError, ConnectionActivityTracker, ConnectionCloseReason,
+    ConnectionSetupStep, connect_tcp, prefetch_token, resolve_broker_address,
 };
 use super::tcp_transport::TcpTransport;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
@@ -99,7 +99,10 @@ async fn check_broker(
     config: &ConnectionConfig,
 ) -> (Vec<ConnectionCheckStep>, Option<ConnectionCloseReason>) {
     let mut checks = Vec::new();
-    let ended = run_steps(address, config, &mut checks).await.err().map(|error| error.clarify_cert_error(config));
+    let ended = run_steps(address, config, &mut checks)
+        .await
+        .err()
+        .map(|error| error.clarify_cert_error(config));
     let cause = ended.as_ref().map(|error| error.kind);
     if let Some(ConnectError { step, reason, .. }) = ended {
         checks.push(broker_check_result(step_name(step), address, false, reason));
@@ -117,7 +120,12 @@ fn step_name(step: ConnectionSetupStep) -> &'static str {
     }
 }
 
-fn broker_check_result(step: &'static str, address: &BrokerAddress, ok: bool, text: String) -> ConnectionCheckStep {
+fn broker_check_result(
+    step: &'static str,
+    address: &BrokerAddress,
+    ok: bool,
+    text: String,
+) -> ConnectionCheckStep {
     ConnectionCheckStep { step, broker: Some(address.to_string()), ok, text }
 }
 
@@ -126,7 +134,8 @@ async fn run_steps(
     config: &ConnectionConfig,
     checks: &mut Vec<ConnectionCheckStep>,
 ) -> Result<(), ConnectError> {
-    let mut done = |step, text| checks.push(broker_check_result(step_name(step), address, true, text));
+    let mut done =
+        |step, text| checks.push(broker_check_result(step_name(step), address, true, text));
     let found = resolve_broker_address(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
     done(ConnectionSetupStep::Resolve, format!("{} is {listed}", address.host));
@@ -138,9 +147,13 @@ async fn run_steps(
         ConnectionSetupStep::Connect,
         format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()),
     );
-    let mut line =
-        ClientSocketStream::from_tcp_stream(stream, address, config, ConnectionActivityTracker::without_driver())
-            .await?;
+    let mut line = ClientSocketStream::from_tcp_stream(
+        stream,
+        address,
+        config,
+        ConnectionActivityTracker::without_driver(),
+    )
+    .await?;
     done(
         ConnectionSetupStep::Tls,
         match &line.encryption {
@@ -167,7 +180,10 @@ async fn run_steps(
 }
 
 /// What the cluster reports: its version, our rights, its brokers.
-fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep>) -> io::Result<()> {
+fn check_cluster(
+    config: &ConnectionConfig,
+    checks: &mut Vec<ConnectionCheckStep>,
+) -> io::Result<()> {
     let mut transport = TcpTransport::from_config(config.clone())?;
     let mut record = |step, outcome: Result<String, String>| {
         let ok = outcome.is_ok();
@@ -175,11 +191,13 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep
         checks.push(ConnectionCheckStep { step, broker: None, ok, text });
         ok
     };
-    let outcome = transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(None, false));
+    let outcome =
+        transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(None, false));
     let (brokers, topics) = match outcome {
-        Ok(Response::Metadata(metadata)) => {
-            (ClientMetadataCache::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
-        }
+        Ok(Response::Metadata(metadata)) => (
+            ClientMetadataCache::default().update(&Response::Metadata(metadata.clone())),
+            metadata.topics,
+        ),
         Ok(_) => (Vec::new(), Vec::new()),
         Err(reason) => {
             // A listener that requires a login closes a connection without one.
@@ -192,7 +210,8 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep
     let visible = topics.len() - hidden;
     record(
         "rights",
-        describe_cluster_permissions(&mut transport).map(|rights| format!("{rights}; {visible} topics are seen")),
+        describe_cluster_permissions(&mut transport)
+            .map(|rights| format!("{rights}; {visible} topics are seen")),
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let found = runtime.block_on(async {
@@ -231,7 +250,9 @@ fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
     let request = ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("kafkarium"))
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-    let Response::ApiVersions(response) = transport.send(DestinationBroker::Any, Request::ApiVersions(request))? else {
+    let Response::ApiVersions(response) =
+        transport.send(DestinationBroker::Any, Request::ApiVersions(request))?
+    else {
         return Err("no ApiVersions".to_owned());
     };
     let error = ErrorCode::from_code(response.error_code);
@@ -240,17 +261,25 @@ fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
     }
     let served = |api: ApiKey| {
         let range = response.api_keys.iter().find(|served| served.api_key == api.key());
-        range.is_some_and(|range| range.max_version >= api.min_version() && range.min_version <= api.max_version())
+        range.is_some_and(|range| {
+            range.max_version >= api.min_version() && range.min_version <= api.max_version()
+        })
     };
     let needed = [ApiKey::Metadata, ApiKey::ListOffsets, ApiKey::Fetch, ApiKey::Produce];
     if let Some(missing) = needed.into_iter().find(|api| !served(*api)) {
-        return Err(format!("it has no version of {} in common with us: it is too old or too new", missing.name()));
+        return Err(format!(
+            "it has no version of {} in common with us: it is too old or too new",
+            missing.name()
+        ));
     }
-    let level = response.finalized_features.iter().find(|feature| &*feature.name == "metadata.version");
+    let level =
+        response.finalized_features.iter().find(|feature| &*feature.name == "metadata.version");
     let level = level.map(|feature| feature.max_version_level).filter(|level| *level > 0);
     Ok(match level {
         Some(level) => format!("Kafka {} (metadata.version {level})", kafka_release_name(level)),
-        None => format!("it serves {} APIs and does not report its release", response.api_keys.len()),
+        None => {
+            format!("it serves {} APIs and does not report its release", response.api_keys.len())
+        }
     })
 }
 
@@ -260,8 +289,9 @@ fn kafka_release_name(level: i16) -> &'static str {
 }
 
 fn describe_cluster_permissions(transport: &mut TcpTransport) -> Result<String, String> {
-    let request =
-        DescribeClusterRequest::default().with_include_cluster_authorized_operations(true).with_endpoint_type(1);
+    let request = DescribeClusterRequest::default()
+        .with_include_cluster_authorized_operations(true)
+        .with_endpoint_type(1);
     let response = match transport.send(DestinationBroker::Any, Request::DescribeCluster(request)) {
         Ok(Response::DescribeCluster(response)) => response,
         // Before 2.8, and some services.
@@ -270,10 +300,12 @@ fn describe_cluster_permissions(transport: &mut TcpTransport) -> Result<String, 
     Ok(match u32::try_from(response.cluster_authorized_operations) {
         Err(_) => "it does not report our rights".to_owned(),
         Ok(bits) => {
-            let may = OPERATIONS.iter().filter(|(bit, _)| bits & (1 << bit) != 0).map(|(_, name)| *name);
+            let may =
+                OPERATIONS.iter().filter(|(bit, _)| bits & (1 << bit) != 0).map(|(_, name)| *name);
             match may.collect::<Vec<_>>().join(", ") {
                 may if may.is_empty() => {
-                    "nothing of the cluster as a whole: the ACL `Describe` on `Cluster` shows more".to_owned()
+                    "nothing of the cluster as a whole: the ACL `Describe` on `Cluster` shows more"
+                        .to_owned()
                 }
                 may => format!("of the cluster as a whole: {may}"),
             }
@@ -287,9 +319,14 @@ mod tests {
 
     #[test]
     fn a_metadata_version_maps_to_its_release() {
-        for (level, known) in
-            [(0, "before 3.0"), (7, "3.3"), (14, "3.6"), (21, "3.9"), (27, "4.1"), (40, "4.4 or newer")]
-        {
+        for (level, known) in [
+            (0, "before 3.0"),
+            (7, "3.3"),
+            (14, "3.6"),
+            (21, "3.9"),
+            (27, "4.1"),
+            (40, "4.4 or newer"),
+        ] {
             assert_eq!(kafka_release_name(level), known, "{level}");
         }
     }
@@ -299,7 +336,8 @@ mod tests {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
         let address = listener.local_addr().expect("an address").to_string();
         drop(listener);
-        let checks = run(&ConnectionConfig::plaintext(&address, "test").expect("an address")).expect("it tries");
+        let checks = run(&ConnectionConfig::plaintext(&address, "test").expect("an address"))
+            .expect("it tries");
         let record: Vec<(&str, bool)> = checks.iter().map(|check| (check.step, check.ok)).collect();
         assert_eq!(record, [("name", true), ("port", false)], "{checks:?}");
     }

@@ -37,10 +37,16 @@ impl ConnectionConfig {
         group: Option<&str>,
     ) -> String {
         let (code, missing) = match (code, group) {
-            (Some(code @ ErrorCode::GroupAuthorizationFailed), Some(group)) => (code, RequiredAcl::group_read(group)),
-            (Some(code @ (ErrorCode::TopicAuthorizationFailed | ErrorCode::ClusterAuthorizationFailed)), _) => {
-                (code, topic_acl)
+            (Some(code @ ErrorCode::GroupAuthorizationFailed), Some(group)) => {
+                (code, RequiredAcl::group_read(group))
             }
+            (
+                Some(
+                    code @ (ErrorCode::TopicAuthorizationFailed
+                    | ErrorCode::ClusterAuthorizationFailed),
+                ),
+                _,
+            ) => (code, topic_acl),
             _ => return reason,
         };
         // The new text has the code's name too.
@@ -51,7 +57,9 @@ impl ConnectionConfig {
     /// The user's name, if it is known here: only the cluster knows the user of a token or a certificate.
     fn user_name(&self) -> Option<&str> {
         match self.account.as_deref().map(|account| &account.source) {
-            Some(SaslCredentialSource::Password { user, is_delegation_token: false, .. }) => Some(user),
+            Some(SaslCredentialSource::Password { user, is_delegation_token: false, .. }) => {
+                Some(user)
+            }
             None if self.tls.is_none() => Some("ANONYMOUS"),
             _ => None,
         }

@@ -7,13 +7,14 @@
 use crate::address::BrokerAddress;
 use crate::config::{self, ConnectionConfig};
 use crate::connection::{
-    self, ClientTransportEvent, ConnectionActivityTracker, ConnectionCloseReason, ConnectionReceiveActivity,
-    ConnectionSetupStep, ConnectionTarget, UnsentClientRequest,
+    self, ClientTransportEvent, ConnectionActivityTracker, ConnectionCloseReason,
+    ConnectionReceiveActivity, ConnectionSetupStep, ConnectionTarget, UnsentClientRequest,
 };
 use crate::stall::{self, STALL_TIMEOUT, StallDetector};
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker, OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
+    OutgoingClientRequest,
 };
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
@@ -78,7 +79,10 @@ impl<M: Client> TcpClientDriver<M> {
     /// request fails.
     pub fn new(client: M, bootstrap: &str, client_id: &str) -> TcpClientDriver<M> {
         let config = ConnectionConfig::plaintext(bootstrap, client_id).unwrap_or_else(|_| {
-            ConnectionConfig::from_addresses(vec![BrokerAddress { host: bootstrap.to_owned(), port: 0 }], client_id)
+            ConnectionConfig::from_addresses(
+                vec![BrokerAddress { host: bootstrap.to_owned(), port: 0 }],
+                client_id,
+            )
         });
         TcpClientDriver::from_config(client, config)
     }
@@ -120,7 +124,11 @@ impl<M: Client> TcpClientDriver<M> {
     /// Bytes received from brokers, including those of incomplete responses.
     pub fn received_bytes(&self) -> u64 {
         self.received_bytes
-            + self.connections.values().map(|connection| connection.activity.received_bytes()).sum::<u64>()
+            + self
+                .connections
+                .values()
+                .map(|connection| connection.activity.received_bytes())
+                .sum::<u64>()
     }
 
     /// Whether a login waits for its token.
@@ -145,7 +153,9 @@ impl<M: Client> TcpClientDriver<M> {
 
     /// The same, if it has failed because its broker is in another cluster. No retry solves that.
     pub fn other_cluster_error(&self) -> Option<&ClientRequestError> {
-        self.last_failure.as_ref().filter(|error| error.kind == ClientRequestErrorKind::OtherCluster)
+        self.last_failure
+            .as_ref()
+            .filter(|error| error.kind == ClientRequestErrorKind::OtherCluster)
     }
 
     /// The last error of a broker or of a connection, for the message of a timeout.
@@ -169,8 +179,9 @@ impl<M: Client> TcpClientDriver<M> {
             self.running_since = now;
         }
         let missing = self.deadlines.values().find_map(|request| {
-            let activity =
-                Duration::from_millis(self.connections.get(&request.destination)?.activity.last_activity_ms());
+            let activity = Duration::from_millis(
+                self.connections.get(&request.destination)?.activity.last_activity_ms(),
+            );
             let since = request.sent_at.max(self.running_since).max(self.started_at + activity);
             (now >= since + STALL_TIMEOUT).then(|| (since, self.describe_missing_response(request)))
         });
@@ -185,11 +196,15 @@ impl<M: Client> TcpClientDriver<M> {
         }
 
         let peer = match &request.destination {
-            ConnectionTarget::Broker(id) | ConnectionTarget::Coordinator(id) => format!("broker {id}"),
+            ConnectionTarget::Broker(id) | ConnectionTarget::Coordinator(id) => {
+                format!("broker {id}")
+            }
             ConnectionTarget::Bootstrap(_) => self.config.bootstrap_servers(),
         };
         match request.api {
-            ApiKey::JoinGroup => format!("{peer} has not answered JoinGroup: the group may wait for its other members"),
+            ApiKey::JoinGroup => format!(
+                "{peer} has not answered JoinGroup: the group may wait for its other members"
+            ),
             api => format!("{peer} has not answered {}", api.name()),
         }
     }
@@ -198,7 +213,8 @@ impl<M: Client> TcpClientDriver<M> {
     /// lost.
     pub async fn step(&mut self, limit: Duration) {
         self.record_missing_response();
-        let limit = if self.config.on_stall.is_some() { limit.min(STALL_CHECK_INTERVAL) } else { limit };
+        let limit =
+            if self.config.on_stall.is_some() { limit.min(STALL_CHECK_INTERVAL) } else { limit };
         let now_ms = self.now_ms();
         let output = self.client.poll(now_ms);
         for (broker, host, port) in output.addresses {
@@ -215,7 +231,9 @@ impl<M: Client> TcpClientDriver<M> {
         }
         let mut until = Instant::now() + limit;
         if let Some(at_ms) = output.wake_at_ms {
-            until = until.min(self.started_at + Duration::from_millis(at_ms.max(now_ms + u64::from(!called))));
+            until = until.min(
+                self.started_at + Duration::from_millis(at_ms.max(now_ms + u64::from(!called))),
+            );
         }
         if let Some(deadline) = self.deadlines.values().map(|deadline| deadline.at).min() {
             until = until.min(deadline);
@@ -248,8 +266,12 @@ impl<M: Client> TcpClientDriver<M> {
             DestinationBroker::Any => {
                 let bootstrap_count = self.config.addresses.len();
                 let index = self.rotation.next_index(bootstrap_count + self.addresses.len());
-                let known = index.checked_sub(bootstrap_count).and_then(|index| self.addresses.keys().nth(index));
-                known.map_or(ConnectionTarget::Bootstrap(index), |broker| ConnectionTarget::Broker(*broker))
+                let known = index
+                    .checked_sub(bootstrap_count)
+                    .and_then(|index| self.addresses.keys().nth(index));
+                known.map_or(ConnectionTarget::Bootstrap(index), |broker| {
+                    ConnectionTarget::Broker(*broker)
+                })
             }
         }
     }
@@ -257,14 +279,21 @@ impl<M: Client> TcpClientDriver<M> {
     /// Sends a call. False if it has failed at once.
     fn dispatch_request(&mut self, call: OutgoingClientRequest) -> bool {
         self.was_unreachable = false;
-        if let Some((_, error)) = self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until) {
+        if let Some((_, error)) =
+            self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until)
+        {
             self.fail_request(call.id, error.clone());
             return false;
         }
         if self.config.is_read_only && config::is_mutating_request(&call.request) {
             let api = call.request.api().name();
-            let message = format!("the cluster is read-only, says its entry in clusters.toml: {api} was not sent");
-            self.fail_request(call.id, ClientRequestError::new(ClientRequestErrorKind::ReadOnly, message));
+            let message = format!(
+                "the cluster is read-only, says its entry in clusters.toml: {api} was not sent"
+            );
+            self.fail_request(
+                call.id,
+                ClientRequestError::new(ClientRequestErrorKind::ReadOnly, message),
+            );
             return false;
         }
         let destination = self.resolve_target(call.to);
@@ -281,7 +310,9 @@ impl<M: Client> TcpClientDriver<M> {
             if addresses.is_empty() {
                 self.fail_request(
                     call.id,
-                    ClientRequestError::connection_failed(format!("the address of {destination:?} is not known")),
+                    ClientRequestError::connection_failed(format!(
+                        "the address of {destination:?} is not known"
+                    )),
                 );
                 return false;
             }
@@ -293,11 +324,16 @@ impl<M: Client> TcpClientDriver<M> {
             let timeout = Duration::from_millis(call.timeout_ms);
             let sent_at = Instant::now();
             let api = call.request.api();
-            self.deadlines
-                .insert(call.id, RequestDeadline { at: sent_at + timeout, timeout, destination, api, sent_at });
+            self.deadlines.insert(
+                call.id,
+                RequestDeadline { at: sent_at + timeout, timeout, destination, api, sent_at },
+            );
         }
-        let queued =
-            UnsentClientRequest { call: call.id, request: call.request, expects_response: call.expects_response };
+        let queued = UnsentClientRequest {
+            call: call.id,
+            request: call.request,
+            expects_response: call.expects_response,
+        };
         // A connection that has just closed reports this in its own message.
         let _ = connection.requests.send(queued);
         true
@@ -310,23 +346,38 @@ impl<M: Client> TcpClientDriver<M> {
         let event_sender = self.event_sender.clone();
         let config = Arc::clone(&self.config);
         let at = destination.clone();
-        let tracker = ConnectionActivityTracker { activity: Arc::default(), started_at: self.started_at };
+        let tracker =
+            ConnectionActivityTracker { activity: Arc::default(), started_at: self.started_at };
         let activity = Arc::clone(&tracker.activity);
         let task = tokio::spawn(async move {
-            let (address, opened) = connection::open_first_reachable(addresses, &config, &tracker).await;
+            let (address, opened) =
+                connection::open_first_reachable(addresses, &config, &tracker).await;
             let ended = match opened {
                 Ok(opened) => {
                     let _ = event_sender.send(ClientTransportEvent::Opened {
                         destination: at.clone(),
                         versions: opened.versions.clone(),
                     });
-                    connection::run_connection(opened, &address, &config, receiver, &event_sender, tracker).await
+                    connection::run_connection(
+                        opened,
+                        &address,
+                        &config,
+                        receiver,
+                        &event_sender,
+                        tracker,
+                    )
+                    .await
                 }
                 Err(error) => Err(error),
             };
-            let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectionSetupStep::Requests);
+            let was_open = ended
+                .as_ref()
+                .err()
+                .is_none_or(|error| error.step == ConnectionSetupStep::Requests);
             let error = match ended {
-                Ok(()) => ClientRequestError::connection_failed(format!("{address}: the connection has ended")),
+                Ok(()) => ClientRequestError::connection_failed(format!(
+                    "{address}: the connection has ended"
+                )),
                 Err(error) => {
                     let kind = match error.kind {
                         ConnectionCloseReason::AuthFailed => ClientRequestErrorKind::Authentication,
@@ -338,11 +389,22 @@ impl<M: Client> TcpClientDriver<M> {
                     ClientRequestError::new(kind, format!("{address}: {error}"))
                 }
             };
-            let _ = event_sender.send(ClientTransportEvent::Closed { destination: at, connection_id, error, was_open });
+            let _ = event_sender.send(ClientTransportEvent::Closed {
+                destination: at,
+                connection_id,
+                error,
+                was_open,
+            });
         });
         self.connections.insert(
             destination,
-            ClientConnectionTaskHandle { connection_id, requests, in_flight: VecDeque::new(), task, activity },
+            ClientConnectionTaskHandle {
+                connection_id,
+                requests,
+                in_flight: VecDeque::new(),
+                task,
+                activity,
+            },
         );
     }
 
@@ -355,7 +417,9 @@ impl<M: Client> TcpClientDriver<M> {
             }
             ClientTransportEvent::Completed { call, result } => {
                 self.auth_backoff = None;
-                if let Some(RequestDeadline { destination, sent_at, .. }) = self.deadlines.remove(&call) {
+                if let Some(RequestDeadline { destination, sent_at, .. }) =
+                    self.deadlines.remove(&call)
+                {
                     if let ClientRequestResult::Response(response) = &result
                         && let Some(error) = stall::describe_error(response)
                     {
@@ -370,7 +434,8 @@ impl<M: Client> TcpClientDriver<M> {
             }
             ClientTransportEvent::Closed { destination, connection_id, error, was_open } => {
                 if error.kind == ClientRequestErrorKind::Authentication {
-                    self.auth_backoff = Some((Instant::now() + AUTH_FAILURE_BACKOFF, error.clone()));
+                    self.auth_backoff =
+                        Some((Instant::now() + AUTH_FAILURE_BACKOFF, error.clone()));
                 }
                 if self
                     .connections
@@ -399,7 +464,8 @@ impl<M: Client> TcpClientDriver<M> {
     }
 
     fn fail_request(&mut self, call: u64, error: ClientRequestError) {
-        let sent_at = self.deadlines.remove(&call).map_or_else(Instant::now, |request| request.sent_at);
+        let sent_at =
+            self.deadlines.remove(&call).map_or_else(Instant::now, |request| request.sent_at);
         self.record_error(sent_at, error.message.clone());
         let now_ms = self.now_ms();
         self.client.on_result(now_ms, call, ClientRequestResult::Failed(error));
@@ -416,13 +482,17 @@ impl<M: Client> TcpClientDriver<M> {
                 Some(connection) => connection.activity.last_activity_ms(),
                 None => 0,
             };
-            deadline.at = self.started_at + Duration::from_millis(last_activity_ms) + deadline.timeout;
+            deadline.at =
+                self.started_at + Duration::from_millis(last_activity_ms) + deadline.timeout;
             if deadline.at <= now {
                 expired.push(deadline.destination.clone());
             }
         }
         for destination in expired {
-            self.close_connection(&destination, ClientRequestError::connection_failed("no answer in time"));
+            self.close_connection(
+                &destination,
+                ClientRequestError::connection_failed("no answer in time"),
+            );
         }
     }
 }

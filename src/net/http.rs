@@ -15,13 +15,15 @@ pub fn build_agent(
     trusted: Option<&[CertificateDer<'static>]>,
     timeout: Duration,
 ) -> Result<ureq::Agent, String> {
-    let mut tls = TlsConfig::builder().unversioned_rustls_crypto_provider(Arc::new(crypto_provider()));
+    let mut tls =
+        TlsConfig::builder().unversioned_rustls_crypto_provider(Arc::new(crypto_provider()));
     if url.starts_with("https:") {
         let roots = match trusted {
             Some(trusted) => trusted.to_vec(),
             None => system_root_certificates()?,
         };
-        let roots: Vec<_> = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
+        let roots: Vec<_> =
+            roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
         tls = tls.root_certs(RootCerts::Specific(Arc::new(roots)));
     }
     let config = ureq::Agent::config_builder()

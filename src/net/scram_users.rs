@@ -9,7 +9,9 @@ use bytes::Bytes;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
-use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
+use kafka_protocol::messages::{
+    AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::{Transport, str_bytes};
 use kafkarium_base::format::format_table;
@@ -31,7 +33,11 @@ pub const DEFAULT_ITERATIONS: NonZeroU32 = NonZeroU32::new(8_192).expect("more t
 pub const MECHANISMS: [SaslMechanism; 2] = [SaslMechanism::ScramSha256, SaslMechanism::ScramSha512];
 
 /// Turns an error code into a message. For a missing right, it names the right and how to get it.
-fn check_error(code: i16, message: Option<&StrBytes>, transport: &dyn Transport) -> Result<(), String> {
+fn check_error(
+    code: i16,
+    message: Option<&StrBytes>,
+    transport: &dyn Transport,
+) -> Result<(), String> {
     let error = ErrorCode::from_code(code);
     if error == ErrorCode::None {
         return Ok(());
@@ -50,11 +56,16 @@ fn check_error(code: i16, message: Option<&StrBytes>, transport: &dyn Transport)
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn describe_credentials(transport: &mut dyn Transport) -> Result<Vec<ScramCredentialJson>, String> {
+pub fn describe_credentials(
+    transport: &mut dyn Transport,
+) -> Result<Vec<ScramCredentialJson>, String> {
     // An empty list means all users as well. Without a list, Kafka's brokers do not answer at all where the right is missing.
     let all = Some(Vec::new());
-    let request = Request::DescribeUserScramCredentials(DescribeUserScramCredentialsRequest::default().with_users(all));
-    let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+    let request = Request::DescribeUserScramCredentials(
+        DescribeUserScramCredentialsRequest::default().with_users(all),
+    );
+    let response =
+        transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
     let Response::DescribeUserScramCredentials(response) = response else {
         return Err("the answer to DescribeUserScramCredentials is of another kind".to_owned());
     };
@@ -74,11 +85,13 @@ pub fn describe_credentials(transport: &mut dyn Transport) -> Result<Vec<ScramCr
 }
 
 fn mechanism_name(code: i8) -> String {
-    mechanism_from_code(code).map_or_else(|| format!("mechanism {code}"), |mechanism| mechanism.name().to_owned())
+    mechanism_from_code(code)
+        .map_or_else(|| format!("mechanism {code}"), |mechanism| mechanism.name().to_owned())
 }
 
 fn scram_mechanism_code(mechanism: SaslMechanism) -> Result<i8, String> {
-    mechanism_code(mechanism).ok_or_else(|| format!("{mechanism} keeps no passwords in the cluster"))
+    mechanism_code(mechanism)
+        .ok_or_else(|| format!("{mechanism} keeps no passwords in the cluster"))
 }
 
 /// Sets a user's password, and replaces the old one.
@@ -94,7 +107,9 @@ pub fn set_password(
 ) -> Result<(), String> {
     let code = scram_mechanism_code(mechanism)?;
     let salt = random_nonce();
-    let salted = mechanism.salted_password(password.reveal(), salt.as_bytes(), iterations).unwrap_or_default();
+    let salted = mechanism
+        .salted_password(password.reveal(), salt.as_bytes(), iterations)
+        .unwrap_or_default();
 
     let credential = ScramCredentialUpsertion::default()
         .with_name(str_bytes(user))
@@ -102,7 +117,10 @@ pub fn set_password(
         .with_iterations(i32::try_from(iterations.get()).unwrap_or(i32::MAX))
         .with_salt(Bytes::from(salt.into_bytes()))
         .with_salted_password(Bytes::from(salted));
-    alter_credentials(AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]), transport)
+    alter_credentials(
+        AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]),
+        transport,
+    )
 }
 
 /// Removes passwords. Open connections stay.
@@ -119,19 +137,28 @@ pub fn delete_credentials(
         let deletion = ScramCredentialDeletion::default()
             .with_name(str_bytes(user))
             .with_mechanism(scram_mechanism_code(*mechanism)?);
-        alter_credentials(AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]), transport)
+        alter_credentials(
+            AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]),
+            transport,
+        )
     })
 }
 
-fn alter_credentials(request: AlterUserScramCredentialsRequest, transport: &mut dyn Transport) -> Result<(), String> {
+fn alter_credentials(
+    request: AlterUserScramCredentialsRequest,
+    transport: &mut dyn Transport,
+) -> Result<(), String> {
     let request = Request::AlterUserScramCredentials(request);
-    let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+    let response =
+        transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
     let Response::AlterUserScramCredentials(response) = response else {
         return Err("the answer to AlterUserScramCredentials is of another kind".to_owned());
     };
 
     let mut results = response.results.iter();
-    results.try_for_each(|result| check_error(result.error_code, result.error_message.as_ref(), transport))
+    results.try_for_each(|result| {
+        check_error(result.error_code, result.error_message.as_ref(), transport)
+    })
 }
 
 /// Sets a new password, hashed `iterations` times.
@@ -142,13 +169,19 @@ pub(crate) fn run_set_password(
 ) -> Reply {
     let NewScramCredential { user, mechanism, password } = new;
     match set_password(user, *mechanism, iterations, password, transport) {
-        Ok(()) => Reply::success_with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
+        Ok(()) => Reply::success_with_data(
+            format!("{user} can log in by {mechanism}."),
+            json!({ "user": user }),
+        ),
         Err(reason) => Reply::failed(reason),
     }
 }
 
 /// Runs a command about SCRAM users.
-pub(crate) fn run_credential_command(command: &ScramUserCommand, transport: &mut dyn Transport) -> Reply {
+pub(crate) fn run_credential_command(
+    command: &ScramUserCommand,
+    transport: &mut dyn Transport,
+) -> Reply {
     let reply = match command {
         ScramUserCommand::List => list_users(transport),
         ScramUserCommand::Remove { name } => remove_user(name, transport),
@@ -158,17 +191,24 @@ pub(crate) fn run_credential_command(command: &ScramUserCommand, transport: &mut
 
 fn list_users(transport: &mut dyn Transport) -> Result<Reply, String> {
     let known = describe_credentials(transport)?;
-    let row = |one: &ScramCredentialJson| vec![one.user.clone(), one.mechanism.clone(), one.iterations.to_string()];
+    let row = |one: &ScramCredentialJson| {
+        vec![one.user.clone(), one.mechanism.clone(), one.iterations.to_string()]
+    };
     let text = match known.as_slice() {
         [] => "no users".to_owned(),
-        known => format_table(&["USER", "MECHANISM", "ITERATIONS"], &known.iter().map(row).collect::<Vec<_>>()),
+        known => format_table(
+            &["USER", "MECHANISM", "ITERATIONS"],
+            &known.iter().map(row).collect::<Vec<_>>(),
+        ),
     };
     Ok(Reply::success_with_data(text, json!(known)))
 }
 
 fn remove_user(name: &str, transport: &mut dyn Transport) -> Result<Reply, String> {
     let known = describe_credentials(transport)?;
-    let has = |mechanism: &SaslMechanism| known.iter().any(|one| one.user == name && one.mechanism == mechanism.name());
+    let has = |mechanism: &SaslMechanism| {
+        known.iter().any(|one| one.user == name && one.mechanism == mechanism.name())
+    };
     let mechanisms: Vec<SaslMechanism> = MECHANISMS.into_iter().filter(has).collect();
     if mechanisms.is_empty() {
         return Err(format!("there is no user {name}"));

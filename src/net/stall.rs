@@ -4,7 +4,9 @@
 
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::response_errors::{connection_error, for_each_failed_topic, group_error, transaction_error};
+use kafkarium_protocol::response_errors::{
+    connection_error, for_each_failed_topic, group_error, transaction_error,
+};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -26,9 +28,16 @@ pub(crate) struct StallDetector {
 
 impl StallDetector {
     /// Records the error of a request. Returns it if it has to be reported.
-    pub(crate) fn on_error(&mut self, sent_at: Instant, now: Instant, error: String) -> Option<&str> {
+    pub(crate) fn on_error(
+        &mut self,
+        sent_at: Instant,
+        now: Instant,
+        error: String,
+    ) -> Option<&str> {
         let began_at = match self.series {
-            Some((began_at, last_at)) if sent_at <= last_at + RECOVERY_TIME => began_at.min(sent_at),
+            Some((began_at, last_at)) if sent_at <= last_at + RECOVERY_TIME => {
+                began_at.min(sent_at)
+            }
             _ => {
                 self.reported.clear();
                 sent_at
@@ -36,7 +45,10 @@ impl StallDetector {
         };
         self.series = Some((began_at, now));
         let error = self.last_error.insert(error);
-        if now < began_at + STALL_TIMEOUT || self.reported.len() == REASONS_MAX || self.reported.contains(error) {
+        if now < began_at + STALL_TIMEOUT
+            || self.reported.len() == REASONS_MAX
+            || self.reported.contains(error)
+        {
             return None;
         }
         self.reported.push(error.clone());
@@ -53,27 +65,34 @@ pub(crate) fn describe_error(response: &Response) -> Option<String> {
     let mut first = None;
     for_each_failed_topic(response, |topic, _, partition, code| {
         first.get_or_insert_with(|| match partition {
-            Some(partition) if topic.is_empty() => format!("partition {partition}: {}", ErrorCode::from_code(code)),
+            Some(partition) if topic.is_empty() => {
+                format!("partition {partition}: {}", ErrorCode::from_code(code))
+            }
             Some(partition) => format!("{topic}-{partition}: {}", ErrorCode::from_code(code)),
             None => format!("{topic}: {}", ErrorCode::from_code(code)),
         });
     });
     first.or_else(|| describe_leaderless(response)).or_else(|| {
-        let code = group_error(response).or(transaction_error(response)).or(connection_error(response))?;
+        let code =
+            group_error(response).or(transaction_error(response)).or(connection_error(response))?;
         Some(format!("{}: {}", response.api().name(), ErrorCode::from_code(code)))
     })
 }
 
 fn describe_leaderless(response: &Response) -> Option<String> {
     let Response::Metadata(metadata) = response else { return None };
-    let partitions =
-        metadata.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
+    let partitions = metadata
+        .topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
     let mut leaderless = partitions.filter(|(_, partition)| partition.leader_id.0 < 0);
     let (topic, partition) = leaderless.next()?;
     let name = format!("{}-{}", topic.name.as_ref()?.as_str(), partition.partition_index);
     Some(match leaderless.count() {
         0 => format!("{name} has no leader ({})", ErrorCode::LeaderNotAvailable),
-        others => format!("{name} and {others} more have no leader ({})", ErrorCode::LeaderNotAvailable),
+        others => {
+            format!("{name} and {others} more have no leader ({})", ErrorCode::LeaderNotAvailable)
+        }
     })
 }
 
@@ -97,7 +116,13 @@ mod tests {
         assert_eq!(reports((0..9_000).step_by(100), |at_ms| at_ms / 6_000), [3_500, 6_000]);
         assert_eq!(reports((0..4_000).chain(10_000..14_000).step_by(100), |_| 0), [3_500, 13_500]);
         assert_eq!(reports((0..9_000).step_by(100), |at_ms| at_ms).len(), REASONS_MAX);
-        assert!(reports((0..3_000).chain(5_000..8_000).step_by(100), |_| 0).is_empty(), "two failovers");
-        assert!(reports((0..60_000).step_by(1_000), |_| 0).is_empty(), "the metadata of a partition that is not read");
+        assert!(
+            reports((0..3_000).chain(5_000..8_000).step_by(100), |_| 0).is_empty(),
+            "two failovers"
+        );
+        assert!(
+            reports((0..60_000).step_by(1_000), |_| 0).is_empty(),
+            "the metadata of a partition that is not read"
+        );
     }
 }

@@ -11,8 +11,8 @@ use kafkarium_admin::{AdminError, Transport, permissions};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, ClientStateMachineOutput,
-    DestinationBroker, OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult,
+    ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_protocol::api::ApiKey;
@@ -99,7 +99,9 @@ impl Client for SequentialRequestClient {
             });
         }
 
-        let Some((to, request)) = self.pending.as_ref().filter(|_| !self.is_in_flight) else { return output };
+        let Some((to, request)) = self.pending.as_ref().filter(|_| !self.is_in_flight) else {
+            return output;
+        };
         if now_ms < self.not_before_ms {
             output.wake_at_ms = Some(self.not_before_ms);
             return output;
@@ -135,14 +137,15 @@ impl Client for SequentialRequestClient {
             ClientRequestResult::Response(response) => {
                 self.learn_brokers(&response);
                 if let Response::Metadata(metadata) = &*response {
-                    self.controller =
-                        Some(BrokerId(metadata.controller_id.0)).filter(|id| self.known_brokers.contains(id));
+                    self.controller = Some(BrokerId(metadata.controller_id.0))
+                        .filter(|id| self.known_brokers.contains(id));
                 }
                 self.pending = None;
                 self.outcome = Some(Ok(*response));
             }
             ClientRequestResult::Failed(error)
-                if now_ms < self.retry_until_ms && error.kind != ClientRequestErrorKind::OtherCluster =>
+                if now_ms < self.retry_until_ms
+                    && error.kind != ClientRequestErrorKind::OtherCluster =>
             {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS
             }
@@ -186,7 +189,8 @@ fn mutation_throttle_time(response: &Response) -> Option<Duration> {
         _ => return None,
     };
 
-    let is_throttled = |code: &i16| ErrorCode::from_code(*code) == ErrorCode::ThrottlingQuotaExceeded;
+    let is_throttled =
+        |code: &i16| ErrorCode::from_code(*code) == ErrorCode::ThrottlingQuotaExceeded;
     let is_refused = !error_codes.is_empty() && error_codes.iter().all(is_throttled);
     is_refused.then(|| Duration::from_millis(throttle_time_ms.max(0).unsigned_abs().into()))
 }
@@ -207,7 +211,11 @@ pub struct TcpTransport {
 impl TcpTransport {
     /// A cluster with plain text, such as our own, at `HOST:PORT`, several separated by commas. It does not connect yet.
     pub fn new(bootstrap: &str, client_id: &str) -> io::Result<TcpTransport> {
-        TcpTransport::from_driver(TcpClientDriver::new(SequentialRequestClient::default(), bootstrap, client_id))
+        TcpTransport::from_driver(TcpClientDriver::new(
+            SequentialRequestClient::default(),
+            bootstrap,
+            client_id,
+        ))
     }
 
     /// A transport with this connection configuration. It does not connect yet.
@@ -215,7 +223,10 @@ impl TcpTransport {
         let may_change = !config.is_read_only;
         Ok(TcpTransport {
             may_change,
-            ..TcpTransport::from_driver(TcpClientDriver::from_config(SequentialRequestClient::default(), config))?
+            ..TcpTransport::from_driver(TcpClientDriver::from_config(
+                SequentialRequestClient::default(),
+                config,
+            ))?
         })
     }
 
@@ -250,7 +261,11 @@ impl TcpTransport {
     }
 
     /// Sets a user's password, hashed `iterations` times.
-    pub fn set_scram_password(&mut self, new: &NewScramCredential, iterations: NonZeroU32) -> Reply {
+    pub fn set_scram_password(
+        &mut self,
+        new: &NewScramCredential,
+        iterations: NonZeroU32,
+    ) -> Reply {
         if !self.may_change {
             return Reply::failed(READ_ONLY_SCRAM_ERROR);
         }
@@ -262,9 +277,13 @@ impl TcpTransport {
         to: DestinationBroker,
         request: Request,
     ) -> Result<Response, ClientRequestError> {
-        let left = self.timeout.saturating_sub(self.started_at.elapsed()).clamp(RETRY_TIME_MIN, self.timeout);
+        let left = self
+            .timeout
+            .saturating_sub(self.started_at.elapsed())
+            .clamp(RETRY_TIME_MIN, self.timeout);
         // If no broker has ever answered, there is probably none.
-        let left = if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
+        let left =
+            if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
         self.request_with_time_limits(to, request, left, REQUEST_TIMEOUT_MS)
     }
 
@@ -297,26 +316,39 @@ impl TcpTransport {
     }
 
     /// The broker for a request, once its address is known.
-    fn resolve_target(&mut self, to: DestinationBroker, api: ApiKey) -> Result<DestinationBroker, ClientRequestError> {
+    fn resolve_target(
+        &mut self,
+        to: DestinationBroker,
+        api: ApiKey,
+    ) -> Result<DestinationBroker, ClientRequestError> {
         let changes = to == DestinationBroker::Any && !is_read_only_api(api);
         let known = &self.driver.client.known_brokers;
         let found = match to {
             DestinationBroker::Any => !known.is_empty(),
-            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => known.contains(&broker),
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
+                known.contains(&broker)
+            }
         };
         // The controller may have moved since the last time.
         if !found || changes {
-            self.request_with_retries(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false))?;
+            self.request_with_retries(
+                DestinationBroker::Any,
+                ClientMetadataCache::build_request(Some(&[]), false),
+            )?;
         }
         let client = &self.driver.client;
         match to {
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)
                 if !client.known_brokers.contains(&broker) =>
             {
-                Err(ClientRequestError::connection_failed(format!("there is no broker {broker}, or it is not running")))
+                Err(ClientRequestError::connection_failed(format!(
+                    "there is no broker {broker}, or it is not running"
+                )))
             }
             // Brokers with KRaft forward changes to the controller, older ones do not.
-            DestinationBroker::Any if changes => Ok(client.controller.map_or(to, DestinationBroker::Broker)),
+            DestinationBroker::Any if changes => {
+                Ok(client.controller.map_or(to, DestinationBroker::Broker))
+            }
             _ => Ok(to),
         }
     }
@@ -328,7 +360,10 @@ impl TcpTransport {
             return false;
         }
 
-        self.driver.record_error(Instant::now().into(), "controller_mutation_rate delays the change".to_owned());
+        self.driver.record_error(
+            Instant::now().into(),
+            "controller_mutation_rate delays the change".to_owned(),
+        );
         std::thread::sleep(pause);
         self.timeout += pause;
         true
@@ -380,33 +415,53 @@ impl Transport for TcpTransport {
         true
     }
 
-    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         self.last_request = Some(request.clone());
         let changes = to == DestinationBroker::Any && !is_read_only_api(request.api());
         loop {
             let found = self.resolve_target(to, request.api())?;
             match self.request_with_retries(found, request.clone()) {
                 // Until its session ends, a cluster names a controller that has just failed. That one did not get the request, so another one may.
-                Err(_) if changes && self.driver.was_unreachable() && self.wait_before_retry(CONTROLLER_BACKOFF) => {}
-                Ok(response) if mutation_throttle_time(&response).is_some_and(|time| self.wait_for_quota(time)) => {}
+                Err(_)
+                    if changes
+                        && self.driver.was_unreachable()
+                        && self.wait_before_retry(CONTROLLER_BACKOFF) => {}
+                Ok(response)
+                    if mutation_throttle_time(&response)
+                        .is_some_and(|time| self.wait_for_quota(time)) => {}
                 outcome => return outcome,
             }
         }
     }
 
-    fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send_best_effort(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         let to = self.resolve_target(to, request.api())?;
         self.request_with_time_limits(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
     }
 
-    fn send_to_each(&mut self, brokers: &[BrokerId], request: &Request) -> Vec<(BrokerId, Response)> {
+    fn send_to_each(
+        &mut self,
+        brokers: &[BrokerId],
+        request: &Request,
+    ) -> Vec<(BrokerId, Response)> {
         let driver = &mut self.driver;
-        driver.client.broadcast.unsent = brokers.iter().map(|broker| (*broker, request.clone())).collect();
+        driver.client.broadcast.unsent =
+            brokers.iter().map(|broker| (*broker, request.clone())).collect();
 
         // A broker that is down is no reason to leave the one that answers requests for any broker.
         let rotation = driver.rotation.clone();
         self.runtime.block_on(async {
-            while !driver.client.broadcast.unsent.is_empty() || !driver.client.broadcast.in_flight.is_empty() {
+            while !driver.client.broadcast.unsent.is_empty()
+                || !driver.client.broadcast.in_flight.is_empty()
+            {
                 driver.step(Duration::from_millis(BROADCAST_TIMEOUT_MS)).await;
             }
         });
@@ -418,7 +473,8 @@ impl Transport for TcpTransport {
     }
 
     fn wait_before_retry(&mut self, pause: Duration) -> bool {
-        let time_left = self.started_at.elapsed() + pause < self.timeout && self.driver.other_cluster_error().is_none();
+        let time_left = self.started_at.elapsed() + pause < self.timeout
+            && self.driver.other_cluster_error().is_none();
         if time_left {
             std::thread::sleep(pause);
         }
@@ -431,8 +487,12 @@ mod tests {
     use super::*;
     use bytes::Bytes;
     use kafka_protocol::messages::api_versions_response::ApiVersion;
-    use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
-    use kafka_protocol::messages::{ApiVersionsResponse, BrokerId as WireBrokerId, MetadataResponse, TopicName};
+    use kafka_protocol::messages::metadata_response::{
+        MetadataResponseBroker, MetadataResponseTopic,
+    };
+    use kafka_protocol::messages::{
+        ApiVersionsResponse, BrokerId as WireBrokerId, MetadataResponse, TopicName,
+    };
     use kafka_protocol::protocol::StrBytes;
     use kafkarium_command::parse_line;
     use kafkarium_protocol::codec;
@@ -451,8 +511,11 @@ mod tests {
             let (header, request) = codec::decode_request(Bytes::from(frame)).expect("a request");
             let response = match request {
                 Request::ApiVersions(_) => {
-                    let api =
-                        |api: ApiKey| ApiVersion::default().with_api_key(api.key()).with_max_version(api.max_version());
+                    let api = |api: ApiKey| {
+                        ApiVersion::default()
+                            .with_api_key(api.key())
+                            .with_max_version(api.max_version())
+                    };
                     let keys = [ApiKey::ApiVersions, ApiKey::Metadata].map(api).to_vec();
                     Response::ApiVersions(ApiVersionsResponse::default().with_api_keys(keys))
                 }
@@ -463,7 +526,8 @@ mod tests {
                             .with_host(StrBytes::from_static_str("127.0.0.1"))
                             .with_port(i32::from(port))
                     };
-                    let dead_port = Some(dead_port.swap(0, Ordering::Relaxed)).filter(|port| *port > 0);
+                    let dead_port =
+                        Some(dead_port.swap(0, Ordering::Relaxed)).filter(|port| *port > 0);
                     let brokers = [start_fake_broker(1, port)]
                         .into_iter()
                         .chain(dead_port.map(|port| start_fake_broker(2, port)))
@@ -473,7 +537,11 @@ mod tests {
                     Response::Metadata(
                         MetadataResponse::default()
                             .with_brokers(brokers)
-                            .with_controller_id(WireBrokerId(if dead_port.is_some() { 2 } else { 1 }))
+                            .with_controller_id(WireBrokerId(if dead_port.is_some() {
+                                2
+                            } else {
+                                1
+                            }))
                             .with_topics(vec![topic]),
                     )
                 }
@@ -486,7 +554,8 @@ mod tests {
 
     fn run(line: &str, bootstrap: &str) -> Reply {
         let mut transport = TcpTransport::new(bootstrap, "test").expect("a runtime");
-        kafkarium_admin::run(&parse_line(line).expect("a command"), &mut transport).expect("for any cluster")
+        kafkarium_admin::run(&parse_line(line).expect("a command"), &mut transport)
+            .expect("for any cluster")
     }
 
     fn port_of(listener: &TcpListener) -> u16 {
@@ -510,7 +579,9 @@ mod tests {
     fn an_undelivered_change_is_sent_to_the_next_controller() {
         // The listener is closed again at once.
         let dead_port = port_of(&TcpListener::bind("127.0.0.1:0").expect("bound"));
-        let Reply::Failed { reason, .. } = run("topic delete orders", &start_fake_broker(dead_port)) else {
+        let Reply::Failed { reason, .. } =
+            run("topic delete orders", &start_fake_broker(dead_port))
+        else {
             panic!("done")
         };
         assert!(reason.contains("does not serve DeleteTopics"), "another one was asked: {reason}");
@@ -520,16 +591,24 @@ mod tests {
     fn a_silent_address_delays_only_briefly() {
         let silent = TcpListener::bind("127.0.0.1:0").expect("bound");
         let addresses = format!("127.0.0.1:{},{}", port_of(&silent), start_fake_broker(0));
-        assert!(matches!(run("topic list", &addresses), Reply::Done { text, .. } if text.contains("orders")));
+        assert!(
+            matches!(run("topic list", &addresses), Reply::Done { text, .. } if text.contains("orders"))
+        );
     }
 
     #[test]
     fn a_remote_cluster_is_queried_over_tcp() {
         let bootstrap = start_fake_broker(0);
-        assert!(matches!(run("topic list", &bootstrap), Reply::Done { text, .. } if text.contains("orders")));
-        let Reply::Failed { reason, .. } = run("config describe broker 7", &bootstrap) else { panic!("done") };
+        assert!(
+            matches!(run("topic list", &bootstrap), Reply::Done { text, .. } if text.contains("orders"))
+        );
+        let Reply::Failed { reason, .. } = run("config describe broker 7", &bootstrap) else {
+            panic!("done")
+        };
         assert_eq!(reason, "there is no broker 7, or it is not running");
-        let Reply::Failed { reason, .. } = run("topic delete orders", &bootstrap) else { panic!("done") };
+        let Reply::Failed { reason, .. } = run("topic delete orders", &bootstrap) else {
+            panic!("done")
+        };
         assert!(reason.contains("does not serve DeleteTopics"), "{reason}");
     }
 }

@@ -15,8 +15,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
-    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-    SupportedProtocolVersion,
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore,
+    SignatureScheme, SupportedProtocolVersion,
 };
 use std::sync::Arc;
 use std::{fmt, io};
@@ -100,15 +100,17 @@ impl TlsClientConfig {
     pub fn new(options: ClientTlsOptions) -> Result<TlsClientConfig, String> {
         let provider = Arc::new(provider_with_ciphers(&options.cipher_suites)?);
         let enabled = protocol_versions(&options.protocols)?;
-        let verifier = BrokerCertVerifier::new(options.trusted_cas, options.verification, &provider)?;
+        let verifier =
+            BrokerCertVerifier::new(options.trusted_cas, options.verification, &provider)?;
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&enabled)
             .map_err(|error| format!("no cipher suite is left: {error}"))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let config = match options.identity {
-            Some(identity) => builder
-                .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.into_certified_key(&provider)?))),
+            Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(
+                identity.into_certified_key(&provider)?,
+            ))),
             None => builder.with_no_client_auth(),
         };
         Ok(TlsClientConfig { config: Arc::new(config), verification: options.verification })
@@ -123,11 +125,16 @@ impl TlsClientConfig {
     ///
     /// # Errors
     /// Of the connection, or what is wrong with the broker's certificate or ours.
-    pub async fn handshake(&self, stream: TcpStream, host: &str) -> io::Result<TlsStream<TcpStream>> {
+    pub async fn handshake(
+        &self,
+        stream: TcpStream,
+        host: &str,
+    ) -> io::Result<TlsStream<TcpStream>> {
         // An IPv6 address may have a zone, and a name a final dot; certificates have neither.
         let name = host.split('%').next().unwrap_or(host).trim_end_matches('.');
-        let name = ServerName::try_from(name.to_owned())
-            .map_err(|_| io::Error::other(format!("{host} is not a name that a certificate can have")))?;
+        let name = ServerName::try_from(name.to_owned()).map_err(|_| {
+            io::Error::other(format!("{host} is not a name that a certificate can have"))
+        })?;
         let connector = TlsConnector::from(Arc::clone(&self.config));
         connector.connect(name, stream).await.map_err(|error| explain_handshake_error(error, host))
     }
@@ -135,7 +142,10 @@ impl TlsClientConfig {
 
 /// The cryptography of every connection of ours. `ring` needs a C compiler and builds in seconds; `aws-lc-rs`, which exchanges keys that withstand
 /// quantum computers as well, takes minutes.
-#[expect(deprecated, reason = "for the lack of such keys, which Kafka's own clients and brokers do not have either")]
+#[expect(
+    deprecated,
+    reason = "for the lack of such keys, which Kafka's own clients and brokers do not have either"
+)]
 pub fn crypto_provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
@@ -145,11 +155,17 @@ fn provider_with_ciphers(names: &[String]) -> Result<CryptoProvider, String> {
     let mut restricted = crypto_provider();
     if !names.is_empty() {
         // `rustls` names those of TLS 1.3 `TLS13_…`, the standard `TLS_…`.
-        let name = |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");
+        let name = |suite: &rustls::SupportedCipherSuite| {
+            format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")
+        };
         restricted.cipher_suites.retain(|suite| names.contains(&name(suite)));
         if restricted.cipher_suites.is_empty() {
-            let known: Vec<String> = rustls::crypto::ring::DEFAULT_CIPHER_SUITES.iter().map(name).collect();
-            return Err(format!("none of these cipher suites is spoken here, but {}", known.join(", ")));
+            let known: Vec<String> =
+                rustls::crypto::ring::DEFAULT_CIPHER_SUITES.iter().map(name).collect();
+            return Err(format!(
+                "none of these cipher suites is spoken here, but {}",
+                known.join(", ")
+            ));
         }
     }
     Ok(restricted)
@@ -157,8 +173,11 @@ fn provider_with_ciphers(names: &[String]) -> Result<CryptoProvider, String> {
 
 fn protocol_versions(names: &[String]) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
     let known = [("TLSv1.3", &rustls::version::TLS13), ("TLSv1.2", &rustls::version::TLS12)];
-    let is_wanted = |name: &str| names.is_empty() || names.iter().any(|wanted| wanted.eq_ignore_ascii_case(name));
-    let enabled: Vec<_> = known.into_iter().filter(|(name, _)| is_wanted(name)).map(|(_, version)| version).collect();
+    let is_wanted = |name: &str| {
+        names.is_empty() || names.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
+    };
+    let enabled: Vec<_> =
+        known.into_iter().filter(|(name, _)| is_wanted(name)).map(|(_, version)| version).collect();
     if enabled.is_empty() {
         return Err(format!("{} is not spoken here: TLSv1.2 and TLSv1.3 are", names.join(", ")));
     }
@@ -182,8 +201,12 @@ impl BrokerCertVerifier {
         verification: CertVerification,
         provider: &Arc<CryptoProvider>,
     ) -> Result<BrokerCertVerifier, String> {
-        let mut verifier =
-            BrokerCertVerifier { chains: None, trusted: Vec::new(), verification, provider: Arc::clone(provider) };
+        let mut verifier = BrokerCertVerifier {
+            chains: None,
+            trusted: Vec::new(),
+            verification,
+            provider: Arc::clone(provider),
+        };
         if verification == CertVerification::Disabled {
             return Ok(verifier);
         }
@@ -193,7 +216,9 @@ impl BrokerCertVerifier {
         if roots.is_empty() {
             return Err("none of the certificates that are to be trusted can be read".to_owned());
         }
-        let chains = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider)).build();
+        let chains =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider))
+                .build();
         verifier.chains = Some(chains.map_err(|error| error.to_string())?);
         Ok(verifier)
     }
@@ -232,12 +257,20 @@ impl ServerCertVerifier for BrokerCertVerifier {
             } else {
                 x509::verify_v1(&certificate, &self.trusted, now)?;
             }
-            Err(CertificateError::NotValidForNameContext { expected: server_name.to_owned(), presented: Vec::new() }
-                .into())
+            Err(CertificateError::NotValidForNameContext {
+                expected: server_name.to_owned(),
+                presented: Vec::new(),
+            }
+            .into())
         } else if !is_trusted_itself {
-            chains.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now).map(drop)
+            chains
+                .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+                .map(drop)
         } else if self.verification == CertVerification::Full {
-            rustls::client::verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)
+            rustls::client::verify_server_name(
+                &ParsedCertificate::try_from(end_entity)?,
+                server_name,
+            )
         } else {
             Ok(())
         };
@@ -300,11 +333,15 @@ const CERTIFICATE_ALERTS: [AlertDescription; 5] = [
 /// A handshake error, with what to do.
 fn explain_handshake_error(error: io::Error, host: &str) -> io::Error {
     if error.kind() == io::ErrorKind::UnexpectedEof {
-        return io::Error::other("it closed the connection while TLS began: it may speak plain text there");
+        return io::Error::other(
+            "it closed the connection while TLS began: it may speak plain text there",
+        );
     }
     let explanation = underlying_tls_error(&error).and_then(|cause| explain_tls_error(cause, host));
     let rejects_client_certificate = is_client_certificate_rejection(&error);
-    explanation.map_or(error, |message| io::Error::other(TlsHandshakeError { message, rejects_client_certificate }))
+    explanation.map_or(error, |message| {
+        io::Error::other(TlsHandshakeError { message, rejects_client_certificate })
+    })
 }
 
 /// A failed handshake, explained for the user.
@@ -394,8 +431,11 @@ mod tests {
 
     /// A file that `tests/stores/generate` has written.
     fn fixture<T: PemObject>(name: &str, extension: &str) -> T {
-        T::from_pem_file(format!("{}/../../tests/stores/x509/{name}.{extension}", env!("CARGO_MANIFEST_DIR")))
-            .expect(name)
+        T::from_pem_file(format!(
+            "{}/../../tests/stores/x509/{name}.{extension}",
+            env!("CARGO_MANIFEST_DIR")
+        ))
+        .expect(name)
     }
 
     /// The result of a handshake with a broker, which has to be the same in both versions of TLS.
@@ -409,10 +449,16 @@ mod tests {
         let mut results = Vec::new();
         for version in rustls::ALL_VERSIONS {
             let provider = Arc::new(crypto_provider());
-            let signing = provider.key_provider.load_private_key(fixture(key, "key")).expect("a key");
-            let own = SingleCertAndKey::from(CertifiedKey::new(vec![fixture(certificate, "pem")], signing));
-            let config = ServerConfig::builder_with_provider(provider).with_protocol_versions(&[version]);
-            let config = config.expect("a version").with_no_client_auth().with_cert_resolver(Arc::new(own));
+            let signing =
+                provider.key_provider.load_private_key(fixture(key, "key")).expect("a key");
+            let own = SingleCertAndKey::from(CertifiedKey::new(
+                vec![fixture(certificate, "pem")],
+                signing,
+            ));
+            let config =
+                ServerConfig::builder_with_provider(provider).with_protocol_versions(&[version]);
+            let config =
+                config.expect("a version").with_no_client_auth().with_cert_resolver(Arc::new(own));
             let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
             let address = listener.local_addr().expect("an address");
             let server = tokio::spawn(async move {
@@ -425,7 +471,8 @@ mod tests {
                 verification,
                 ..ClientTlsOptions::default()
             })?;
-            let result = tls.handshake(TcpStream::connect(address).await.expect("connected"), host).await;
+            let result =
+                tls.handshake(TcpStream::connect(address).await.expect("connected"), host).await;
             server.await.expect("it has ended");
             results.push(result.map(drop).map_err(|error| error.to_string()));
         }
@@ -464,7 +511,9 @@ mod tests {
             ("v3-other-name", "ca", HOST),
             ("v3-constrained", "constrained", HOST),
         ] {
-            let refused = handshake(certificate, "leaf", trusted, host, CertVerification::Full).await.expect_err(host);
+            let refused = handshake(certificate, "leaf", trusted, host, CertVerification::Full)
+                .await
+                .expect_err(host);
             assert!(refused.contains(&format!("is not for {host}")), "{certificate}: {refused}");
             assert_eq!(
                 handshake(certificate, "leaf", trusted, host, CertVerification::SkipHostname).await,
@@ -490,9 +539,10 @@ mod tests {
             ("v3-p521", "leaf", "p521", "such as P-521 or SHA-1"),
             ("same-name", "leaf", "ca", "basicConstraints=CA:FALSE"),
         ] {
-            let refused = handshake(certificate, key, trusted, HOST, CertVerification::SkipHostname)
-                .await
-                .expect_err(certificate);
+            let refused =
+                handshake(certificate, key, trusted, HOST, CertVerification::SkipHostname)
+                    .await
+                    .expect_err(certificate);
             assert!(refused.contains(reason), "{certificate}: {refused}");
             assert_eq!(
                 handshake(certificate, key, trusted, HOST, CertVerification::Disabled).await,
@@ -504,10 +554,14 @@ mod tests {
 
     #[test]
     fn a_client_key_has_to_be_supported_and_that_of_its_certificate() {
-        for (certificate, key, reason) in
-            [("p521", "p521", "such as P-521 or DSA: use a key of RSA"), ("v1", "ca", "is not that of its certificate")]
-        {
-            let identity = Some(TlsIdentity { chain: vec![fixture(certificate, "pem")], key: fixture(key, "key") });
+        for (certificate, key, reason) in [
+            ("p521", "p521", "such as P-521 or DSA: use a key of RSA"),
+            ("v1", "ca", "is not that of its certificate"),
+        ] {
+            let identity = Some(TlsIdentity {
+                chain: vec![fixture(certificate, "pem")],
+                key: fixture(key, "key"),
+            });
             let refused = TlsClientConfig::new(ClientTlsOptions {
                 identity,
                 verification: CertVerification::Disabled,

@@ -66,8 +66,8 @@ impl UnsecuredJwt {
         let mut claims = Value::Object(self.claims.clone());
         claims["iat"] = now_s.into();
         claims["exp"] = (now_s + u64::from(self.lifetime_s)).into();
-        let [header, claims] =
-            [r#"{"alg":"none"}"#, &claims.to_string()].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part));
+        let [header, claims] = [r#"{"alg":"none"}"#, &claims.to_string()]
+            .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part));
         Secret::from(format!("{header}.{claims}."))
     }
 }
@@ -134,7 +134,8 @@ impl OAuthTokenProvider {
                 let text = read_utf8_file(path, FileSizeLimit::SETTINGS)
                     .map_err(|error| format!("{}: {error}", path.display()))?;
                 // The program that renews the file knows when.
-                let token = token_parser::parse_token(&text).ok_or(format!("{} holds no token", path.display()))?;
+                let token = token_parser::parse_token(&text)
+                    .ok_or(format!("{} holds no token", path.display()))?;
                 return Ok(self.to_broker_token(token)?.token);
             }
             OAuthTokenSource::Unsecured(token) => return Ok(token.issue()),
@@ -142,15 +143,19 @@ impl OAuthTokenProvider {
             OAuthTokenSource::TokenEndpoint(endpoint) => {
                 let endpoint = Arc::clone(endpoint);
                 let result = tokio::task::spawn_blocking(move || request_token(&endpoint)).await;
-                result.map_err(|_| "the request to the token endpoint was interrupted".to_owned())??
+                result
+                    .map_err(|_| "the request to the token endpoint was interrupted".to_owned())??
             }
         };
         let token = token_parser::parse_token(&output).ok_or_else(|| match &self.source {
-            OAuthTokenSource::TokenEndpoint(_) => "the token endpoint's answer holds no token".to_owned(),
+            OAuthTokenSource::TokenEndpoint(_) => {
+                "the token endpoint's answer holds no token".to_owned()
+            }
             _ => "the command for the token printed none".to_owned(),
         })?;
         let FetchedOAuthToken { token: text, lifetime, .. } = self.to_broker_token(token)?;
-        let refresh_at = Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
+        let refresh_at =
+            Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
         *cached = Some(CachedOAuthToken { text: text.clone(), refresh_at });
         Ok(text)
     }
@@ -171,21 +176,38 @@ impl OAuthTokenProvider {
 
 async fn run_token_command(command: &str) -> Result<String, String> {
     let mut shell = tokio::process::Command::new("sh");
-    shell.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+    shell
+        .args(["-c", command])
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .kill_on_drop(true);
     let output = match tokio::time::timeout(COMMAND_TIMEOUT, shell.output()).await {
-        Ok(output) => output.map_err(|error| format!("the command for the token did not start: {error}"))?,
-        Err(_) => return Err(format!("the command for the token took more than {} s", COMMAND_TIMEOUT.as_secs())),
+        Ok(output) => {
+            output.map_err(|error| format!("the command for the token did not start: {error}"))?
+        }
+        Err(_) => {
+            return Err(format!(
+                "the command for the token took more than {} s",
+                COMMAND_TIMEOUT.as_secs()
+            ));
+        }
     };
     if !output.status.success() {
-        return Err(format!("the command for the token failed ({}): run it by hand to see why", output.status));
+        return Err(format!(
+            "the command for the token failed ({}): run it by hand to see why",
+            output.status
+        ));
     }
-    String::from_utf8(output.stdout).map_err(|_| "the command for the token printed no text".to_owned())
+    String::from_utf8(output.stdout)
+        .map_err(|_| "the command for the token printed no text".to_owned())
 }
 
 /// Requests a token, as Kafka's clients do (KIP-768): the client's id and secret in the header, the rest as a form.
 fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
     let agent = http::build_agent(&endpoint.url, endpoint.trusted.as_deref(), ENDPOINT_TIMEOUT)?;
-    let shown = |text: &str| if endpoint.is_url_encoded { form_encode(text) } else { text.to_owned() };
+    let shown =
+        |text: &str| if endpoint.is_url_encoded { form_encode(text) } else { text.to_owned() };
     let account = [shown(&endpoint.client_id), shown(endpoint.client_secret.reveal())].join(":");
     let account = BASE64_STANDARD.encode(account);
     let mut form = vec![("grant_type", "client_credentials")];
@@ -196,14 +218,24 @@ fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
         .header("Accept", "application/json")
         .send_form(form);
     let mut response = response.map_err(|error| format!("the token endpoint: {error}"))?;
-    let text = response.body_mut().read_to_string().map_err(|error| format!("the token endpoint: {error}"))?;
+    let text = response
+        .body_mut()
+        .read_to_string()
+        .map_err(|error| format!("the token endpoint: {error}"))?;
     if response.status().is_success() {
         return Ok(text);
     }
     // The error code (RFC 6749, 5.2); any other part of the response may repeat a secret.
     let output: Option<Value> = serde_json::from_str(&text).ok();
-    let output = output.as_ref().and_then(|output| output["error"].as_str()).map(|error| format!(": {error}"));
-    Err(format!("the token endpoint refuses ({}){}", response.status().as_u16(), output.unwrap_or_default()))
+    let output = output
+        .as_ref()
+        .and_then(|output| output["error"].as_str())
+        .map(|error| format!(": {error}"));
+    Err(format!(
+        "the token endpoint refuses ({}){}",
+        response.status().as_u16(),
+        output.unwrap_or_default()
+    ))
 }
 
 /// Text in the encoding of forms (`application/x-www-form-urlencoded`).
@@ -211,7 +243,9 @@ fn form_encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'*' | b'_' => encoded.push(char::from(byte)),
+            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'*' | b'_' => {
+                encoded.push(char::from(byte))
+            }
             b' ' => encoded.push('+'),
             byte => encoded.push_str(&format!("%{byte:02X}")),
         }

@@ -43,7 +43,9 @@ pub(super) fn parse_token(output: &str) -> Option<FetchedOAuthToken> {
 fn parse_json_token(document: &Value) -> Option<(String, Option<Duration>, Option<String>)> {
     // `gcloud config config-helper --format=json` prints the token among other things.
     let credential = document.get("credential").unwrap_or(document);
-    let token = ["access_token", "accessToken", "token"].into_iter().find_map(|name| credential[name].as_str())?;
+    let token = ["access_token", "accessToken", "token"]
+        .into_iter()
+        .find_map(|name| credential[name].as_str())?;
     let seconds = &credential["expires_in"];
     // Google's own server for it (`kafka_gcp_credentials_server.py`) has fractions.
     let seconds = seconds.as_f64().or_else(|| seconds.as_str()?.parse().ok());
@@ -78,8 +80,11 @@ fn jwt_lifetime(token: &str) -> Option<Duration> {
 }
 
 fn is_jwt(token: &str) -> bool {
-    let header = token.split_once('.').and_then(|(header, _)| BASE64_URL_SAFE_NO_PAD.decode(header).ok());
-    header.is_some_and(|header| serde_json::from_slice::<Value>(&header).is_ok_and(|header| header.is_object()))
+    let header =
+        token.split_once('.').and_then(|(header, _)| BASE64_URL_SAFE_NO_PAD.decode(header).ok());
+    header.is_some_and(|header| {
+        serde_json::from_slice::<Value>(&header).is_ok_and(|header| header.is_object())
+    })
 }
 
 impl FetchedOAuthToken {
@@ -88,7 +93,10 @@ impl FetchedOAuthToken {
     ///
     /// # Errors
     /// If no account is known.
-    pub(super) fn into_google_jwt(self, account: Option<&str>) -> Result<FetchedOAuthToken, String> {
+    pub(super) fn into_google_jwt(
+        self,
+        account: Option<&str>,
+    ) -> Result<FetchedOAuthToken, String> {
         if is_jwt(self.token.reveal()) {
             return Ok(self);
         }
@@ -111,7 +119,11 @@ mod tests {
     use super::*;
 
     fn jwt(claims: &str) -> String {
-        format!("{}.{}.c2ln", BASE64_URL_SAFE_NO_PAD.encode("{}"), BASE64_URL_SAFE_NO_PAD.encode(claims))
+        format!(
+            "{}.{}.c2ln",
+            BASE64_URL_SAFE_NO_PAD.encode("{}"),
+            BASE64_URL_SAFE_NO_PAD.encode(claims)
+        )
     }
 
     fn is_approximately(lifetime: Option<Duration>, seconds: u64) -> bool {
@@ -123,14 +135,25 @@ mod tests {
 
     #[test]
     fn a_token_is_found_in_the_output_of_tools_and_endpoints() {
-        let text = |output: &str| parse_token(output).map(|output| (output.token.reveal().to_owned(), output.lifetime));
+        let text = |output: &str| {
+            parse_token(output).map(|output| (output.token.reveal().to_owned(), output.lifetime))
+        };
         assert_eq!(text(" abc\r\n"), Some(("abc".to_owned(), None)));
         for hour in ["3600", "\"3600\"", "3600.0"] {
             let output = format!(r#"{{"access_token":"abc","expires_in":{hour}}}"#);
-            assert_eq!(text(&output), Some(("abc".to_owned(), Some(Duration::from_secs(3_600)))), "{hour}");
+            assert_eq!(
+                text(&output),
+                Some(("abc".to_owned(), Some(Duration::from_secs(3_600)))),
+                "{hour}"
+            );
         }
-        assert_eq!(text(r#"{"accessToken":"abc","expiresOn":"2026-12-20"}"#), Some(("abc".to_owned(), None)));
-        for none in ["", "{}", r#"{"error":"no"}"#, "Please log in first", "('', 1)", "('abc', soon)"] {
+        assert_eq!(
+            text(r#"{"accessToken":"abc","expiresOn":"2026-12-20"}"#),
+            Some(("abc".to_owned(), None))
+        );
+        for none in
+            ["", "{}", r#"{"error":"no"}"#, "Please log in first", "('', 1)", "('abc', soon)"]
+        {
             assert_eq!(text(none), None, "{none}");
         }
     }
@@ -138,26 +161,42 @@ mod tests {
     #[test]
     fn the_tools_of_aws_and_google_print_more_than_a_token() {
         let ends = unix_now() + Duration::from_secs(900);
-        let aws = parse_token(&format!("('aHR0cHM6Ly9rYWZrYQ', {})\n", ends.as_millis())).expect("a token");
+        let aws = parse_token(&format!("('aHR0cHM6Ly9rYWZrYQ', {})\n", ends.as_millis()))
+            .expect("a token");
         assert!(
             aws.token.reveal() == "aHR0cHM6Ly9rYWZrYQ" && is_approximately(aws.lifetime, 900),
             "{:?}",
             aws.lifetime
         );
-        let ends = Timestamp::from_second(i64::try_from(ends.as_secs()).expect("small")).expect("a moment");
+        let ends = Timestamp::from_second(i64::try_from(ends.as_secs()).expect("small"))
+            .expect("a moment");
         let google = json!({
             "configuration": { "active_configuration": "default", "properties": { "core": { "account": "me@example.org" } } },
             "credential": { "access_token": "ya29.a0", "id_token": "e30", "token_expiry": ends.to_string() },
         });
         let google = parse_token(&google.to_string()).expect("a token");
-        assert!(google.token.reveal() == "ya29.a0" && is_approximately(google.lifetime, 900), "{:?}", google.lifetime);
+        assert!(
+            google.token.reveal() == "ya29.a0" && is_approximately(google.lifetime, 900),
+            "{:?}",
+            google.lifetime
+        );
         let wrapped = google.into_google_jwt(None).expect("an account is given");
-        let parts: Vec<Vec<u8>> =
-            wrapped.token.reveal().split('.').map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).expect("text")).collect();
+        let parts: Vec<Vec<u8>> = wrapped
+            .token
+            .reveal()
+            .split('.')
+            .map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).expect("text"))
+            .collect();
         let claims: Value = serde_json::from_slice(&parts[1]).expect("JSON");
-        assert_eq!((claims["sub"].as_str(), &parts[2][..]), (Some("me@example.org"), &b"ya29.a0"[..]));
+        assert_eq!(
+            (claims["sub"].as_str(), &parts[2][..]),
+            (Some("me@example.org"), &b"ya29.a0"[..])
+        );
         assert!(String::from_utf8_lossy(&parts[0]).contains("GOOG_OAUTH2_TOKEN"));
-        assert_eq!(wrapped.clone().into_google_jwt(None).expect("it is one").token.reveal(), wrapped.token.reveal());
+        assert_eq!(
+            wrapped.clone().into_google_jwt(None).expect("it is one").token.reveal(),
+            wrapped.token.reveal()
+        );
     }
 
     #[test]
@@ -165,14 +204,18 @@ mod tests {
         let plain = || parse_token("ya29.a0.b1").expect("a token");
         assert!(plain().into_google_jwt(None).expect_err("whose is it?").contains("sasl.username"));
         assert!(is_approximately(
-            parse_token(plain().into_google_jwt(Some("me")).expect("told").token.reveal()).and_then(|it| it.lifetime),
+            parse_token(plain().into_google_jwt(Some("me")).expect("told").token.reveal())
+                .and_then(|it| it.lifetime),
             3_600
         ));
     }
 
     #[test]
     fn a_jwt_contains_its_lifetime() {
-        assert!(is_approximately(jwt_lifetime(&jwt(&format!(r#"{{"exp":{}}}"#, unix_now().as_secs() + 1_000))), 1_000));
+        assert!(is_approximately(
+            jwt_lifetime(&jwt(&format!(r#"{{"exp":{}}}"#, unix_now().as_secs() + 1_000))),
+            1_000
+        ));
         assert_eq!(jwt_lifetime(&jwt(r#"{"exp":1}"#)), Some(Duration::ZERO));
         assert_eq!(jwt_lifetime("abc"), None);
     }

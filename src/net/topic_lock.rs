@@ -4,7 +4,9 @@
 
 use crate::config::ConnectionConfig;
 use crate::tcp_transport::TcpTransport;
-use kafkarium_admin::groups::topic_lock::{MemberIdAndGeneration, TopicLockGroupMember, TopicLockStatus};
+use kafkarium_admin::groups::topic_lock::{
+    MemberIdAndGeneration, TopicLockGroupMember, TopicLockStatus,
+};
 use kafkarium_client::metadata::TopicPartition;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -40,7 +42,8 @@ impl TopicLockCondvar {
 
     /// Waits; true if the lock is being released.
     fn wait_for_release(&self, pause: Duration) -> bool {
-        let waited = self.changed.wait_timeout_while(self.lock_state(), pause, |state| !state.is_leaving);
+        let waited =
+            self.changed.wait_timeout_while(self.lock_state(), pause, |state| !state.is_leaving);
         waited.unwrap_or_else(PoisonError::into_inner).0.is_leaving
     }
 }
@@ -72,14 +75,16 @@ impl GroupBackedTopicLock {
         partitions: &[TopicPartition],
     ) -> Result<GroupBackedTopicLock, TopicLockAcquireError> {
         let state = TopicLockHeartbeatState { status: TopicLockStatus::Pending, is_leaving: false };
-        let shared = Arc::new(TopicLockCondvar { state: Mutex::new(state), changed: Condvar::new() });
+        let shared =
+            Arc::new(TopicLockCondvar { state: Mutex::new(state), changed: Condvar::new() });
         let member = TopicLockGroupMember::new(group, partitions);
         let thread_shared = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("claim".to_owned());
         let thread = thread.spawn(move || join_and_heartbeat(member, &config, &thread_shared));
         let thread = thread.map_err(|error| TopicLockAcquireError::Other(error.to_string()))?;
         let lock = GroupBackedTopicLock { shared, thread: Some(thread) };
-        let is_open = |state: &mut TopicLockHeartbeatState| state.status == TopicLockStatus::Pending;
+        let is_open =
+            |state: &mut TopicLockHeartbeatState| state.status == TopicLockStatus::Pending;
         let waited = lock.shared.changed.wait_while(lock.shared.lock_state(), is_open);
         let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
         match status {
@@ -97,8 +102,12 @@ impl GroupBackedTopicLock {
     /// The identity for commits. After the lock is lost, the coordinator refuses it.
     pub fn member_generation(&self) -> MemberIdAndGeneration {
         match &self.shared.lock_state().status {
-            TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => membership.clone(),
-            TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberIdAndGeneration::default(),
+            TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => {
+                membership.clone()
+            }
+            TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => {
+                MemberIdAndGeneration::default()
+            }
         }
     }
 }
@@ -113,22 +122,34 @@ impl Drop for GroupBackedTopicLock {
 }
 
 /// Joins, and sends heartbeats until it has to leave or is removed.
-fn join_and_heartbeat(mut member: TopicLockGroupMember, access: &ConnectionConfig, shared: &TopicLockCondvar) {
+fn join_and_heartbeat(
+    mut member: TopicLockGroupMember,
+    access: &ConnectionConfig,
+    shared: &TopicLockCondvar,
+) {
     let began = Instant::now();
     loop {
         let mut transport = match TcpTransport::from_config(access.clone()) {
             Ok(transport) => transport,
-            Err(error) => return shared.set_status(TopicLockStatus::Ended(member.membership, error.to_string())),
+            Err(error) => {
+                return shared
+                    .set_status(TopicLockStatus::Ended(member.membership, error.to_string()));
+            }
         };
         let on_held = |membership| shared.set_status(TopicLockStatus::Held(membership));
-        match member.run_membership(&mut transport, on_held, |pause| shared.wait_for_release(pause)) {
+        match member.run_membership(&mut transport, on_held, |pause| shared.wait_for_release(pause))
+        {
             Ok(end) => return shared.set_status(end),
             // A member with a claim keeps trying: the coordinator may have moved.
             Err(_) if member.is_held => {}
             Err(failure)
-                if (failure.is_retriable || failure.no_response.is_some()) && began.elapsed() < ACQUIRE_TIMEOUT => {}
+                if (failure.is_retriable || failure.no_response.is_some())
+                    && began.elapsed() < ACQUIRE_TIMEOUT => {}
             Err(failure) => {
-                return shared.set_status(TopicLockStatus::Ended(member.membership, failure.into_message(&transport)));
+                return shared.set_status(TopicLockStatus::Ended(
+                    member.membership,
+                    failure.into_message(&transport),
+                ));
             }
         }
         if shared.wait_for_release(RETRY_BACKOFF) {

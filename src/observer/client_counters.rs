@@ -156,15 +156,19 @@ impl ClientTrafficCounters {
         image: &MetadataImage,
         now: Instant,
     ) {
-        let counters =
-            self.connections.entry(connection).or_insert_with(|| ConnectionTrafficCounters::new(header, now));
+        let counters = self
+            .connections
+            .entry(connection)
+            .or_insert_with(|| ConnectionTrafficCounters::new(header, now));
 
         let has_changed = match request {
             Request::Produce(produce) => counters.on_produce(token, produce, image),
             Request::Fetch(fetch) => {
                 let topics = fetch.topics.iter();
                 counters.on_fetch(
-                    topics.filter_map(|topic| resolve_topic_id(image, &topic.topic, TopicId(topic.topic_id))),
+                    topics.filter_map(|topic| {
+                        resolve_topic_id(image, &topic.topic, TopicId(topic.topic_id))
+                    }),
                     now,
                 )
             }
@@ -213,7 +217,9 @@ impl ClientTrafficCounters {
         image: &MetadataImage,
     ) -> Vec<ResponseError> {
         let found = self.connections.get(&connection).zip(response);
-        found.map_or_else(Vec::new, |(counters, response)| response_errors(&counters.identity, broker, response, image))
+        found.map_or_else(Vec::new, |(counters, response)| {
+            response_errors(&counters.identity, broker, response, image)
+        })
     }
 
     /// Handles the end of a connection.
@@ -241,7 +247,9 @@ impl ClientTrafficCounters {
     }
 
     fn mark_changed(&mut self, connection: ConnectionId) {
-        if let Some(counters) = self.connections.get_mut(&connection).filter(|counters| !counters.is_changed) {
+        if let Some(counters) =
+            self.connections.get_mut(&connection).filter(|counters| !counters.is_changed)
+        {
             counters.is_changed = true;
             self.changed.push(connection);
         }
@@ -251,7 +259,11 @@ impl ClientTrafficCounters {
 impl ConnectionTrafficCounters {
     fn new(header: &RequestHeader, now: Instant) -> ConnectionTrafficCounters {
         let client_id = Arc::from(header.client_id.as_deref().unwrap_or_default());
-        let identity = ConnectionIdentity { client_id, host: header.client_host, ..ConnectionIdentity::default() };
+        let identity = ConnectionIdentity {
+            client_id,
+            host: header.client_host,
+            ..ConnectionIdentity::default()
+        };
         ConnectionTrafficCounters {
             identity: Arc::new(identity),
             reported_at: now,
@@ -348,7 +360,9 @@ impl ConnectionTrafficCounters {
         if push.metrics.len() > METRICS_BYTES_MAX {
             return false;
         }
-        let Some(codec) = Compression::from_number(push.compression_type.into()) else { return false };
+        let Some(codec) = Compression::from_number(push.compression_type.into()) else {
+            return false;
+        };
         let Ok(metrics) = ClientMetrics::decode(codec, &push.metrics) else { return false };
 
         self.measured = Some(metrics.with_previous_means(self.measured));
@@ -365,12 +379,20 @@ impl ConnectionTrafficCounters {
     }
 
     /// Remembers the batches of a request until its response shows which were written. Returns whether the identity has changed.
-    fn on_produce(&mut self, token: RequestToken, produce: &ProduceRequest, image: &MetadataImage) -> bool {
+    fn on_produce(
+        &mut self,
+        token: RequestToken,
+        produce: &ProduceRequest,
+        image: &MetadataImage,
+    ) -> bool {
         for topic in &produce.topic_data {
-            let id = resolve_topic_id(image, &topic.name, TopicId(topic.topic_id)).unwrap_or(TopicId::NONE);
+            let id = resolve_topic_id(image, &topic.name, TopicId(topic.topic_id))
+                .unwrap_or(TopicId::NONE);
             self.pending.extend(topic.partition_data.iter().map(|partition| {
                 let records = partition.records.as_ref();
-                let header = records.and_then(|records| records.first_chunk::<HEADER_SIZE>()).map(BatchHeader::parse);
+                let header = records
+                    .and_then(|records| records.first_chunk::<HEADER_SIZE>())
+                    .map(BatchHeader::parse);
                 ObservedUnackedBatch {
                     token,
                     topic: id,
@@ -385,19 +407,29 @@ impl ConnectionTrafficCounters {
     }
 
     /// Counts the batches of a request that were written. Without a response all count.
-    fn on_produce_response(&mut self, token: RequestToken, response: Option<&ProduceResponse>, now: Instant) -> bool {
+    fn on_produce_response(
+        &mut self,
+        token: RequestToken,
+        response: Option<&ProduceResponse>,
+        now: Instant,
+    ) -> bool {
         // Tokens rise with the requests, so the batches of one request are adjacent.
         let from = self.pending.partition_point(|batch| batch.token < token);
         let to = self.pending.partition_point(|batch| batch.token <= token);
 
         // A response lists the partitions in the order of its request.
-        let response =
-            response.into_iter().flat_map(|response| &response.responses).flat_map(|topic| &topic.partition_responses);
+        let response = response
+            .into_iter()
+            .flat_map(|response| &response.responses)
+            .flat_map(|topic| &topic.partition_responses);
         let mut codes = response.map(|partition| partition.error_code);
         let mut has_written = false;
         for batch in self.pending.drain(from..to) {
-            if codes.next().is_none_or(|code| code == ErrorCode::None.code()) && !batch.topic.is_none() {
-                let flow = self.flows.entry((batch.topic, TopicTrafficDirection::Writes)).or_default();
+            if codes.next().is_none_or(|code| code == ErrorCode::None.code())
+                && !batch.topic.is_none()
+            {
+                let flow =
+                    self.flows.entry((batch.topic, TopicTrafficDirection::Writes)).or_default();
                 flow.add(batch.records, batch.bytes, now, batch.timestamp_ms);
                 has_written = true;
             }
@@ -406,14 +438,22 @@ impl ConnectionTrafficCounters {
     }
 
     /// Counts the records that a consumer has received. Returns whether there is something to report.
-    fn on_fetch_response(&mut self, response: &ClientFetchResponse, image: &MetadataImage, now: Instant) -> bool {
+    fn on_fetch_response(
+        &mut self,
+        response: &ClientFetchResponse,
+        image: &MetadataImage,
+        now: Instant,
+    ) -> bool {
         let mut has_read = false;
         let mut has_new_read_replica = false;
         for topic in &response.topics {
             has_new_read_replica |= self.update_read_replicas(topic, image);
 
-            let mut batches = topic.partitions.iter().flat_map(|partition| &partition.records).peekable();
-            let Some(timestamp_ms) = batches.peek().map(|batch| batch.header.base_timestamp) else { continue };
+            let mut batches =
+                topic.partitions.iter().flat_map(|partition| &partition.records).peekable();
+            let Some(timestamp_ms) = batches.peek().map(|batch| batch.header.base_timestamp) else {
+                continue;
+            };
             let Some(id) = resolve_topic_id(image, &topic.name, topic.id) else { continue };
             let flow = self.flows.entry((id, TopicTrafficDirection::Reads)).or_default();
             // Clients do not return transaction markers to the application.
@@ -440,12 +480,23 @@ impl ConnectionTrafficCounters {
                     .iter()
                     .map(|delivered| delivered.last_offset + 1 - delivered.first_offset)
                     .sum();
-                let Some(records) = partition.records.as_ref().filter(|_| acquired > 0) else { continue };
+                let Some(records) = partition.records.as_ref().filter(|_| acquired > 0) else {
+                    continue;
+                };
 
-                let timestamp_ms =
-                    records.first_chunk::<HEADER_SIZE>().map_or(0, |head| BatchHeader::parse(head).base_timestamp);
-                let flow = self.flows.entry((TopicId(topic.topic_id), TopicTrafficDirection::Reads)).or_default();
-                flow.add(i32::try_from(acquired).unwrap_or(i32::MAX), records.len(), now, timestamp_ms);
+                let timestamp_ms = records
+                    .first_chunk::<HEADER_SIZE>()
+                    .map_or(0, |head| BatchHeader::parse(head).base_timestamp);
+                let flow = self
+                    .flows
+                    .entry((TopicId(topic.topic_id), TopicTrafficDirection::Reads))
+                    .or_default();
+                flow.add(
+                    i32::try_from(acquired).unwrap_or(i32::MAX),
+                    records.len(),
+                    now,
+                    timestamp_ms,
+                );
                 has_read = true;
             }
         }
@@ -497,7 +548,9 @@ mod tests {
     use bytes::Bytes;
     use kafka_protocol::messages::fetch_request::FetchTopic;
     use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-    use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+    use kafka_protocol::messages::produce_response::{
+        PartitionProduceResponse, TopicProduceResponse,
+    };
     use kafka_protocol::messages::{FetchRequest, HeartbeatRequest, TopicName};
     use kafka_protocol::protocol::StrBytes;
     use kafkarium_engine::controller::image::TopicImage;
@@ -512,13 +565,20 @@ mod tests {
     fn image() -> MetadataImage {
         let mut image = MetadataImage::default();
         image.topic_ids.insert("orders".to_owned(), ORDERS);
-        let topic = TopicImage { name: "orders".to_owned(), id: ORDERS, partitions: BTreeMap::new() };
+        let topic =
+            TopicImage { name: "orders".to_owned(), id: ORDERS, partitions: BTreeMap::new() };
         image.topics.insert(ORDERS, Arc::new(topic));
         image
     }
 
     fn header(api: ApiKey) -> RequestHeader {
-        RequestHeader { api, version: 9, correlation_id: 1, client_id: Some("shop".to_owned()), client_host: None }
+        RequestHeader {
+            api,
+            version: 9,
+            correlation_id: 1,
+            client_id: Some("shop".to_owned()),
+            client_host: None,
+        }
     }
 
     fn name() -> TopicName {
@@ -534,7 +594,9 @@ mod tests {
     /// A request that writes this many records to each partition.
     fn produce(records: &[i32]) -> Request {
         let partition = |(index, records): (i32, &i32)| {
-            PartitionProduceData::default().with_index(index).with_records(Some(batch(*records).to_bytes()))
+            PartitionProduceData::default()
+                .with_index(index)
+                .with_records(Some(batch(*records).to_bytes()))
         };
         let partitions = (0..).zip(records).map(partition).collect();
         let topic = TopicProduceData::default().with_name(name()).with_partition_data(partitions);
@@ -542,8 +604,12 @@ mod tests {
     }
 
     fn produced(codes: &[i16]) -> Response {
-        let partitions = codes.iter().map(|code| PartitionProduceResponse::default().with_error_code(*code)).collect();
-        let topic = TopicProduceResponse::default().with_name(name()).with_partition_responses(partitions);
+        let partitions = codes
+            .iter()
+            .map(|code| PartitionProduceResponse::default().with_error_code(*code))
+            .collect();
+        let topic =
+            TopicProduceResponse::default().with_name(name()).with_partition_responses(partitions);
         Response::Produce(ProduceResponse::default().with_responses(vec![topic]))
     }
 
@@ -565,11 +631,24 @@ mod tests {
             );
         }
         assert!(client_counters.take_reports(at(2)).is_empty(), "nothing is written yet");
-        client_counters.on_response((CONNECTION, RequestToken(2)), Some(&produced(&[0, 0])), &image, at(3));
-        client_counters.on_response((CONNECTION, RequestToken(1)), Some(&produced(&[0, 6])), &image, at(4));
+        client_counters.on_response(
+            (CONNECTION, RequestToken(2)),
+            Some(&produced(&[0, 0])),
+            &image,
+            at(3),
+        );
+        client_counters.on_response(
+            (CONNECTION, RequestToken(1)),
+            Some(&produced(&[0, 6])),
+            &image,
+            at(4),
+        );
         let report = client_counters.take_reports(at(5));
         let flow = report[0].flows[&(ORDERS, TopicTrafficDirection::Writes)];
-        assert_eq!((report.len(), flow.records, flow.at, flow.timestamp_ms), (1, 17, Some(at(4)), 5_000));
+        assert_eq!(
+            (report.len(), flow.records, flow.at, flow.timestamp_ms),
+            (1, 17, Some(at(4)), 5_000)
+        );
         assert_eq!(flow.bytes, 3 * batch(1).size() as u64);
         assert_eq!(&*report[0].identity.client_id, "shop");
         assert!(client_counters.take_reports(at(6)).is_empty(), "nothing is reported twice");
@@ -582,7 +661,8 @@ mod tests {
         );
         client_counters.on_response((CONNECTION, RequestToken(3)), None, &image, at(7));
         assert_eq!(
-            client_counters.take_reports(at(8))[0].flows[&(ORDERS, TopicTrafficDirection::Writes)].records,
+            client_counters.take_reports(at(8))[0].flows[&(ORDERS, TopicTrafficDirection::Writes)]
+                .records,
             5,
             "acks=0"
         );
@@ -592,9 +672,17 @@ mod tests {
     fn readers_are_known_before_there_is_anything_to_read() {
         let mut client_counters = ClientTrafficCounters::default();
         let image = image();
-        let fetch = Request::Fetch(FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]));
+        let fetch = Request::Fetch(
+            FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]),
+        );
         let send_fetch = |client_counters: &mut ClientTrafficCounters, ms| {
-            client_counters.on_request((CONNECTION, RequestToken(ms)), &header(ApiKey::Fetch), &fetch, &image, at(ms))
+            client_counters.on_request(
+                (CONNECTION, RequestToken(ms)),
+                &header(ApiKey::Fetch),
+                &fetch,
+                &image,
+                at(ms),
+            )
         };
         send_fetch(&mut client_counters, 1);
         assert_eq!(
@@ -604,17 +692,36 @@ mod tests {
         send_fetch(&mut client_counters, 3);
         assert!(client_counters.take_reports(at(4)).is_empty(), "that is known");
         send_fetch(&mut client_counters, 2 + IDLE_REPORT_MS);
-        assert_eq!(client_counters.take_reports(at(3 + IDLE_REPORT_MS)).len(), 1, "it is still there");
+        assert_eq!(
+            client_counters.take_reports(at(3 + IDLE_REPORT_MS)).len(),
+            1,
+            "it is still there"
+        );
         let partition = FetchReplyPartition {
             records: vec![batch(4), batch(6)],
             ..FetchReplyPartition::from_error(0, ErrorCode::None)
         };
-        let topic = FetchReplyTopic { name: "orders".to_owned(), id: TopicId::NONE, partitions: vec![partition] };
-        let reply = ClientFetchResponse { topics: vec![topic], ..ClientFetchResponse::from_error(ErrorCode::None) };
-        client_counters.on_response((CONNECTION, RequestToken(5)), Some(&Response::Fetch(reply)), &image, at(20_000));
+        let topic = FetchReplyTopic {
+            name: "orders".to_owned(),
+            id: TopicId::NONE,
+            partitions: vec![partition],
+        };
+        let reply = ClientFetchResponse {
+            topics: vec![topic],
+            ..ClientFetchResponse::from_error(ErrorCode::None)
+        };
+        client_counters.on_response(
+            (CONNECTION, RequestToken(5)),
+            Some(&Response::Fetch(reply)),
+            &image,
+            at(20_000),
+        );
         send_fetch(&mut client_counters, 26_000);
         let report = client_counters.take_reports(at(26_000));
-        assert_eq!((report[0].flows[&(ORDERS, TopicTrafficDirection::Reads)].records, report[0].pause_ms), (10, 6_000));
+        assert_eq!(
+            (report[0].flows[&(ORDERS, TopicTrafficDirection::Reads)].records, report[0].pause_ms),
+            (10, 6_000)
+        );
     }
 
     #[test]
@@ -638,18 +745,42 @@ mod tests {
         let partitions = [(0, state)].into_iter().collect();
         let topic = TopicImage { name: "orders".to_owned(), id: ORDERS, partitions };
         image.topics.insert(ORDERS, Arc::new(topic));
-        let fetch = Request::Fetch(FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]));
-        client_counters.on_request((CONNECTION, RequestToken(1)), &header(ApiKey::Fetch), &fetch, &image, at(1));
+        let fetch = Request::Fetch(
+            FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]),
+        );
+        client_counters.on_request(
+            (CONNECTION, RequestToken(1)),
+            &header(ApiKey::Fetch),
+            &fetch,
+            &image,
+            at(1),
+        );
         let mut respond = |preferred_read_replica: Option<BrokerId>, records: Vec<Batch>| {
             let blank = FetchReplyPartition::from_error(0, ErrorCode::None);
             let partitions = vec![FetchReplyPartition { preferred_read_replica, records, ..blank }];
-            let topic = FetchReplyTopic { name: "orders".to_owned(), id: TopicId::NONE, partitions };
-            let reply = ClientFetchResponse { topics: vec![topic], ..ClientFetchResponse::from_error(ErrorCode::None) };
-            client_counters.on_response((CONNECTION, RequestToken(1)), Some(&Response::Fetch(reply)), &image, at(2));
-            client_counters.take_reports(at(3)).into_iter().flat_map(|report| report.read_replicas).collect::<Vec<_>>()
+            let topic =
+                FetchReplyTopic { name: "orders".to_owned(), id: TopicId::NONE, partitions };
+            let reply = ClientFetchResponse {
+                topics: vec![topic],
+                ..ClientFetchResponse::from_error(ErrorCode::None)
+            };
+            client_counters.on_response(
+                (CONNECTION, RequestToken(1)),
+                Some(&Response::Fetch(reply)),
+                &image,
+                at(2),
+            );
+            client_counters
+                .take_reports(at(3))
+                .into_iter()
+                .flat_map(|report| report.read_replicas)
+                .collect::<Vec<_>>()
         };
-        let read_replica =
-            |follower| ReadReplicaChange { partition: PartitionId::new(ORDERS, 0), leader_epoch: 4, follower };
+        let read_replica = |follower| ReadReplicaChange {
+            partition: PartitionId::new(ORDERS, 0),
+            leader_epoch: 4,
+            follower,
+        };
         assert_eq!(respond(None, vec![batch(1)]), [], "it reads from the leader, as all do");
         assert_eq!(respond(Some(BrokerId(3)), Vec::new()), [read_replica(Some(BrokerId(3)))]);
         assert_eq!(respond(Some(BrokerId(3)), Vec::new()), [], "that is known");
@@ -660,9 +791,16 @@ mod tests {
     fn a_closed_connection_is_reported_once_more() {
         let mut client_counters = ClientTrafficCounters::default();
         let image = image();
-        let beat = HeartbeatRequest::default().with_group_id(StrBytes::from_static_str("billing").into());
+        let beat =
+            HeartbeatRequest::default().with_group_id(StrBytes::from_static_str("billing").into());
         let beat = Request::Heartbeat(beat);
-        client_counters.on_request((CONNECTION, RequestToken(1)), &header(ApiKey::Heartbeat), &beat, &image, at(1));
+        client_counters.on_request(
+            (CONNECTION, RequestToken(1)),
+            &header(ApiKey::Heartbeat),
+            &beat,
+            &image,
+            at(1),
+        );
         client_counters.on_connection_closed(CONNECTION);
         let report = client_counters.take_reports(at(2));
         assert_eq!((report.len(), &*report[0].identity.group), (1, "billing"));
@@ -671,11 +809,19 @@ mod tests {
     }
 
     /// Fetches a topic that is deleted before the next request.
-    fn fetch_temporary_topic(counters: &mut ClientTrafficCounters, connection: ConnectionId, number: u64) {
+    fn fetch_temporary_topic(
+        counters: &mut ClientTrafficCounters,
+        connection: ConnectionId,
+        number: u64,
+    ) {
         let id = TopicId(Uuid::from_u128(u128::from(number) + 100));
         let mut image = image();
-        image.topics.insert(id, Arc::new(TopicImage { name: "temporary".to_owned(), id, partitions: BTreeMap::new() }));
-        let fetch = FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic_id(id.0)]);
+        image.topics.insert(
+            id,
+            Arc::new(TopicImage { name: "temporary".to_owned(), id, partitions: BTreeMap::new() }),
+        );
+        let fetch =
+            FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic_id(id.0)]);
         let request = (connection, RequestToken(number));
         counters.on_request(request, &header(ApiKey::Fetch), &Request::Fetch(fetch), &image, at(1));
     }
@@ -688,7 +834,10 @@ mod tests {
             fetch_temporary_topic(&mut counters, ConnectionId(number), number);
             counters.on_connection_closed(ConnectionId(number));
         }
-        assert_eq!((counters.connections.len(), counters.changed.len(), counters.closed.len()), (1, 1, CLOSED_MAX));
+        assert_eq!(
+            (counters.connections.len(), counters.changed.len(), counters.closed.len()),
+            (1, 1, CLOSED_MAX)
+        );
         let open = &counters.connections[&CONNECTION];
         assert!(open.reads.len() <= 2 && open.flows.len() <= 2, "{open:?}");
     }

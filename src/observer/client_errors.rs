@@ -10,7 +10,9 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::response_errors::{connection_error, for_each_failed_topic, group_error, transaction_error};
+use kafkarium_protocol::response_errors::{
+    connection_error, for_each_failed_topic, group_error, transaction_error,
+};
 use kafkarium_view::{ClientError, ClientErrorKey, ClientErrorKind, ClientErrorResource};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -72,20 +74,38 @@ impl ClientErrorLog {
         series.retain(|error| now_ms < error.last_ms + SERIES_GAP_MS);
 
         // The series are ordered by their last error, so this one moves to the end.
-        let known = series.iter().position(|error| error.key == key).map(|index| series.remove(index));
-        let (count, first_ms) = known.map_or((1, now_ms), |error| (error.count + 1, error.first_ms.min(now_ms)));
+        let known =
+            series.iter().position(|error| error.key == key).map(|index| series.remove(index));
+        let (count, first_ms) =
+            known.map_or((1, now_ms), |error| (error.count + 1, error.first_ms.min(now_ms)));
         if series.len() == SERIES_MAX {
             series.remove(0);
         }
-        series.push(ClientError { key, partition, count, first_ms, last_ms: now_ms, has_recovered: false });
+        series.push(ClientError {
+            key,
+            partition,
+            count,
+            first_ms,
+            last_ms: now_ms,
+            has_recovered: false,
+        });
     }
 
     /// Counts a failed TLS handshake. `reason` is a clause about the client.
-    pub fn record_failed_handshake(&mut self, client: &str, broker: BrokerId, reason: &str, now: Instant) {
+    pub fn record_failed_handshake(
+        &mut self,
+        client: &str,
+        broker: BrokerId,
+        reason: &str,
+        now: Instant,
+    ) {
         let kind = ClientErrorKind::TlsHandshake(to_name(reason));
         let resource = ClientErrorResource::Broker(broker);
         self.record(
-            ResponseError { key: ClientErrorKey { client: to_name(client), kind, resource }, partition: None },
+            ResponseError {
+                key: ClientErrorKey { client: to_name(client), kind, resource },
+                partition: None,
+            },
             now,
         );
     }
@@ -115,19 +135,28 @@ impl ClientErrorLog {
     }
 
     pub(crate) fn undelivered_since_ms(&self, broker: BrokerId) -> Option<u64> {
-        [(CLIENTS, broker), (broker, CLIENTS)].iter().filter_map(|link| self.undelivered.get(link)).min().copied()
+        [(CLIENTS, broker), (broker, CLIENTS)]
+            .iter()
+            .filter_map(|link| self.undelivered.get(link))
+            .min()
+            .copied()
     }
 
     /// Its approximate size in memory, without what it shares with another.
     pub(crate) fn unshared_bytes(&self, other: &ClientErrorLog) -> usize {
-        if Arc::ptr_eq(&self.series, &other.series) { 0 } else { self.series.capacity() * size_of::<ClientError>() }
+        if Arc::ptr_eq(&self.series, &other.series) {
+            0
+        } else {
+            self.series.capacity() * size_of::<ClientError>()
+        }
     }
 }
 
 /// A client's text for sentences: short, and without control characters.
 fn to_name(text: &str) -> Arc<str> {
-    let printable =
-        text.chars().map(|character| if character.is_control() { char::REPLACEMENT_CHARACTER } else { character });
+    let printable = text.chars().map(|character| {
+        if character.is_control() { char::REPLACEMENT_CHARACTER } else { character }
+    });
     printable.take(NAME_CHARS_MAX).collect::<String>().into()
 }
 
@@ -139,8 +168,12 @@ pub(crate) fn response_errors(
     image: &MetadataImage,
 ) -> Vec<ResponseError> {
     let error = |code, resource, partition| {
-        let client = to_name(if client.client_id.is_empty() { "a client" } else { &client.client_id });
-        ResponseError { key: ClientErrorKey { client, kind: ClientErrorKind::Response(code), resource }, partition }
+        let client =
+            to_name(if client.client_id.is_empty() { "a client" } else { &client.client_id });
+        ResponseError {
+            key: ClientErrorKey { client, kind: ClientErrorKind::Response(code), resource },
+            partition,
+        }
     };
 
     let mut errors = Vec::new();
@@ -163,7 +196,11 @@ pub(crate) fn response_errors(
     if let Some(code) = group_error(response) {
         errors.push(error(code, named(&client.group, ClientErrorResource::Group), None));
     } else if let Some(code) = transaction_error(response) {
-        errors.push(error(code, named(&client.transactional_id, ClientErrorResource::Transaction), None));
+        errors.push(error(
+            code,
+            named(&client.transactional_id, ClientErrorResource::Transaction),
+            None,
+        ));
     } else if let Some(code) = connection_error(response) {
         errors.push(error(code, ClientErrorResource::Broker(broker), None));
     }
@@ -177,8 +214,13 @@ mod tests {
     use kafkarium_protocol::error::ErrorCode;
 
     fn heartbeat_errors(client: &str, error: ErrorCode) -> Vec<ResponseError> {
-        let client = ConnectionIdentity { client_id: client.into(), group: "billing".into(), ..Default::default() };
-        let response = Response::Heartbeat(HeartbeatResponse::default().with_error_code(error.code()));
+        let client = ConnectionIdentity {
+            client_id: client.into(),
+            group: "billing".into(),
+            ..Default::default()
+        };
+        let response =
+            Response::Heartbeat(HeartbeatResponse::default().with_error_code(error.code()));
         response_errors(&client, BrokerId(1), &response, &MetadataImage::default())
     }
 
@@ -187,8 +229,14 @@ mod tests {
         assert_eq!(heartbeat_errors("ann", ErrorCode::RebalanceInProgress), []);
         let mut log = ClientErrorLog::default();
         for (at_ms, expected) in [(5, (1, 5)), (900, (2, 5)), (30_000, (1, 30_000))] {
-            log.record(heartbeat_errors("ann", ErrorCode::UnknownMemberId).remove(0), Instant::from_millis(at_ms));
-            assert_eq!(log.series.iter().map(|one| (one.count, one.first_ms)).collect::<Vec<_>>(), [expected]);
+            log.record(
+                heartbeat_errors("ann", ErrorCode::UnknownMemberId).remove(0),
+                Instant::from_millis(at_ms),
+            );
+            assert_eq!(
+                log.series.iter().map(|one| (one.count, one.first_ms)).collect::<Vec<_>>(),
+                [expected]
+            );
         }
         assert_eq!(log.series[0].location(), "group billing");
     }
@@ -198,7 +246,10 @@ mod tests {
         let mut log = ClientErrorLog::default();
         for number in 0..1_000 {
             let client = format!("{number}\u{1b}{}", "x".repeat(30_000));
-            log.record(heartbeat_errors(&client, ErrorCode::UnknownMemberId).remove(0), Instant::ZERO);
+            log.record(
+                heartbeat_errors(&client, ErrorCode::UnknownMemberId).remove(0),
+                Instant::ZERO,
+            );
         }
         let newest = &log.series[SERIES_MAX - 1].key.client;
         assert_eq!((log.series.len(), newest.chars().count()), (SERIES_MAX, NAME_CHARS_MAX));

@@ -26,7 +26,9 @@ impl RateMeter {
     /// Takes a reading of the counter.
     pub(crate) fn record(&mut self, at_ms: u64, value: u64) {
         // A counter or a time that has fallen starts a new measurement.
-        let Some((from_ms, from)) = self.from.filter(|(from_ms, from)| *from <= value && *from_ms <= at_ms) else {
+        let Some((from_ms, from)) =
+            self.from.filter(|(from_ms, from)| *from <= value && *from_ms <= at_ms)
+        else {
             *self = RateMeter { from: Some((at_ms, value)), next: (at_ms, value), per_second: 0 };
             return;
         };
@@ -36,7 +38,8 @@ impl RateMeter {
             let scaled = u128::from(value - from) * 1_000 / u128::from(passed_ms);
             // A burst in the first milliseconds of a measurement is no rate yet.
             let has_run = passed_ms >= ANCHOR_MS / 2;
-            self.per_second = if has_run { u64::try_from(scaled).unwrap_or(u64::MAX) } else { self.per_second };
+            self.per_second =
+                if has_run { u64::try_from(scaled).unwrap_or(u64::MAX) } else { self.per_second };
         }
 
         if at_ms - self.next.0 >= ANCHOR_MS {
@@ -62,7 +65,9 @@ impl RateMeter {
 
     /// Whether another reading of the same value would change nothing.
     pub(crate) fn is_redundant_sample(&self, value: u64) -> bool {
-        self.per_second == 0 && self.from.is_some_and(|(_, from)| from == value) && self.next.1 == value
+        self.per_second == 0
+            && self.from.is_some_and(|(_, from)| from == value)
+            && self.next.1 == value
     }
 }
 
@@ -110,7 +115,9 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
 
     fn range(&self, from: usize, to: usize) -> impl Iterator<Item = T> {
         let older = self.ring.range(from.min(self.ring.len())..to.min(self.ring.len()));
-        older.copied().chain(self.newest.filter(|_| from <= self.ring.len() && self.ring.len() < to))
+        older
+            .copied()
+            .chain(self.newest.filter(|_| from <= self.ring.len() && self.ring.len() < to))
     }
 
     /// The newest `count` samples, oldest first; fewer at the start.
@@ -173,7 +180,12 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
     }
 
     /// The same up to the newest sample.
-    pub(crate) fn downsample_latest(&self, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
+    pub(crate) fn downsample_latest(
+        &self,
+        window_ms: u64,
+        columns: usize,
+        fold: impl Fn(&[T]) -> T,
+    ) -> Vec<T> {
         self.downsample_until(u64::MAX, window_ms, columns, fold)
     }
 }
@@ -239,6 +251,10 @@ mod tests {
         assert_eq!(samples.downsample_latest(1_000, 8, most), [36, 36, 37, 37, 38, 38, 39, 39]);
         let long = samples.downsample_latest(20_000, 8, most);
         assert_eq!(long, [0, 0, 0, 0, 9, 19, 29, 39]);
-        assert_eq!(samples.downsample_until(7_400, 2_000, 4, most), [23, 25, 27, 29], "as it was then");
+        assert_eq!(
+            samples.downsample_until(7_400, 2_000, 4, most),
+            [23, 25, 27, 29],
+            "as it was then"
+        );
     }
 }

@@ -50,8 +50,9 @@ impl<T: Serialize> Serialize for DeduplicatedArc<&Arc<T>> {
             let number = *written.entry(address).or_insert(next);
             Some((number, number == next))
         });
-        let (number, is_new) =
-            known.ok_or_else(|| S::Error::custom("no recording is being written, or one that is too large"))?;
+        let (number, is_new) = known.ok_or_else(|| {
+            S::Error::custom("no recording is being written, or one that is too large")
+        })?;
         (number, is_new.then_some(&**self.0)).serialize(to)
     }
 }
@@ -77,7 +78,10 @@ impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for Deduplic
 }
 
 /// Writes an `Arc`.
-pub(crate) fn serialize<T: Serialize, S: Serializer>(shared: &Arc<T>, to: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<T: Serialize, S: Serializer>(
+    shared: &Arc<T>,
+    to: S,
+) -> Result<S::Ok, S::Error> {
     DeduplicatedArc(shared).serialize(to)
 }
 
@@ -94,7 +98,10 @@ where
 pub(crate) mod option {
     use super::{Any, Arc, DeduplicatedArc, Deserialize, Deserializer, Serialize, Serializer};
 
-    pub(crate) fn serialize<T: Serialize, S: Serializer>(shared: &Option<Arc<T>>, to: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<T: Serialize, S: Serializer>(
+        shared: &Option<Arc<T>>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
         shared.as_ref().map(DeduplicatedArc).serialize(to)
     }
 
@@ -110,7 +117,9 @@ pub(crate) mod option {
 
 /// The same for the values of a map.
 pub(crate) mod values {
-    use super::{Any, Arc, BTreeMap, DeduplicatedArc, Deserialize, Deserializer, Serialize, Serializer};
+    use super::{
+        Any, Arc, BTreeMap, DeduplicatedArc, Deserialize, Deserializer, Serialize, Serializer,
+    };
 
     pub(crate) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
         map: &BTreeMap<K, Arc<V>>,
@@ -160,6 +169,8 @@ mod tests {
         assert!(Arc::ptr_eq(&read.numbered[&2], &read.name) && *read.numbered[&1] == "another");
         assert!(to_vec_named(&state).is_err(), "nothing is being written");
         let dangling = to_vec_named(&(7_u32, None::<String>)).expect("written");
-        assert!(with_read_deduplication(|| from_slice::<DeduplicatedArc<Arc<String>>>(&dangling).is_err()));
+        assert!(with_read_deduplication(
+            || from_slice::<DeduplicatedArc<Arc<String>>>(&dangling).is_err()
+        ));
     }
 }

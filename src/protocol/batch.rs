@@ -53,9 +53,13 @@ impl BatchError {
     pub fn code(self) -> ErrorCode {
         match self {
             // Kafka ignores a truncated batch, and a request without a batch is invalid.
-            BatchError::Truncated | BatchError::BadCount | BatchError::MultipleBatches => ErrorCode::InvalidRecord,
+            BatchError::Truncated | BatchError::BadCount | BatchError::MultipleBatches => {
+                ErrorCode::InvalidRecord
+            }
             BatchError::UnsupportedMagic(0 | 1) => ErrorCode::InvalidRecord,
-            BatchError::BadLength | BatchError::BadCrc | BatchError::UnsupportedMagic(_) => ErrorCode::CorruptMessage,
+            BatchError::BadLength | BatchError::BadCrc | BatchError::UnsupportedMagic(_) => {
+                ErrorCode::CorruptMessage
+            }
         }
     }
 }
@@ -143,7 +147,9 @@ impl BatchHeader {
             return Err(BatchError::BadCount);
         }
         // No offset can follow such a large base offset.
-        if self.base_offset < 0 || self.base_offset.checked_add(i64::from(self.last_offset_delta) + 1).is_none() {
+        if self.base_offset < 0
+            || self.base_offset.checked_add(i64::from(self.last_offset_delta) + 1).is_none()
+        {
             return Err(BatchError::BadCount);
         }
         Ok(())
@@ -255,7 +261,8 @@ impl Batch {
             }
             return Err(BatchError::Truncated);
         }
-        let header_bytes: &[u8; HEADER_SIZE] = rest[..HEADER_SIZE].try_into().expect("as long as a header");
+        let header_bytes: &[u8; HEADER_SIZE] =
+            rest[..HEADER_SIZE].try_into().expect("as long as a header");
         let header = BatchHeader::parse(header_bytes);
         header.validate()?;
         let size = header.batch_size();
@@ -274,7 +281,12 @@ impl Batch {
     pub fn from_header_only(head: &[u8; HEADER_SIZE]) -> Result<Batch, BatchError> {
         let header = BatchHeader::parse(head);
         header.validate()?;
-        Ok(Batch { header, header_bytes: Bytes::copy_from_slice(head), body: Bytes::new(), crc: CachedCrc(None) })
+        Ok(Batch {
+            header,
+            header_bytes: Bytes::copy_from_slice(head),
+            body: Bytes::new(),
+            crc: CachedCrc(None),
+        })
     }
 
     /// Reads the only batch that a client may send for a partition. Ignores a truncated one after it, as Kafka does
@@ -316,7 +328,8 @@ impl Batch {
     /// If the body is larger than 2 GiB.
     pub fn from_parts(mut header: BatchHeader, body: Bytes) -> Batch {
         header.magic = 2;
-        header.length = i32::try_from(HEADER_SIZE - LENGTH_OVERHEAD + body.len()).expect("a batch below 2 GiB");
+        header.length =
+            i32::try_from(HEADER_SIZE - LENGTH_OVERHEAD + body.len()).expect("a batch below 2 GiB");
         let mut batch = Batch { header, header_bytes: header.encode(), body, crc: CachedCrc(None) };
         batch.header.crc = batch.compute_crc();
         batch.crc = CachedCrc(Some(batch.header.crc));
@@ -366,7 +379,12 @@ impl Batch {
     }
 
     /// The batch as part of a producer's transaction: the CRC changes, the body does not.
-    pub fn with_transactional_producer(&self, producer_id: i64, producer_epoch: i16, base_sequence: i32) -> Batch {
+    pub fn with_transactional_producer(
+        &self,
+        producer_id: i64,
+        producer_epoch: i16,
+        base_sequence: i32,
+    ) -> Batch {
         let mut header = self.header;
         header.base_offset = 0;
         header.leader_epoch = -1;
@@ -422,7 +440,9 @@ fn batch_crc(head: &[u8], body: &[u8]) -> u32 {
 
 /// Whether the CRC of a complete batch is valid, whatever its other fields contain.
 fn has_valid_crc(batch: &[u8]) -> bool {
-    let crc = u32::from_be_bytes(batch[CRC_DATA_OFFSET - 4..CRC_DATA_OFFSET].try_into().expect("four bytes"));
+    let crc = u32::from_be_bytes(
+        batch[CRC_DATA_OFFSET - 4..CRC_DATA_OFFSET].try_into().expect("four bytes"),
+    );
     crc == crc32c::crc32c(&batch[CRC_DATA_OFFSET..])
 }
 
@@ -471,10 +491,17 @@ mod tests {
         assert!(stamped.crc_is_valid());
         assert_eq!(stamped.body().as_ptr(), batch.body().as_ptr());
         let read = Batch::parse(&stamped.to_bytes(), 0).expect("a batch");
-        assert_eq!((read.header.base_offset, read.header.leader_epoch, read.header.next_offset()), (40, 3, 43));
+        assert_eq!(
+            (read.header.base_offset, read.header.leader_epoch, read.header.next_offset()),
+            (40, 3, 43)
+        );
         assert_eq!(read.header, stamped.header);
         assert_eq!(
-            (read.header.compression_number(), read.header.is_transactional(), read.header.is_control()),
+            (
+                read.header.compression_number(),
+                read.header.is_transactional(),
+                read.header.is_control()
+            ),
             (2, true, false)
         );
         assert_eq!(read.header.last_sequence(), 0, "sequence numbers wrap to zero");
@@ -519,13 +546,22 @@ mod tests {
         assert_eq!(followed(&[0; 12]), Err(BatchError::BadLength));
         let edit = |count: i32, is_sealed: bool| {
             let mut bytes =
-                Batch::from_parts(BatchHeader { record_count: count, ..header() }, Bytes::new()).to_bytes().to_vec();
+                Batch::from_parts(BatchHeader { record_count: count, ..header() }, Bytes::new())
+                    .to_bytes()
+                    .to_vec();
             bytes[CRC_DATA_OFFSET - 1] ^= u8::from(!is_sealed);
             Batch::parse_single(&bytes.into()).expect_err("an impossible count").code()
         };
-        assert_eq!((edit(-1, true), edit(-1, false)), (ErrorCode::InvalidRecord, ErrorCode::CorruptMessage));
+        assert_eq!(
+            (edit(-1, true), edit(-1, false)),
+            (ErrorCode::InvalidRecord, ErrorCode::CorruptMessage)
+        );
         for length in [0, 1, 60, good.len() - 1] {
-            assert_eq!(Batch::parse_single(&good.slice(..length)), Err(BatchError::Truncated), "{length} bytes");
+            assert_eq!(
+                Batch::parse_single(&good.slice(..length)),
+                Err(BatchError::Truncated),
+                "{length} bytes"
+            );
         }
     }
 
@@ -533,11 +569,20 @@ mod tests {
     fn the_max_timestamp_is_corrected_and_the_crc_recomputed() {
         let batch = Batch::from_parts(header(), Bytes::from_static(b"records"));
         let same = batch.clone().with_create_time(batch.header.max_timestamp);
-        assert_eq!((same.header_bytes().as_ptr(), &same), (batch.header_bytes().as_ptr(), &batch), "nothing is copied");
-        for changed in [batch.clone().with_create_time(-1), batch.clone().with_log_append_time(9).with_create_time(-1)]
-        {
+        assert_eq!(
+            (same.header_bytes().as_ptr(), &same),
+            (batch.header_bytes().as_ptr(), &batch),
+            "nothing is copied"
+        );
+        for changed in [
+            batch.clone().with_create_time(-1),
+            batch.clone().with_log_append_time(9).with_create_time(-1),
+        ] {
             assert!(changed.crc_is_valid() && !changed.header.is_log_append_time());
-            assert_eq!((changed.header.max_timestamp, changed.body().as_ptr()), (-1, batch.body().as_ptr()));
+            assert_eq!(
+                (changed.header.max_timestamp, changed.body().as_ptr()),
+                (-1, batch.body().as_ptr())
+            );
         }
     }
 }

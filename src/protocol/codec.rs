@@ -71,7 +71,8 @@ pub struct EncodedKafkaFrame {
 impl EncodedKafkaFrame {
     fn new(head: BytesMut, body: Vec<Bytes>) -> EncodedKafkaFrame {
         let size = head.len() + body.iter().map(Bytes::len).sum::<usize>();
-        let mut first = BytesMut::with_capacity(head.len() + 4 + body.first().map_or(0, Bytes::len));
+        let mut first =
+            BytesMut::with_capacity(head.len() + 4 + body.first().map_or(0, Bytes::len));
         first.put_i32(i32::try_from(size).expect("a frame below 2 GiB"));
         first.put_slice(&head);
         let mut body = body.into_iter();
@@ -153,7 +154,8 @@ impl EncodableKafkaMessage for ClientFetchResponse {
     }
 
     fn decode_body(bytes: &mut Bytes, version: i16) -> Result<ClientFetchResponse, String> {
-        let response = m::FetchResponse::decode(bytes, version).map_err(|error| error.to_string())?;
+        let response =
+            m::FetchResponse::decode(bytes, version).map_err(|error| error.to_string())?;
         fetch::response_from_wire(response).map_err(|error| error.to_string())
     }
 
@@ -257,7 +259,8 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Requ
         Err(error) => return Err(malformed(error.to_string())),
     }
     let (mut body, library_version) =
-        downgrade_to_decodable_version(api, version, schema::request(api), frame).map_err(malformed)?;
+        downgrade_to_decodable_version(api, version, schema::request(api), frame)
+            .map_err(malformed)?;
     let request = Request::decode(api, library_version, &mut body).map_err(malformed)?;
     Ok((header, request))
 }
@@ -271,14 +274,16 @@ fn downgrade_to_decodable_version(
 ) -> Result<(Bytes, i16), String> {
     if let Some(library_version) = newer_versions::fallback_version(api, version) {
         return Ok((
-            newer_versions::to_fallback_version(&body, schema, version).map_err(|error| error.to_string())?,
+            newer_versions::to_fallback_version(&body, schema, version)
+                .map_err(|error| error.to_string())?,
             library_version,
         ));
     }
     if !topic_ids::needs_id_conversion(api, version) {
         return Ok((body, version));
     }
-    let named = topic_ids::ids_to_placeholders(&body, schema, version).map_err(|error| error.to_string())?;
+    let named = topic_ids::ids_to_placeholders(&body, schema, version)
+        .map_err(|error| error.to_string())?;
     Ok((named, topic_ids::TOPIC_NAMES_UPTO))
 }
 
@@ -291,14 +296,21 @@ fn encode_versioned(
 ) -> Result<Vec<Bytes>, String> {
     if let Some(library_version) = newer_versions::fallback_version(api, version) {
         return Ok(vec![
-            newer_versions::from_fallback_version(&encode(library_version)?.concat(), schema, library_version)
-                .map_err(|error| error.to_string())?,
+            newer_versions::from_fallback_version(
+                &encode(library_version)?.concat(),
+                schema,
+                library_version,
+            )
+            .map_err(|error| error.to_string())?,
         ]);
     }
     if !topic_ids::needs_id_conversion(api, version) {
         return encode(version);
     }
-    Ok(vec![topic_ids::placeholders_to_ids(&encode(topic_ids::TOPIC_NAMES_UPTO)?.concat(), schema)?])
+    Ok(vec![topic_ids::placeholders_to_ids(
+        &encode(topic_ids::TOPIC_NAMES_UPTO)?.concat(),
+        schema,
+    )?])
 }
 
 /// Reads a request's header, and returns where its body starts.
@@ -306,7 +318,10 @@ fn encode_versioned(
 /// # Errors
 /// As [`decode_request`].
 pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), RequestDecodeError> {
-    let malformed = |reason: &str| RequestDecodeError::Malformed { what: "request header", reason: reason.to_owned() };
+    let malformed = |reason: &str| RequestDecodeError::Malformed {
+        what: "request header",
+        reason: reason.to_owned(),
+    };
     let mut rest = frame;
     let truncated = |_| malformed("cut short");
     let key = rest.try_get_i16().map_err(truncated)?;
@@ -320,15 +335,20 @@ pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), Reque
     let client_id = match usize::try_from(length) {
         Err(_) => None,
         Ok(length) => {
-            let text = rest.split_off(..length).ok_or_else(|| malformed("the client id is cut short"))?;
-            let text = std::str::from_utf8(text).map_err(|_| malformed("the client id is not UTF-8"))?;
+            let text =
+                rest.split_off(..length).ok_or_else(|| malformed("the client id is cut short"))?;
+            let text =
+                std::str::from_utf8(text).map_err(|_| malformed("the client id is not UTF-8"))?;
             Some(text.to_owned())
         }
     };
     if request_header_version(api, version) >= 2 {
         skip_tagged_fields(&mut rest).ok_or_else(|| malformed("bad tagged fields"))?;
     }
-    Ok((RequestHeader { api, version, correlation_id, client_id, client_host: None }, frame.len() - rest.len()))
+    Ok((
+        RequestHeader { api, version, correlation_id, client_id, client_host: None },
+        frame.len() - rest.len(),
+    ))
 }
 
 fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
@@ -347,8 +367,12 @@ fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
 /// # Errors
 /// If the response is another API's, or has a value its version cannot carry: a bug of the handler, which has to respect
 /// the version. Kafka closes the connection then (`UnsupportedVersionException` of its generated writers).
-pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<EncodedKafkaFrame, ResponseEncodeError> {
-    let encode_error = |reason| ResponseEncodeError { api: header.api, version: header.version, reason };
+pub fn encode_response(
+    header: &RequestHeader,
+    response: &Response,
+) -> Result<EncodedKafkaFrame, ResponseEncodeError> {
+    let encode_error =
+        |reason| ResponseEncodeError { api: header.api, version: header.version, reason };
     if header.api != response.api() {
         return Err(encode_error(format!("it is one of {}", response.api().name())));
     }
@@ -358,8 +382,9 @@ pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<En
         head.put_u8(0);
     }
     let schema = schema::response(header.api);
-    let body = encode_versioned(header.api, header.version, schema, |version| response.encode(version))
-        .map_err(encode_error)?;
+    let body =
+        encode_versioned(header.api, header.version, schema, |version| response.encode(version))
+            .map_err(encode_error)?;
     // `kafka-protocol` also writes null in fields that are not nullable. Fetch has our own encoder, and is large.
     if !matches!(response, Response::Fetch(_)) {
         for chunk in &body {
@@ -374,15 +399,22 @@ pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<En
 ///
 /// # Errors
 /// If the request has a value its version cannot carry.
-pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<EncodedKafkaFrame, RequestDecodeError> {
-    let malformed = |reason: String| RequestDecodeError::Malformed { what: header.api.name(), reason };
+pub fn encode_request(
+    header: &RequestHeader,
+    request: &Request,
+) -> Result<EncodedKafkaFrame, RequestDecodeError> {
+    let malformed =
+        |reason: String| RequestDecodeError::Malformed { what: header.api.name(), reason };
     let mut head = BytesMut::with_capacity(32);
     head.put_i16(header.api.key());
     head.put_i16(header.version);
     head.put_i32(header.correlation_id);
     match &header.client_id {
         Some(id) => {
-            head.put_i16(i16::try_from(id.len()).map_err(|_| malformed("the client id is too long".to_owned()))?);
+            head.put_i16(
+                i16::try_from(id.len())
+                    .map_err(|_| malformed("the client id is too long".to_owned()))?,
+            );
             head.put_slice(id.as_bytes());
         }
         None => head.put_i16(-1),
@@ -392,7 +424,8 @@ pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<Encod
     }
     let schema = schema::request(header.api);
     let body =
-        encode_versioned(header.api, header.version, schema, |version| request.encode(version)).map_err(malformed)?;
+        encode_versioned(header.api, header.version, schema, |version| request.encode(version))
+            .map_err(malformed)?;
     Ok(EncodedKafkaFrame::new(head, body))
 }
 
@@ -405,14 +438,19 @@ pub fn response_correlation_id(frame: &Bytes) -> Option<i32> {
 ///
 /// # Errors
 /// If the bytes are no such response.
-pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i32, Response), RequestDecodeError> {
+pub fn decode_response(
+    api: ApiKey,
+    version: i16,
+    mut frame: Bytes,
+) -> Result<(i32, Response), RequestDecodeError> {
     let (correlation_id, body_at) = read_response_header(api, version, &frame)?;
     frame.advance(body_at);
     let malformed = |reason: String| RequestDecodeError::Malformed { what: api.name(), reason };
     walk::validate(&frame, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS)
         .map_err(|error| malformed(error.to_string()))?;
     let (mut body, library_version) =
-        downgrade_to_decodable_version(api, version, schema::response(api), frame).map_err(malformed)?;
+        downgrade_to_decodable_version(api, version, schema::response(api), frame)
+            .map_err(malformed)?;
     Ok((correlation_id, Response::decode(api, library_version, &mut body).map_err(malformed)?))
 }
 
@@ -425,7 +463,10 @@ pub(crate) fn read_response_header(
     version: i16,
     frame: &[u8],
 ) -> Result<(i32, usize), RequestDecodeError> {
-    let malformed = || RequestDecodeError::Malformed { what: "response header", reason: "cut short".to_owned() };
+    let malformed = || RequestDecodeError::Malformed {
+        what: "response header",
+        reason: "cut short".to_owned(),
+    };
     let mut rest = frame;
     let correlation_id = rest.try_get_i32().map_err(|_| malformed())?;
     if response_header_version(api, version) >= 1 {
@@ -439,33 +480,53 @@ mod tests {
     use super::*;
 
     fn header(api: ApiKey, version: i16) -> RequestHeader {
-        RequestHeader { api, version, correlation_id: 7, client_id: Some("test".to_owned()), client_host: None }
+        RequestHeader {
+            api,
+            version,
+            correlation_id: 7,
+            client_id: Some("test".to_owned()),
+            client_host: None,
+        }
     }
 
     #[test]
     fn a_request_and_its_response_round_trip() {
         for version in 0..=13 {
             let request = Request::Metadata(m::MetadataRequest::default());
-            let frame = encode_request(&header(ApiKey::Metadata, version), &request).expect("encodes").to_bytes();
+            let frame = encode_request(&header(ApiKey::Metadata, version), &request)
+                .expect("encodes")
+                .to_bytes();
             let (read_header, read) = decode_request(frame.slice(4..)).expect("decodes");
-            assert_eq!((read_header, read.api()), (header(ApiKey::Metadata, version), ApiKey::Metadata));
+            assert_eq!(
+                (read_header, read.api()),
+                (header(ApiKey::Metadata, version), ApiKey::Metadata)
+            );
             let response = Response::Metadata(m::MetadataResponse::default());
-            let frame = encode_response(&header(ApiKey::Metadata, version), &response).expect("encodes").to_bytes();
-            assert_eq!(usize::try_from(i32::from_be_bytes(frame[..4].try_into().expect("4"))), Ok(frame.len() - 4));
-            let (id, read) = decode_response(ApiKey::Metadata, version, frame.slice(4..)).expect("decodes");
+            let frame = encode_response(&header(ApiKey::Metadata, version), &response)
+                .expect("encodes")
+                .to_bytes();
+            assert_eq!(
+                usize::try_from(i32::from_be_bytes(frame[..4].try_into().expect("4"))),
+                Ok(frame.len() - 4)
+            );
+            let (id, read) =
+                decode_response(ApiKey::Metadata, version, frame.slice(4..)).expect("decodes");
             assert_eq!((id, read.api()), (7, ApiKey::Metadata));
         }
     }
 
     #[test]
     fn a_value_that_the_version_lacks_is_an_encode_error() {
-        let response = Response::ElectLeaders(m::ElectLeadersResponse::default().with_error_code(7));
+        let response =
+            Response::ElectLeaders(m::ElectLeadersResponse::default().with_error_code(7));
         assert!(encode_response(&header(ApiKey::ElectLeaders, 1), &response).is_ok());
-        let refused = encode_response(&header(ApiKey::ElectLeaders, 0), &response).expect_err("no such field");
+        let refused = encode_response(&header(ApiKey::ElectLeaders, 0), &response)
+            .expect_err("no such field");
         assert_eq!((refused.api, refused.version), (ApiKey::ElectLeaders, 0));
         // Null in a field that is not nullable, and a response to another API.
         let result = m::delete_topics_response::DeletableTopicResult::default().with_name(None);
-        let response = Response::DeleteTopics(m::DeleteTopicsResponse::default().with_responses(vec![result]));
+        let response =
+            Response::DeleteTopics(m::DeleteTopicsResponse::default().with_responses(vec![result]));
         assert!(encode_response(&header(ApiKey::DeleteTopics, 5), &response).is_err());
         assert!(encode_response(&header(ApiKey::DeleteTopics, 6), &response).is_ok());
         assert!(encode_response(&header(ApiKey::Metadata, 6), &response).is_err());
@@ -478,7 +539,8 @@ mod tests {
         // No tagged fields, then librdkafka's request for all topics: null, no, no, no tagged fields, three more bytes.
         frame.put_slice(&[0, 0, 0, 0, 0, 1, 0, 0]);
         let (_, request) = decode_request(frame.freeze()).expect("decodes");
-        let expected = m::MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
+        let expected =
+            m::MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
         assert_eq!(request, Request::Metadata(expected));
     }
 
@@ -497,8 +559,11 @@ mod tests {
             bytes.freeze()
         };
         assert_eq!(decode_request(frame(93, 0)), Err(RequestDecodeError::UnknownApi(93)));
-        let unsupported =
-            RequestDecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, version: 9, correlation_id: 3 };
+        let unsupported = RequestDecodeError::UnsupportedVersion {
+            api: ApiKey::ApiVersions,
+            version: 9,
+            correlation_id: 3,
+        };
         assert_eq!(decode_request(frame(18, 9)), Err(unsupported));
         assert!(matches!(decode_request(frame(3, 9)), Err(RequestDecodeError::Malformed { .. })));
     }

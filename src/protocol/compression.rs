@@ -70,8 +70,13 @@ pub enum Compression {
 
 impl Compression {
     /// Every codec, in order of number.
-    pub const ALL: [Compression; 5] =
-        [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
+    pub const ALL: [Compression; 5] = [
+        Compression::None,
+        Compression::Gzip,
+        Compression::Snappy,
+        Compression::Lz4,
+        Compression::Zstd,
+    ];
 
     /// The codec with a number; `None` if it does not exist.
     pub fn from_number(number: i16) -> Option<Compression> {
@@ -115,7 +120,11 @@ impl Compression {
     ///
     /// # Errors
     /// If they are invalid, or decompress to more.
-    pub(crate) fn decompress_up_to(self, compressed: &[u8], limit: usize) -> Result<Vec<u8>, BatchBodyError> {
+    pub(crate) fn decompress_up_to(
+        self,
+        compressed: &[u8],
+        limit: usize,
+    ) -> Result<Vec<u8>, BatchBodyError> {
         let mut plain = Vec::new();
         self.decompress_into(compressed, &mut plain, limit)?;
         Ok(plain)
@@ -134,7 +143,9 @@ impl Compression {
             return Ok(visit(compressed));
         }
         let mut buffer = SCRATCH_BUFFER.take();
-        let result = self.decompress_into(compressed, &mut buffer, MAX_DECOMPRESSED_BYTES).map(|()| visit(&buffer));
+        let result = self
+            .decompress_into(compressed, &mut buffer, MAX_DECOMPRESSED_BYTES)
+            .map(|()| visit(&buffer));
         buffer.clear();
         buffer.shrink_to(RETAINED_BUFFER_BYTES);
         SCRATCH_BUFFER.set(buffer);
@@ -142,15 +153,25 @@ impl Compression {
     }
 
     /// Decompresses into an empty vector. After an error its content is undefined.
-    fn decompress_into(self, compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
+    fn decompress_into(
+        self,
+        compressed: &[u8],
+        plain: &mut Vec<u8>,
+        limit: usize,
+    ) -> Result<(), BatchBodyError> {
         let corrupt_error = |error: std::io::Error| BatchBodyError::Compression(error.to_string());
         match self {
             Compression::None => plain.extend_from_slice(compressed),
-            Compression::Gzip => read_up_to(flate2::read::MultiGzDecoder::new(compressed), plain, limit)?,
+            Compression::Gzip => {
+                read_up_to(flate2::read::MultiGzDecoder::new(compressed), plain, limit)?
+            }
             Compression::Snappy => decompress_snappy(compressed, plain, limit)?,
-            Compression::Lz4 => read_up_to(FrameDecoder::new(StrictEofReader(compressed)), plain, limit)?,
+            Compression::Lz4 => {
+                read_up_to(FrameDecoder::new(StrictEofReader(compressed)), plain, limit)?
+            }
             Compression::Zstd => {
-                let mut decoder = zstd::stream::read::Decoder::with_buffer(compressed).map_err(corrupt_error)?;
+                let mut decoder =
+                    zstd::stream::read::Decoder::with_buffer(compressed).map_err(corrupt_error)?;
                 decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(corrupt_error)?;
                 read_up_to(decoder, plain, limit)?;
             }
@@ -161,7 +182,9 @@ impl Compression {
 
 fn read_up_to(from: impl Read, plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
     let max_bytes = u64::try_from(limit).expect("a limit fits 64 bits") + 1;
-    from.take(max_bytes).read_to_end(plain).map_err(|error| BatchBodyError::Compression(error.to_string()))?;
+    from.take(max_bytes)
+        .read_to_end(plain)
+        .map_err(|error| BatchBodyError::Compression(error.to_string()))?;
     if plain.len() <= limit { Ok(()) } else { Err(BatchBodyError::TooLarge(limit)) }
 }
 
@@ -179,18 +202,24 @@ impl Read for StrictEofReader<'_> {
 
 /// Xerial's format: a header, then blocks with their lengths. Without the header it is a single block, as librdkafka
 /// and others write it.
-fn decompress_snappy(compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
+fn decompress_snappy(
+    compressed: &[u8],
+    plain: &mut Vec<u8>,
+    limit: usize,
+) -> Result<(), BatchBodyError> {
     if !compressed.starts_with(XERIAL_MAGIC) {
         return decompress_snappy_block(compressed, plain, limit);
     }
-    let (header, mut rest) = compressed.split_at_checked(XERIAL_HEADER_SIZE).ok_or(BatchBodyError::Malformed)?;
+    let (header, mut rest) =
+        compressed.split_at_checked(XERIAL_HEADER_SIZE).ok_or(BatchBodyError::Malformed)?;
     let version = header[XERIAL_MAGIC.len()..].first_chunk().expect("as long as the header");
     if i32::from_be_bytes(*version) < 1 {
         return Err(BatchBodyError::Malformed);
     }
     while !rest.is_empty() {
         let (length, after) = rest.split_first_chunk::<4>().ok_or(BatchBodyError::Malformed)?;
-        let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| BatchBodyError::Malformed)?;
+        let length =
+            usize::try_from(u32::from_be_bytes(*length)).map_err(|_| BatchBodyError::Malformed)?;
         let (block, after) = after.split_at_checked(length).ok_or(BatchBodyError::Malformed)?;
         decompress_snappy_block(block, plain, limit)?;
         rest = after;
@@ -198,7 +227,11 @@ fn decompress_snappy(compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Re
     Ok(())
 }
 
-fn decompress_snappy_block(block: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
+fn decompress_snappy_block(
+    block: &[u8],
+    plain: &mut Vec<u8>,
+    limit: usize,
+) -> Result<(), BatchBodyError> {
     let corrupt_error = |error: snap::Error| BatchBodyError::Compression(error.to_string());
     let claimed = snap::raw::decompress_len(block).map_err(corrupt_error)?;
     if claimed > limit - plain.len() {
@@ -234,7 +267,10 @@ fn compress_snappy(plain: &[u8]) -> io::Result<Vec<u8>> {
 
 /// Uses independent blocks, because Kafka's Java client reads no others.
 fn compress_lz4(plain: &[u8]) -> io::Result<Vec<u8>> {
-    let mut encoder = FrameEncoder::with_frame_info(FrameInfo::new().block_mode(BlockMode::Independent), Vec::new());
+    let mut encoder = FrameEncoder::with_frame_info(
+        FrameInfo::new().block_mode(BlockMode::Independent),
+        Vec::new(),
+    );
     encoder.write_all(plain)?;
     encoder.finish().map_err(io::Error::other)
 }
@@ -243,7 +279,11 @@ fn compress_lz4(plain: &[u8]) -> io::Result<Vec<u8>> {
 mod tests {
     use super::*;
 
-    fn decompressed(codec: Compression, compressed: &[u8], limit: usize) -> Result<Vec<u8>, BatchBodyError> {
+    fn decompressed(
+        codec: Compression,
+        compressed: &[u8],
+        limit: usize,
+    ) -> Result<Vec<u8>, BatchBodyError> {
         let mut plain = Vec::new();
         codec.decompress_into(compressed, &mut plain, limit).map(|()| plain)
     }
@@ -251,11 +291,21 @@ mod tests {
     #[test]
     fn every_codec_round_trips_up_to_the_limit_and_not_beyond() {
         // More than one block of snappy; runs, so that every codec packs it well.
-        let plain = Bytes::from((0..100_000_u32).map(|at| (at / 1000).to_be_bytes()[3]).collect::<Vec<_>>());
+        let plain = Bytes::from(
+            (0..100_000_u32).map(|at| (at / 1000).to_be_bytes()[3]).collect::<Vec<_>>(),
+        );
         for codec in Compression::ALL {
             let compressed = codec.compress(plain.clone()).expect("packs");
-            assert_eq!(decompressed(codec, &compressed, plain.len()), Ok(plain.to_vec()), "{codec:?}");
-            assert_eq!(codec.with_decompressed(&compressed, |output| output == plain), Ok(true), "{codec:?}");
+            assert_eq!(
+                decompressed(codec, &compressed, plain.len()),
+                Ok(plain.to_vec()),
+                "{codec:?}"
+            );
+            assert_eq!(
+                codec.with_decompressed(&compressed, |output| output == plain),
+                Ok(true),
+                "{codec:?}"
+            );
             if codec != Compression::None {
                 assert!(compressed.len() < plain.len() / 10);
                 let refused = decompressed(codec, &compressed, plain.len() - 1);
@@ -268,32 +318,44 @@ mod tests {
 
     #[test]
     fn damaged_streams_are_refused() {
-        let plain = Bytes::from_static(b"what was said once was said once, and what was said twice was said twice");
+        let plain = Bytes::from_static(
+            b"what was said once was said once, and what was said twice was said twice",
+        );
         for codec in &Compression::ALL[1..] {
             let compressed = codec.compress(plain.clone()).expect("packs");
             for cut in 0..compressed.len() {
                 let decompressed = codec.decompress(&compressed.slice(..cut));
                 assert_ne!(decompressed, Ok(plain.clone()), "{codec:?} cut at {cut}");
             }
-            assert!(codec.decompress(&Bytes::from_static(b"not what it says it is")).is_err(), "{codec:?}");
+            assert!(
+                codec.decompress(&Bytes::from_static(b"not what it says it is")).is_err(),
+                "{codec:?}"
+            );
         }
     }
 
     #[test]
     fn a_bare_snappy_block_is_read_and_a_false_size_allocates_nothing() {
         let compressed = snap::raw::Encoder::new().compress_vec(b"plain").expect("packs");
-        assert_eq!(Compression::Snappy.decompress(&Bytes::from(compressed)), Ok(Bytes::from_static(b"plain")));
+        assert_eq!(
+            Compression::Snappy.decompress(&Bytes::from(compressed)),
+            Ok(Bytes::from_static(b"plain"))
+        );
         // It claims 126 MiB in four bytes, and contains one byte.
         let false_size = Bytes::from_static(&[0x80, 0x80, 0x80, 0x3F, 0x00, b'x']);
         assert_eq!(Compression::Snappy.decompress(&false_size), Err(BatchBodyError::Malformed));
         let huge = Bytes::from_static(&[0xFF, 0xFF, 0xFF, 0xFF, 0x0F, 0x00, b'x']);
-        assert_eq!(Compression::Snappy.decompress(&huge), Err(BatchBodyError::TooLarge(MAX_DECOMPRESSED_BYTES)));
+        assert_eq!(
+            Compression::Snappy.decompress(&huge),
+            Err(BatchBodyError::TooLarge(MAX_DECOMPRESSED_BYTES))
+        );
     }
 
     #[test]
     fn a_decompression_bomb_is_rejected_and_the_buffer_shrinks() {
         // A frame of 1 MiB in some fifty bytes, repeated once more than the limit allows.
-        let compressed = Compression::Zstd.compress(Bytes::from(vec![0; 1024 * 1024])).expect("packs");
+        let compressed =
+            Compression::Zstd.compress(Bytes::from(vec![0; 1024 * 1024])).expect("packs");
         let bomb = compressed.repeat(MAX_DECOMPRESSED_BYTES / (1024 * 1024) + 1);
         assert!(bomb.len() < 20_000, "{} bytes", bomb.len());
         assert_eq!(

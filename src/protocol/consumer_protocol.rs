@@ -105,7 +105,8 @@ fn put_partitions(to: &mut BytesMut, partitions: &TopicPartitionList) {
 }
 
 fn take_string(from: &mut Bytes) -> Option<String> {
-    let length = usize::try_from(from.try_get_i16().ok()?).ok().filter(|length| *length <= from.len())?;
+    let length =
+        usize::try_from(from.try_get_i16().ok()?).ok().filter(|length| *length <= from.len())?;
     String::from_utf8(from.split_to(length).to_vec()).ok()
 }
 
@@ -129,7 +130,9 @@ fn take_partitions(from: &mut Bytes) -> Option<TopicPartitionList> {
 mod tests {
     use super::*;
     use kafka_protocol::messages::consumer_protocol_subscription::TopicPartition;
-    use kafka_protocol::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, TopicName};
+    use kafka_protocol::messages::{
+        ConsumerProtocolAssignment, ConsumerProtocolSubscription, TopicName,
+    };
     use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
     fn owned() -> TopicPartitionList {
@@ -137,14 +140,22 @@ mod tests {
     }
 
     fn subscription() -> ConsumerSubscription {
-        ConsumerSubscription { topics: vec!["clicks".to_owned(), "orders".to_owned()], owned: owned(), generation: 7 }
+        ConsumerSubscription {
+            topics: vec!["clicks".to_owned(), "orders".to_owned()],
+            owned: owned(),
+            generation: 7,
+        }
     }
 
     #[test]
     fn user_data_after_the_assignment_is_detected() {
         let plain = encode_assignment(&owned());
         let with = |data: &[u8]| [&plain[..plain.len() - 4], data].concat().into();
-        assert!(!has_user_data(plain.clone()) && !has_user_data(Bytes::new()) && !has_user_data(with(&[0, 0])));
+        assert!(
+            !has_user_data(plain.clone())
+                && !has_user_data(Bytes::new())
+                && !has_user_data(with(&[0, 0]))
+        );
         assert!(has_user_data(with(&[0, 0, 0, 1, 7])) && !has_user_data(with(&[0, 0, 0, 0])));
     }
 
@@ -153,16 +164,25 @@ mod tests {
         let mut bytes = encode_subscription(&subscription());
         assert_eq!(bytes.get_i16(), 3);
         let read = ConsumerProtocolSubscription::decode(&mut bytes, 3).expect("a subscription");
-        assert_eq!(read.topics.iter().map(StrBytes::as_str).collect::<Vec<_>>(), ["clicks", "orders"]);
+        assert_eq!(
+            read.topics.iter().map(StrBytes::as_str).collect::<Vec<_>>(),
+            ["clicks", "orders"]
+        );
         assert_eq!((read.generation_id, read.user_data, read.rack_id), (7, None, None));
-        let owned_topics: Vec<_> =
-            read.owned_partitions.iter().map(|of| (of.topic.0.as_str(), of.partitions.clone())).collect();
+        let owned_topics: Vec<_> = read
+            .owned_partitions
+            .iter()
+            .map(|of| (of.topic.0.as_str(), of.partitions.clone()))
+            .collect();
         assert_eq!(owned_topics, [("clicks", vec![4]), ("orders", vec![0, 2])]);
         assert!(bytes.is_empty());
         let mut bytes = encode_assignment(&owned());
         assert_eq!(bytes.get_i16(), 3);
         let read = ConsumerProtocolAssignment::decode(&mut bytes, 3).expect("an assignment");
-        assert_eq!((read.assigned_partitions.len(), read.user_data, bytes.is_empty()), (2, None, true));
+        assert_eq!(
+            (read.assigned_partitions.len(), read.user_data, bytes.is_empty()),
+            (2, None, true)
+        );
     }
 
     #[test]

@@ -250,7 +250,10 @@ fn encode_partition(to: &mut FetchReplyWriter, partition: &FetchReplyPartition, 
 }
 
 fn encode_partition_tags(to: &mut FetchReplyWriter, partition: &FetchReplyPartition) {
-    to.put_varint(usize::from(partition.diverging_epoch.is_some()) + usize::from(partition.current_leader.is_some()));
+    to.put_varint(
+        usize::from(partition.diverging_epoch.is_some())
+            + usize::from(partition.current_leader.is_some()),
+    );
     if let Some(end) = partition.diverging_epoch {
         let mut body = BytesMut::with_capacity(13);
         body.put_i32(end.epoch);
@@ -271,7 +274,8 @@ fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], versi
     if version < 16 || endpoints.is_empty() {
         return to.put_varint(0);
     }
-    let mut inner = FetchReplyWriter { chunks: Vec::new(), current: BytesMut::new(), flexible: true };
+    let mut inner =
+        FetchReplyWriter { chunks: Vec::new(), current: BytesMut::new(), flexible: true };
     inner.put_length(endpoints.len());
     for endpoint in endpoints {
         inner.current.put_i32(endpoint.broker.0);
@@ -296,8 +300,13 @@ pub(crate) fn response_from_wire(
 ) -> Result<ClientFetchResponse, BatchError> {
     let mut topics = Vec::with_capacity(response.responses.len());
     for topic in response.responses {
-        let partitions = topic.partitions.into_iter().map(partition_from_wire).collect::<Result<_, _>>()?;
-        topics.push(FetchReplyTopic { name: topic.topic.0.to_string(), id: TopicId(topic.topic_id), partitions });
+        let partitions =
+            topic.partitions.into_iter().map(partition_from_wire).collect::<Result<_, _>>()?;
+        topics.push(FetchReplyTopic {
+            name: topic.topic.0.to_string(),
+            id: TopicId(topic.topic_id),
+            partitions,
+        });
     }
     let endpoint = |node: kafka_protocol::messages::fetch_response::NodeEndpoint| NodeEndpoint {
         broker: BrokerId(node.node_id.0),
@@ -327,16 +336,21 @@ fn partition_from_wire(
         last_stable_offset: data.last_stable_offset,
         log_start_offset: data.log_start_offset,
         aborted: data.aborted_transactions.map(|aborted| {
-            let one = |transaction: kafka_protocol::messages::fetch_response::AbortedTransaction| AbortedTransaction {
-                producer_id: transaction.producer_id.0,
-                first_offset: transaction.first_offset,
-            };
+            let one =
+                |transaction: kafka_protocol::messages::fetch_response::AbortedTransaction| {
+                    AbortedTransaction {
+                        producer_id: transaction.producer_id.0,
+                        first_offset: transaction.first_offset,
+                    }
+                };
             aborted.into_iter().map(one).collect()
         }),
         preferred_read_replica: broker(data.preferred_read_replica.0),
         records: parse_complete_batches(&data.records.unwrap_or_default())?,
-        current_leader: (leader.leader_epoch >= 0)
-            .then(|| CurrentLeaderHint { broker: broker(leader.leader_id.0), epoch: leader.leader_epoch }),
+        current_leader: (leader.leader_epoch >= 0).then(|| CurrentLeaderHint {
+            broker: broker(leader.leader_id.0),
+            epoch: leader.leader_epoch,
+        }),
         diverging_epoch: (diverging.end_offset >= 0)
             .then_some(EpochEnd { epoch: diverging.epoch, end_offset: diverging.end_offset }),
     })
@@ -382,7 +396,8 @@ mod tests {
             base_sequence: -1,
             record_count: 1,
         };
-        let body = if base_offset % 2 == 0 { vec![7; 2 * MAX_COPIED_BYTES] } else { b"record".to_vec() };
+        let body =
+            if base_offset % 2 == 0 { vec![7; 2 * MAX_COPIED_BYTES] } else { b"record".to_vec() };
         Batch::from_parts(header, Bytes::from(body))
     }
 
@@ -398,7 +413,8 @@ mod tests {
             ..FetchReplyPartition::from_error(0, ErrorCode::None)
         };
         let moved = FetchReplyPartition {
-            current_leader: (version >= 12).then_some(CurrentLeaderHint { broker: Some(BrokerId(3)), epoch: 7 }),
+            current_leader: (version >= 12)
+                .then_some(CurrentLeaderHint { broker: Some(BrokerId(3)), epoch: 7 }),
             diverging_epoch: (version >= 12).then_some(EpochEnd { epoch: 1, end_offset: 4 }),
             ..FetchReplyPartition::from_error(1, ErrorCode::NotLeaderOrFollower)
         };
@@ -408,7 +424,12 @@ mod tests {
             id: if by_id { TopicId(uuid::Uuid::from_u128(77)) } else { TopicId::NONE },
             partitions: vec![full, moved],
         };
-        let endpoint = NodeEndpoint { broker: BrokerId(3), host: "127.0.0.1".to_owned(), port: 9094, rack: None };
+        let endpoint = NodeEndpoint {
+            broker: BrokerId(3),
+            host: "127.0.0.1".to_owned(),
+            port: 9094,
+            rack: None,
+        };
         ClientFetchResponse {
             throttle_time_ms: 250,
             error: ErrorCode::None,
@@ -423,9 +444,14 @@ mod tests {
         for version in 4..=18 {
             let written = encode_response_body(&reply(version), version);
             let mut bytes = Bytes::from(written.concat());
-            let read = FetchResponse::decode(&mut bytes, version).expect("a response of this version");
+            let read =
+                FetchResponse::decode(&mut bytes, version).expect("a response of this version");
             assert!(bytes.is_empty(), "version {version} leaves {} bytes", bytes.len());
-            assert_eq!(response_from_wire(read).expect("batches"), reply(version), "version {version}");
+            assert_eq!(
+                response_from_wire(read).expect("batches"),
+                reply(version),
+                "version {version}"
+            );
         }
     }
 

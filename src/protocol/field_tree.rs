@@ -39,15 +39,24 @@ pub struct DecodedKafkaMessageField {
 impl DecodedKafkaMessageField {
     /// The value as text: a number, a string, `null`, or a size for bytes and records; empty for fields with children.
     pub fn format_value(&self, frame: &[u8]) -> String {
-        let Some(bytes) = self.content.clone().and_then(|range| frame.get(range)) else { return "null".to_owned() };
+        let Some(bytes) = self.content.clone().and_then(|range| frame.get(range)) else {
+            return "null".to_owned();
+        };
         match self.kind {
             FieldType::Struct(_) | FieldType::Array(_) => String::new(),
             FieldType::Bool => bytes.iter().any(|byte| *byte != 0).to_string(),
             FieldType::Int8 => format_big_endian(bytes, true),
-            FieldType::Int16 | FieldType::Int32 | FieldType::Int64 => format_big_endian(bytes, true),
+            FieldType::Int16 | FieldType::Int32 | FieldType::Int64 => {
+                format_big_endian(bytes, true)
+            }
             FieldType::Uint16 | FieldType::Uint32 => format_big_endian(bytes, false),
-            FieldType::Float64 => bytes.try_into().map(|bits| f64::from_be_bytes(bits).to_string()).unwrap_or_default(),
-            FieldType::Uuid => uuid::Uuid::from_slice(bytes).map(|id| id.to_string()).unwrap_or_default(),
+            FieldType::Float64 => bytes
+                .try_into()
+                .map(|bits| f64::from_be_bytes(bits).to_string())
+                .unwrap_or_default(),
+            FieldType::Uuid => {
+                uuid::Uuid::from_slice(bytes).map(|id| id.to_string()).unwrap_or_default()
+            }
             FieldType::String => String::from_utf8_lossy(bytes).into_owned(),
             FieldType::Bytes | FieldType::Records => format!("{} bytes", bytes.len()),
         }
@@ -77,7 +86,13 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, Re
     let client_id = header.client_id.map(|id| 10..10 + id.len());
     let end = client_id.as_ref().map_or(10, |range| range.end);
     builder.visit_value("ClientId", None, FieldType::String, 8..end, client_id);
-    Ok(builder.build(frame, body_at, schema::request(header.api), header.version, walk::MAX_REQUEST_ELEMENTS))
+    Ok(builder.build(
+        frame,
+        body_at,
+        schema::request(header.api),
+        header.version,
+        walk::MAX_REQUEST_ELEMENTS,
+    ))
 }
 
 /// The fields of a response's frame (without its length) for an API and version, header first, up to `max_nodes`.
@@ -109,7 +124,14 @@ impl FieldTreeBuilder {
         FieldTreeBuilder { nodes: Vec::new(), max_nodes, omitted: 0, open: Vec::new() }
     }
 
-    fn build(mut self, frame: &[u8], at: usize, schema: &Schema, version: i16, elements: usize) -> FrameFieldTree {
+    fn build(
+        mut self,
+        frame: &[u8],
+        at: usize,
+        schema: &Schema,
+        version: i16,
+        elements: usize,
+    ) -> FrameFieldTree {
         let error = walk::walk(frame, at, schema, version, elements, &mut self).err();
         // After an error, open fields extend to the frame's end.
         while !self.open.is_empty() {
@@ -130,13 +152,26 @@ impl FieldTreeBuilder {
             self.omitted += 1;
             return None;
         }
-        self.nodes.push(DecodedKafkaMessageField { name, index, depth: self.open.len(), kind, range, content });
+        self.nodes.push(DecodedKafkaMessageField {
+            name,
+            index,
+            depth: self.open.len(),
+            kind,
+            range,
+            content,
+        });
         Some(self.nodes.len() - 1)
     }
 }
 
 impl KafkaMessageFieldVisitor for FieldTreeBuilder {
-    fn enter_container(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize) {
+    fn enter_container(
+        &mut self,
+        field: &'static str,
+        index: Option<usize>,
+        kind: FieldType,
+        at: usize,
+    ) {
         let node_index = self.add_node(field, index, kind, at..at, Some(at..at));
         self.open.push(node_index);
     }
@@ -172,7 +207,8 @@ mod tests {
 
     fn frame(version: i16) -> Bytes {
         let name = StrBytes::from_static_str("orders");
-        let topic = MetadataRequestTopic::default().with_name(Some(kafka_protocol::messages::TopicName(name)));
+        let topic = MetadataRequestTopic::default()
+            .with_name(Some(kafka_protocol::messages::TopicName(name)));
         let request = Request::Metadata(MetadataRequest::default().with_topics(Some(vec![topic])));
         let header = RequestHeader {
             api: ApiKey::Metadata,
@@ -190,15 +226,22 @@ mod tests {
             let frame = frame(version);
             let tree = from_request(&frame, 100).expect("a request");
             assert_eq!((tree.error, tree.omitted), (None, 0));
-            let node = |name: &str| tree.nodes.iter().find(|node| node.name == name).expect("the field");
+            let node =
+                |name: &str| tree.nodes.iter().find(|node| node.name == name).expect("the field");
             assert_eq!(node("RequestApiVersion").format_value(&frame), version.to_string());
             assert_eq!(node("CorrelationId").format_value(&frame), "-7");
             assert_eq!(node("ClientId").format_value(&frame), "probe");
-            assert_eq!((node("Name").format_value(&frame), node("Name").depth), ("orders".to_owned(), 2));
+            assert_eq!(
+                (node("Name").format_value(&frame), node("Name").depth),
+                ("orders".to_owned(), 2)
+            );
             let content = node("Name").content.clone().expect("not null");
             assert_eq!(&frame[content], b"orders");
             let topics = node("Topics");
-            assert!(topics.range.start <= node("Name").range.start && topics.range.end >= node("Name").range.end);
+            assert!(
+                topics.range.start <= node("Name").range.start
+                    && topics.range.end >= node("Name").range.end
+            );
         }
     }
 

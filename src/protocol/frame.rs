@@ -123,7 +123,10 @@ mod tests {
     fn a_frame_is_not_copied() {
         let mut buffer = BytesMut::from(&b"\0\0\0\x03onerest"[..]);
         let at = buffer[LENGTH_SIZE..].as_ptr();
-        let frame = FrameSplitter::default().next_frame(&mut buffer).expect("a good length").expect("a frame");
+        let frame = FrameSplitter::default()
+            .next_frame(&mut buffer)
+            .expect("a good length")
+            .expect("a frame");
         assert_eq!(frame.as_ptr(), at);
     }
 
@@ -134,7 +137,10 @@ mod tests {
         assert_eq!(splitter.next_frame(&mut negative), Err(FrameError::Negative(-1)));
         assert_eq!(splitter.next_read_size(&[0xFF; 4], false), Err(FrameError::Negative(-1)));
         let mut long = BytesMut::from(&[0, 0, 3, 0xE9][..]);
-        assert_eq!(splitter.next_frame(&mut long), Err(FrameError::TooLong { length: 1001, limit: 1000 }));
+        assert_eq!(
+            splitter.next_frame(&mut long),
+            Err(FrameError::TooLong { length: 1001, limit: 1000 })
+        );
         assert_eq!(splitter.next_frame(&mut BytesMut::from(&[0, 0, 3][..])), Ok(None));
     }
 
@@ -156,7 +162,10 @@ mod tests {
         let mut buffer = i32::try_from(length).expect("fits").to_be_bytes().to_vec();
         for received in [0, 8_000, READ_AHEAD_BYTES, length - 10] {
             buffer.resize(LENGTH_SIZE + received, 0);
-            assert_eq!(FrameSplitter::default().next_read_size(&buffer, true), Ok(length - received));
+            assert_eq!(
+                FrameSplitter::default().next_read_size(&buffer, true),
+                Ok(length - received)
+            );
         }
     }
 }

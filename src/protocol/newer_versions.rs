@@ -157,7 +157,9 @@ pub(super) fn fallback_version(api: ApiKey, version: i16) -> Option<i16> {
         ApiKey::ListOffsets => 10,
         ApiKey::DescribeLogDirs => 4,
         ApiKey::ShareFetch | ApiKey::ShareAcknowledge | ApiKey::WriteTxnMarkers => 1,
-        ApiKey::WriteShareGroupState | ApiKey::ReadShareGroupStateSummary | ApiKey::DescribeShareGroupOffsets => 0,
+        ApiKey::WriteShareGroupState
+        | ApiKey::ReadShareGroupStateSummary
+        | ApiKey::DescribeShareGroupOffsets => 0,
         _ => return None,
     };
     (version > fallback).then_some(fallback)
@@ -199,7 +201,8 @@ impl TaggedFieldRewriter<'_> {
         let depth = self.depth();
         let Some(open) = self.open.last_mut().filter(|open| open.is_structure) else { return };
         open.untagged_end = at;
-        let follow = self.fields.iter().filter(|added| added.after == field && added.depth == depth);
+        let follow =
+            self.fields.iter().filter(|added| added.after == field && added.depth == depth);
         open.insert_positions.extend(follow.map(|added| (*added, at)));
     }
 
@@ -232,7 +235,10 @@ impl TaggedFieldRewriter<'_> {
         for _ in 0..count {
             let field_start = rest;
             let (Ok(tag), Ok(size)) = (take_u32(&mut rest), take_u32(&mut rest)) else { return };
-            let Some(content) = rest.split_off(..usize::try_from(size).unwrap_or(usize::MAX)) else { return };
+            let Some(content) = rest.split_off(..usize::try_from(size).unwrap_or(usize::MAX))
+            else {
+                return;
+            };
             let tag = i32::try_from(tag).unwrap_or(-1);
             if open.insert_positions.iter().any(|(added, _)| added.tag == tag) {
                 values.insert(tag, Bytes::copy_from_slice(content));
@@ -242,8 +248,10 @@ impl TaggedFieldRewriter<'_> {
             }
         }
         for (added, at) in open.insert_positions {
-            let content = values.get(&added.tag).filter(|values| values.len() == added.default.len());
-            self.edits.push((at..at, content.map_or(added.default, |content| &content[..]).to_vec()));
+            let content =
+                values.get(&added.tag).filter(|values| values.len() == added.default.len());
+            self.edits
+                .push((at..at, content.map_or(added.default, |content| &content[..]).to_vec()));
         }
         let mut tags = BytesMut::new();
         put_varint(&mut tags, left);
@@ -269,7 +277,11 @@ impl TaggedFieldRewriter<'_> {
 impl KafkaMessageFieldVisitor for TaggedFieldRewriter<'_> {
     fn enter_container(&mut self, _: &'static str, _: Option<usize>, kind: FieldType, at: usize) {
         let is_structure = matches!(kind, FieldType::Struct(_));
-        self.open.push(UnclosedStructOrArray { is_structure, untagged_end: at, ..UnclosedStructOrArray::default() });
+        self.open.push(UnclosedStructOrArray {
+            is_structure,
+            untagged_end: at,
+            ..UnclosedStructOrArray::default()
+        });
     }
 
     fn exit_container(&mut self, at: usize) {
@@ -293,7 +305,10 @@ impl KafkaMessageFieldVisitor for TaggedFieldRewriter<'_> {
             return;
         }
         let depth = self.depth();
-        let added = self.fields.iter().find(|added| self.to_tags && added.name == field && added.depth == depth);
+        let added = self
+            .fields
+            .iter()
+            .find(|added| self.to_tags && added.name == field && added.depth == depth);
         if let (Some(added), Some(content), Some(open)) = (added, content, self.open.last_mut()) {
             open.added_fields.push((added, content));
         }
@@ -301,15 +316,22 @@ impl KafkaMessageFieldVisitor for TaggedFieldRewriter<'_> {
     }
 }
 
-fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> Result<Bytes, walk::WireDecodeError> {
+fn rewrite_fields(
+    body: &[u8],
+    schema: &Schema,
+    version: i16,
+    to_tags: bool,
+) -> Result<Bytes, walk::WireDecodeError> {
     let fields: Vec<&'static NewerApiVersionField> =
         ALL.iter().copied().filter(|added| added.message == schema.name).collect();
     if fields.is_empty() {
         return Ok(Bytes::copy_from_slice(body));
     }
     let root = UnclosedStructOrArray { is_structure: true, ..UnclosedStructOrArray::default() };
-    let mut rewriter = TaggedFieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
-    let end = match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut rewriter) {
+    let mut rewriter =
+        TaggedFieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
+    let end = match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut rewriter)
+    {
         Ok(()) => body.len(),
         Err(walk::WireDecodeError::TrailingBytes(rest)) => body.len() - rest,
         Err(error) => return Err(error),
@@ -324,7 +346,11 @@ fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> 
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn to_fallback_version(body: &Bytes, schema: &Schema, version: i16) -> Result<Bytes, walk::WireDecodeError> {
+pub(super) fn to_fallback_version(
+    body: &Bytes,
+    schema: &Schema,
+    version: i16,
+) -> Result<Bytes, walk::WireDecodeError> {
     rewrite_fields(body, schema, version, true)
 }
 
@@ -344,7 +370,8 @@ pub(super) fn from_fallback_version(
 mod tests {
     use super::*;
     use crate::codec::{
-        Request, RequestHeader, Response, decode_request, decode_response, encode_request, encode_response,
+        Request, RequestHeader, Response, decode_request, decode_response, encode_request,
+        encode_response,
     };
     use kafka_protocol::messages as m;
 
@@ -354,15 +381,24 @@ mod tests {
 
     #[test]
     fn an_added_field_has_kafkas_position() {
-        let mut request = m::ShareFetchRequest::default().with_batch_size(0x0102_0304).with_max_records(5);
+        let mut request =
+            m::ShareFetchRequest::default().with_batch_size(0x0102_0304).with_max_records(5);
         ACQUIRE_MODE.set_tagged_value(&mut request.unknown_tagged_fields, 1);
         let header = header(ApiKey::ShareFetch, 2);
-        let frame = encode_request(&header, &Request::ShareFetch(request.clone())).expect("encodes").to_bytes();
+        let frame = encode_request(&header, &Request::ShareFetch(request.clone()))
+            .expect("encodes")
+            .to_bytes();
         // The batch size, the mode, no renewals, no topics, none forgotten, no tagged fields.
         assert!(frame.ends_with(&[1, 2, 3, 4, 1, 0, 1, 1, 0]), "{frame:?}");
-        let (_, Request::ShareFetch(read)) = decode_request(frame.slice(4..)).expect("decodes") else { panic!() };
+        let (_, Request::ShareFetch(read)) = decode_request(frame.slice(4..)).expect("decodes")
+        else {
+            panic!()
+        };
         assert_eq!(
-            (ACQUIRE_MODE.get(&read.unknown_tagged_fields), FETCH_IS_RENEW_ACK.get(&read.unknown_tagged_fields)),
+            (
+                ACQUIRE_MODE.get(&read.unknown_tagged_fields),
+                FETCH_IS_RENEW_ACK.get(&read.unknown_tagged_fields)
+            ),
             (1, 0)
         );
         assert_eq!((read.batch_size, read.max_records), (0x0102_0304, 5));
@@ -385,7 +421,10 @@ mod tests {
         let frame = encode_response(&header(api, 1), &response).expect("encodes").to_bytes();
         let (_, read) = decode_response(api, 1, frame.slice(4..)).expect("decodes");
         let Response::DescribeShareGroupOffsets(read) = read else { panic!("another API") };
-        let lags = read.groups[0].topics[0].partitions.iter().map(|one| LAG.get(&one.unknown_tagged_fields));
+        let lags = read.groups[0].topics[0]
+            .partitions
+            .iter()
+            .map(|one| LAG.get(&one.unknown_tagged_fields));
         assert_eq!(lags.collect::<Vec<_>>(), [300, -1]);
     }
 }

@@ -53,14 +53,22 @@ pub struct PeerMessage {
 impl PeerMessage {
     /// A message without a cause, a stamp or a timeout.
     pub fn new(correlation_id: u64, body: PeerMessageBody) -> PeerMessage {
-        PeerMessage { correlation_id, cause: None, stamp: PeerSendStamp::default(), timeout_ms: None, body }
+        PeerMessage {
+            correlation_id,
+            cause: None,
+            stamp: PeerSendStamp::default(),
+            timeout_ms: None,
+            body,
+        }
     }
 
     /// The connection that carries it.
     pub fn connection(&self) -> PeerConnection {
         match self.body {
             PeerMessageBody::Request(PeerRequest::ReplicaFetch(_))
-            | PeerMessageBody::Response(PeerResponse::ReplicaFetch(_)) => PeerConnection::Replication,
+            | PeerMessageBody::Response(PeerResponse::ReplicaFetch(_)) => {
+                PeerConnection::Replication
+            }
             _ => PeerConnection::Control,
         }
     }

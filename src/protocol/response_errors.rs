@@ -6,18 +6,34 @@ use crate::ids::TopicId;
 
 /// Whether a code is an error, and no usual step of the protocol.
 fn is_error(code: i16) -> bool {
-    use ErrorCode::{ConcurrentTransactions, MemberIdRequired, RebalanceInProgress, UnstableOffsetCommit};
-    let is_step =
-        |error| matches!(error, MemberIdRequired | RebalanceInProgress | ConcurrentTransactions | UnstableOffsetCommit);
+    use ErrorCode::{
+        ConcurrentTransactions, MemberIdRequired, RebalanceInProgress, UnstableOffsetCommit,
+    };
+    let is_step = |error| {
+        matches!(
+            error,
+            MemberIdRequired | RebalanceInProgress | ConcurrentTransactions | UnstableOffsetCommit
+        )
+    };
     code != 0 && !is_step(ErrorCode::from_code(code))
 }
 
 /// Calls `on_error` with the name and id of each topic that has an error, its first such partition, and the code.
-pub fn for_each_failed_topic(response: &Response, mut on_error: impl FnMut(&str, TopicId, Option<i32>, i16)) {
+pub fn for_each_failed_topic(
+    response: &Response,
+    mut on_error: impl FnMut(&str, TopicId, Option<i32>, i16),
+) {
     match response {
         Response::Produce(body) => body.responses.iter().for_each(|topic| {
-            if let Some(failed) = topic.partition_responses.iter().find(|one| is_error(one.error_code)) {
-                on_error(&topic.name, TopicId(topic.topic_id), Some(failed.index), failed.error_code);
+            if let Some(failed) =
+                topic.partition_responses.iter().find(|one| is_error(one.error_code))
+            {
+                on_error(
+                    &topic.name,
+                    TopicId(topic.topic_id),
+                    Some(failed.index),
+                    failed.error_code,
+                );
             }
         }),
         Response::Fetch(body) => body.topics.iter().for_each(|topic| {
@@ -27,18 +43,30 @@ pub fn for_each_failed_topic(response: &Response, mut on_error: impl FnMut(&str,
         }),
         Response::ShareFetch(body) => body.responses.iter().for_each(|topic| {
             if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
-                on_error("", TopicId(topic.topic_id), Some(failed.partition_index), failed.error_code);
+                on_error(
+                    "",
+                    TopicId(topic.topic_id),
+                    Some(failed.partition_index),
+                    failed.error_code,
+                );
             }
         }),
         Response::ListOffsets(body) => body.topics.iter().for_each(|topic| {
             if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
-                on_error(&topic.name, TopicId::NONE, Some(failed.partition_index), failed.error_code);
+                on_error(
+                    &topic.name,
+                    TopicId::NONE,
+                    Some(failed.partition_index),
+                    failed.error_code,
+                );
             }
         }),
-        Response::Metadata(body) => body.topics.iter().filter(|topic| is_error(topic.error_code)).for_each(|topic| {
-            let name = topic.name.as_ref().map_or("", |name| name.as_str());
-            on_error(name, TopicId(topic.topic_id), None, topic.error_code);
-        }),
+        Response::Metadata(body) => {
+            body.topics.iter().filter(|topic| is_error(topic.error_code)).for_each(|topic| {
+                let name = topic.name.as_ref().map_or("", |name| name.as_str());
+                on_error(name, TopicId(topic.topic_id), None, topic.error_code);
+            })
+        }
         _ => {}
     }
 }
@@ -59,12 +87,12 @@ pub fn group_error(response: &Response) -> Option<i16> {
         Response::OffsetFetch(body) => {
             first_error(body.groups.iter().map(|one| one.error_code).chain([body.error_code]))
         }
-        Response::OffsetCommit(body) => {
-            first_error(body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
-        }
-        Response::TxnOffsetCommit(body) => {
-            first_error(body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
-        }
+        Response::OffsetCommit(body) => first_error(
+            body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code),
+        ),
+        Response::TxnOffsetCommit(body) => first_error(
+            body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code),
+        ),
         _ => None,
     }
 }
@@ -76,7 +104,10 @@ pub fn transaction_error(response: &Response) -> Option<i16> {
         Response::AddOffsetsToTxn(body) => first_error([body.error_code]),
         Response::EndTxn(body) => first_error([body.error_code]),
         Response::AddPartitionsToTxn(body) => {
-            let partitions = body.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+            let partitions = body
+                .results_by_topic_v3_and_below
+                .iter()
+                .flat_map(|topic| &topic.results_by_partition);
             first_error(partitions.map(|one| one.partition_error_code))
         }
         _ => None,

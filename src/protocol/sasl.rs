@@ -28,7 +28,8 @@ pub enum SaslMechanism {
 }
 
 /// Kafka's codes for the mechanisms with stored credentials (`ScramMechanism`).
-const CODES: [(i8, SaslMechanism); 2] = [(1, SaslMechanism::ScramSha256), (2, SaslMechanism::ScramSha512)];
+const CODES: [(i8, SaslMechanism); 2] =
+    [(1, SaslMechanism::ScramSha256), (2, SaslMechanism::ScramSha512)];
 
 /// The mechanism with a code.
 pub fn mechanism_from_code(code: i8) -> Option<SaslMechanism> {
@@ -42,8 +43,12 @@ pub fn mechanism_code(mechanism: SaslMechanism) -> Option<i8> {
 
 impl SaslMechanism {
     /// All supported mechanisms.
-    pub const ALL: [SaslMechanism; 4] =
-        [SaslMechanism::Plain, SaslMechanism::ScramSha256, SaslMechanism::ScramSha512, SaslMechanism::OauthBearer];
+    pub const ALL: [SaslMechanism; 4] = [
+        SaslMechanism::Plain,
+        SaslMechanism::ScramSha256,
+        SaslMechanism::ScramSha512,
+        SaslMechanism::OauthBearer,
+    ];
 
     /// Its registered name.
     pub fn name(self) -> &'static str {
@@ -56,7 +61,12 @@ impl SaslMechanism {
     }
 
     /// The salted password, which a cluster stores instead of the password; `None`: not for this mechanism.
-    pub fn salted_password(self, password: &str, salt: &[u8], iterations: NonZeroU32) -> Option<Vec<u8>> {
+    pub fn salted_password(
+        self,
+        password: &str,
+        salt: &[u8],
+        iterations: NonZeroU32,
+    ) -> Option<Vec<u8>> {
         Some(self.scram_hash()?.salted_password(password, salt, iterations))
     }
 
@@ -79,7 +89,9 @@ impl fmt::Display for SaslMechanism {
 impl FromStr for SaslMechanism {
     type Err = String;
     fn from_str(text: &str) -> Result<SaslMechanism, String> {
-        let found = SaslMechanism::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(text.trim()));
+        let found = SaslMechanism::ALL
+            .into_iter()
+            .find(|known| known.name().eq_ignore_ascii_case(text.trim()));
         found.ok_or_else(|| {
             let known = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
             format!("the mechanism {text} is not spoken here: {known} are")
@@ -104,12 +116,18 @@ impl ScramHash {
 
     /// A key for signing and for verifying.
     pub fn hmac_key(self, key: &[u8]) -> hmac::Key {
-        hmac::Key::new(if matches!(self, ScramHash::Sha256) { hmac::HMAC_SHA256 } else { hmac::HMAC_SHA512 }, key)
+        hmac::Key::new(
+            if matches!(self, ScramHash::Sha256) { hmac::HMAC_SHA256 } else { hmac::HMAC_SHA512 },
+            key,
+        )
     }
 
     /// `H(text)`.
     pub fn digest(self, text: &[u8]) -> digest::Digest {
-        digest::digest(if matches!(self, ScramHash::Sha256) { &digest::SHA256 } else { &digest::SHA512 }, text)
+        digest::digest(
+            if matches!(self, ScramHash::Sha256) { &digest::SHA256 } else { &digest::SHA512 },
+            text,
+        )
     }
 
     /// `Hi(password, salt, iterations)`: the password, salted and hashed repeatedly.

@@ -48,7 +48,10 @@ struct ClientMetricDef {
     field: fn(&mut ClientMetrics) -> &mut Option<u64>,
 }
 
-const fn define_mean_metric(name: &'static str, field: fn(&mut ClientMetrics) -> &mut Option<u64>) -> ClientMetricDef {
+const fn define_mean_metric(
+    name: &'static str,
+    field: fn(&mut ClientMetrics) -> &mut Option<u64>,
+) -> ClientMetricDef {
     ClientMetricDef { name, factor: 1e3, is_mean: true, field }
 }
 
@@ -66,7 +69,9 @@ const METRICS: [ClientMetricDef; 6] = [
     define_scaled_metric("producer.record.retry.total", 1.0, |told| &mut told.retries),
     define_scaled_metric("consumer.time.between.poll.max", 1e3, |told| &mut told.between_polls_us),
     define_scaled_metric("consumer.poll.idle.ratio.avg", 1e6, |told| &mut told.idle_ratio),
-    define_mean_metric("consumer.coordinator.commit.latency.avg", |told| &mut told.commit_latency_us),
+    define_mean_metric("consumer.coordinator.commit.latency.avg", |told| {
+        &mut told.commit_latency_us
+    }),
 ];
 
 /// The names of the metrics that brokers request from clients.
@@ -84,7 +89,10 @@ impl ClientMetrics {
     ///
     /// # Errors
     /// If the codec or Protobuf cannot decode it.
-    pub fn decode(codec: Compression, compressed: &[u8]) -> Result<ClientMetrics, ClientTelemetryDecodeError> {
+    pub fn decode(
+        codec: Compression,
+        compressed: &[u8],
+    ) -> Result<ClientMetrics, ClientTelemetryDecodeError> {
         let plain = codec
             .decompress_up_to(compressed, MAX_DECOMPRESSED_BYTES)
             .map_err(|error| ClientTelemetryDecodeError(error.to_string()))?;
@@ -106,15 +114,19 @@ impl ClientMetrics {
             match (number, field) {
                 (1, TelemetryProtobufFieldValue::Bytes(text)) => name = text,
                 // Gauges and sums both have their points in field 1. The last point is the newest.
-                (5 | 7, TelemetryProtobufFieldValue::Bytes(points)) => for_each_message(points, 1, &mut |point| {
-                    value = data_point_value(point)?.or(value);
-                    Ok(())
-                })?,
+                (5 | 7, TelemetryProtobufFieldValue::Bytes(points)) => {
+                    for_each_message(points, 1, &mut |point| {
+                        value = data_point_value(point)?.or(value);
+                        Ok(())
+                    })?
+                }
                 _ => {}
             }
         }
         let name = name.strip_prefix(PREFIX.as_bytes()).unwrap_or_default();
-        if let (Some(def), Some(value)) = (METRICS.iter().find(|def| def.name.as_bytes() == name), value) {
+        if let (Some(def), Some(value)) =
+            (METRICS.iter().find(|def| def.name.as_bytes() == name), value)
+        {
             let scaled = value * def.factor;
             let is_measured = scaled > 0.0 || scaled == 0.0 && !def.is_mean;
             if scaled.is_finite() && is_measured {
@@ -161,7 +173,9 @@ fn data_point_value(point: &[u8]) -> Result<Option<f64>, ClientTelemetryDecodeEr
     while let Some((number, field)) = fields.next_field()? {
         match (number, field) {
             (4, TelemetryProtobufFieldValue::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
-            (6, TelemetryProtobufFieldValue::Fixed64(bits)) => value = Some(bits.cast_signed() as f64),
+            (6, TelemetryProtobufFieldValue::Fixed64(bits)) => {
+                value = Some(bits.cast_signed() as f64)
+            }
             _ => {}
         }
     }
@@ -196,7 +210,9 @@ enum TelemetryProtobufFieldValue<'a> {
 struct TelemetryProtobufReader<'a>(&'a [u8]);
 
 impl<'a> TelemetryProtobufReader<'a> {
-    fn next_field(&mut self) -> Result<Option<(u64, TelemetryProtobufFieldValue<'a>)>, ClientTelemetryDecodeError> {
+    fn next_field(
+        &mut self,
+    ) -> Result<Option<(u64, TelemetryProtobufFieldValue<'a>)>, ClientTelemetryDecodeError> {
         if self.0.is_empty() {
             return Ok(None);
         }
@@ -211,7 +227,9 @@ impl<'a> TelemetryProtobufReader<'a> {
                 TelemetryProtobufFieldValue::Bytes(self.read_bytes(length)?)
             }
             5 => self.read_bytes(4).map(|_| TelemetryProtobufFieldValue::Other)?,
-            other => return Err(ClientTelemetryDecodeError(format!("a field of wire type {other}"))),
+            other => {
+                return Err(ClientTelemetryDecodeError(format!("a field of wire type {other}")));
+            }
         };
         Ok(Some((tag >> 3, field)))
     }
@@ -257,7 +275,8 @@ mod tests {
         let time = [varint(3 << 3 | 1), 7_u64.to_le_bytes().to_vec()].concat();
         let point = [time, varint(number << 3 | 1), bits.to_le_bytes().to_vec()].concat();
         let points = [message(1, &point), varint(2 << 3), varint(1)].concat();
-        let metric = [message(1, name.as_bytes()), message(3, b"ms"), message(kind, &points)].concat();
+        let metric =
+            [message(1, name.as_bytes()), message(3, b"ms"), message(kind, &points)].concat();
         message(2, &metric)
     }
 
@@ -294,21 +313,33 @@ mod tests {
 
     #[test]
     fn a_latency_stays_through_intervals_without_requests() {
-        let commits = |latency| push(&[metric("org.apache.kafka.consumer.coordinator.commit.latency.avg", 5, latency)]);
-        let read = |pushed: &Bytes| ClientMetrics::decode(Compression::None, pushed).expect("metrics");
+        let commits = |latency| {
+            push(&[metric("org.apache.kafka.consumer.coordinator.commit.latency.avg", 5, latency)])
+        };
+        let read =
+            |pushed: &Bytes| ClientMetrics::decode(Compression::None, pushed).expect("metrics");
         let busy = read(&commits(Ok(1.5)));
         for idle in [Ok(0.0), Err(0), Ok(f64::NAN)] {
             let idle = read(&commits(idle));
-            assert_eq!((idle, idle.with_previous_means(Some(busy))), (ClientMetrics::default(), busy));
+            assert_eq!(
+                (idle, idle.with_previous_means(Some(busy))),
+                (ClientMetrics::default(), busy)
+            );
         }
-        assert_eq!(read(&commits(Ok(2.0))).with_previous_means(Some(busy)).commit_latency_us, Some(2_000));
+        assert_eq!(
+            read(&commits(Ok(2.0))).with_previous_means(Some(busy)).commit_latency_us,
+            Some(2_000)
+        );
     }
 
     #[test]
     fn malformed_bytes_never_panic() {
         let valid = push(&[metric("org.apache.kafka.producer.request.latency.avg", 5, Ok(1.0))]);
         for length in 1..valid.len() {
-            assert!(ClientMetrics::decode(Compression::None, &valid[..length]).is_err(), "cut off after {length}");
+            assert!(
+                ClientMetrics::decode(Compression::None, &valid[..length]).is_err(),
+                "cut off after {length}"
+            );
         }
         let mut noise = 0x9E37_79B9_7F4A_7C15_u64;
         for _ in 0..5_000 {
@@ -321,6 +352,12 @@ mod tests {
             let _ = ClientMetrics::decode(Compression::None, &bytes);
         }
         assert!(ClientMetrics::decode(Compression::None, &[0xFF; 32]).is_err());
-        assert!(ClientMetrics::decode(Compression::None, b"\x0A\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\x01").is_err());
+        assert!(
+            ClientMetrics::decode(
+                Compression::None,
+                b"\x0A\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\x01"
+            )
+            .is_err()
+        );
     }
 }

@@ -67,11 +67,21 @@ mod tests {
             *response.throttle_ms().expect("it has the field") = 1_500;
             let api = response.api();
             for version in api.min_version()..=api.max_version() {
-                let header = RequestHeader { api, version, correlation_id: 7, client_id: None, client_host: None };
+                let header = RequestHeader {
+                    api,
+                    version,
+                    correlation_id: 7,
+                    client_id: None,
+                    client_host: None,
+                };
                 let frame = encode_response(&header, &response).expect("written").to_bytes();
                 let (_, mut read) = decode_response(api, version, frame.slice(4..)).expect("read");
                 let is_left_out = api == ApiKey::Heartbeat && version == 0;
-                assert_eq!(read.throttle_ms().copied(), Some(if is_left_out { 0 } else { 1_500 }), "{api:?} {version}");
+                assert_eq!(
+                    read.throttle_ms().copied(),
+                    Some(if is_left_out { 0 } else { 1_500 }),
+                    "{api:?} {version}"
+                );
             }
         }
     }

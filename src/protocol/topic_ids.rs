@@ -78,7 +78,11 @@ impl KafkaMessageFieldVisitor for FieldByteRanges {
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn ids_to_placeholders(body: &[u8], schema: &Schema, version: i16) -> Result<Bytes, walk::WireDecodeError> {
+pub(super) fn ids_to_placeholders(
+    body: &[u8],
+    schema: &Schema,
+    version: i16,
+) -> Result<Bytes, walk::WireDecodeError> {
     let positions = FieldByteRanges::find("TopicId", body, schema, version)?;
     let mut to = BytesMut::with_capacity(body.len() + 32 * positions.ranges.len());
     let mut at = 0;
@@ -99,7 +103,8 @@ pub(super) fn ids_to_placeholders(body: &[u8], schema: &Schema, version: i16) ->
 /// # Errors
 /// If a name does not represent a topic id.
 pub(super) fn placeholders_to_ids(body: &[u8], schema: &Schema) -> Result<Bytes, String> {
-    let positions = FieldByteRanges::find("Name", body, schema, TOPIC_NAMES_UPTO).map_err(|error| error.to_string())?;
+    let positions = FieldByteRanges::find("Name", body, schema, TOPIC_NAMES_UPTO)
+        .map_err(|error| error.to_string())?;
     let mut to = BytesMut::with_capacity(body.len());
     let mut at = 0;
     for (all, content) in positions.ranges {

@@ -13,10 +13,14 @@ pub fn validate_name(name: &str) -> Result<(), String> {
         "" => "the empty string is not allowed".to_owned(),
         "." | ".." => format!("'{name}' is not allowed"),
         _ if name.len() > MAX_NAME_LENGTH => {
-            format!("the length of '{name}' is longer than the max allowed length {MAX_NAME_LENGTH}")
+            format!(
+                "the length of '{name}' is longer than the max allowed length {MAX_NAME_LENGTH}"
+            )
         }
         _ if !name.bytes().all(is_legal) => {
-            format!("'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
+            format!(
+                "'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
+            )
         }
         _ => return Ok(()),
     };

@@ -60,7 +60,8 @@ pub(crate) fn take_u64(from: &mut &[u8], bytes_max: usize) -> Result<u64, Varint
 
 /// Takes a length, a count or a tag.
 pub fn take_u32(from: &mut &[u8]) -> Result<u32, VarintError> {
-    take_u64(from, MAX_BYTES_32).map(|value| u32::try_from(value & u64::from(u32::MAX)).expect("32 bits"))
+    take_u64(from, MAX_BYTES_32)
+        .map(|value| u32::try_from(value & u64::from(u32::MAX)).expect("32 bits"))
 }
 
 /// Takes a zigzag-encoded number of at most `bytes_max` bytes.

@@ -8,7 +8,9 @@ use crate::api::ApiKey;
 use crate::codec::{self, EncodedKafkaFrame, RequestDecodeError, RequestHeader, Response};
 use crate::error::ErrorCode;
 use kafka_protocol::messages::ApiVersionsResponse;
-use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
+use kafka_protocol::messages::api_versions_response::{
+    ApiVersion, FinalizedFeatureKey, SupportedFeatureKey,
+};
 use kafka_protocol::protocol::StrBytes;
 
 /// A feature that the brokers support (KIP-584).
@@ -75,11 +77,18 @@ fn api_version_ranges() -> Vec<ApiVersion> {
 /// ApiVersions with too high a version gets a response: version 0 with UNSUPPORTED_VERSION and the table, so that the
 /// client can retry with a supported version.
 pub fn unsupported_version_response(error: &RequestDecodeError) -> Option<EncodedKafkaFrame> {
-    let RequestDecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } = *error else {
+    let RequestDecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } =
+        *error
+    else {
         return None;
     };
-    let header =
-        RequestHeader { api: ApiKey::ApiVersions, version: 0, correlation_id, client_id: None, client_host: None };
+    let header = RequestHeader {
+        api: ApiKey::ApiVersions,
+        version: 0,
+        correlation_id,
+        client_id: None,
+        client_host: None,
+    };
     let response = ApiVersionsResponse::default()
         .with_error_code(ErrorCode::UnsupportedVersion.code())
         .with_api_keys(api_version_ranges());
@@ -96,9 +105,16 @@ mod tests {
     ];
 
     fn read(version: i16, response: ApiVersionsResponse) -> ApiVersionsResponse {
-        let header =
-            RequestHeader { api: ApiKey::ApiVersions, version, correlation_id: 1, client_id: None, client_host: None };
-        let frame = codec::encode_response(&header, &Response::ApiVersions(response)).expect("encodes").to_bytes();
+        let header = RequestHeader {
+            api: ApiKey::ApiVersions,
+            version,
+            correlation_id: 1,
+            client_id: None,
+            client_host: None,
+        };
+        let frame = codec::encode_response(&header, &Response::ApiVersions(response))
+            .expect("encodes")
+            .to_bytes();
         match codec::decode_response(ApiKey::ApiVersions, version, frame.slice(4..)) {
             Ok((1, Response::ApiVersions(read))) => read,
             other => panic!("version {version}: {other:?}"),
@@ -114,7 +130,8 @@ mod tests {
             assert_eq!(read.api_keys.len(), ApiKey::ALL.len());
             let produce = read.api_keys.iter().find(|api| api.api_key == 0).expect("Produce");
             assert_eq!((produce.min_version, produce.max_version), (0, 13));
-            let listed: Vec<&str> = read.supported_features.iter().map(|feature| feature.name.as_str()).collect();
+            let listed: Vec<&str> =
+                read.supported_features.iter().map(|feature| feature.name.as_str()).collect();
             match version {
                 0..=2 => assert!(listed.is_empty()),
                 3 => assert_eq!(listed, ["metadata.version"]),
@@ -127,8 +144,11 @@ mod tests {
 
     #[test]
     fn an_unsupported_version_gets_a_response_of_version_zero() {
-        let unsupported = |api| RequestDecodeError::UnsupportedVersion { api, version: 5, correlation_id: 77 };
-        let frame = unsupported_version_response(&unsupported(ApiKey::ApiVersions)).expect("an answer").to_bytes();
+        let unsupported =
+            |api| RequestDecodeError::UnsupportedVersion { api, version: 5, correlation_id: 77 };
+        let frame = unsupported_version_response(&unsupported(ApiKey::ApiVersions))
+            .expect("an answer")
+            .to_bytes();
         // Length, correlation id, then version 0: error, count, six bytes an API.
         assert_eq!(&frame[4..10], &[0, 0, 0, 77, 0, 35]);
         assert_eq!(frame.len(), 4 + 4 + 2 + 4 + 6 * ApiKey::ALL.len());

@@ -78,7 +78,13 @@ const MAX_STRING_BYTES: usize = 32_767;
 /// Receives the fields during a walk. Positions are byte offsets in the walked bytes.
 pub trait KafkaMessageFieldVisitor {
     /// A structure or an array starts, or one structure in an array (`index`).
-    fn enter_container(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize);
+    fn enter_container(
+        &mut self,
+        field: &'static str,
+        index: Option<usize>,
+        kind: FieldType,
+        at: usize,
+    );
     /// The structure or array that was opened last ends.
     fn exit_container(&mut self, at: usize);
     /// A value: the position of all its bytes, and of the part without its length; `None` if it is null.
@@ -110,7 +116,12 @@ impl KafkaMessageFieldVisitor for () {
 ///
 /// # Errors
 /// If they are not, or have more than `elements` elements.
-pub fn validate(bytes: &[u8], schema: &Schema, version: i16, elements: usize) -> Result<(), WireDecodeError> {
+pub fn validate(
+    bytes: &[u8],
+    schema: &Schema,
+    version: i16,
+    elements: usize,
+) -> Result<(), WireDecodeError> {
     walk(bytes, 0, schema, version, elements, &mut ())
 }
 
@@ -127,8 +138,15 @@ pub fn walk(
     visit: &mut impl KafkaMessageFieldVisitor,
 ) -> Result<(), WireDecodeError> {
     let is_flexible = version >= schema.flexible_from;
-    let mut walker =
-        KafkaMessageFieldWalker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
+    let mut walker = KafkaMessageFieldWalker {
+        bytes,
+        at,
+        version,
+        is_flexible,
+        elements_left: elements,
+        elements,
+        visit,
+    };
     walker.walk_struct(schema.name, schema.fields)?;
     match walker.remaining() {
         0 => Ok(()),
@@ -155,7 +173,11 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         WireDecodeError::Truncated { field, needed, remaining: self.remaining() }
     }
 
-    fn advance_by(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WireDecodeError> {
+    fn advance_by(
+        &mut self,
+        field: &'static str,
+        size: usize,
+    ) -> Result<Range<usize>, WireDecodeError> {
         if size > self.remaining() {
             return Err(self.truncated_error(field, size));
         }
@@ -164,7 +186,10 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         Ok(range)
     }
 
-    fn read_fixed_bytes<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireDecodeError> {
+    fn read_fixed_bytes<const N: usize>(
+        &mut self,
+        field: &'static str,
+    ) -> Result<[u8; N], WireDecodeError> {
         let range = self.advance_by(field, N)?;
         Ok(self.bytes[range].try_into().expect("N bytes"))
     }
@@ -173,16 +198,23 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
     /// drops bits that do not fit. Both are errors here.
     fn read_varint(&mut self, field: &'static str) -> Result<u32, WireDecodeError> {
         let mut rest = &self.bytes[self.at..];
-        let value = varint::take_u64(&mut rest, varint::MAX_BYTES_32).map_err(|error| match error {
-            VarintError::Truncated => WireDecodeError::Truncated { field, needed: 1, remaining: 0 },
-            VarintError::TooLong => WireDecodeError::LongVarint { field },
-        })?;
+        let value =
+            varint::take_u64(&mut rest, varint::MAX_BYTES_32).map_err(|error| match error {
+                VarintError::Truncated => {
+                    WireDecodeError::Truncated { field, needed: 1, remaining: 0 }
+                }
+                VarintError::TooLong => WireDecodeError::LongVarint { field },
+            })?;
         self.at = self.bytes.len() - rest.len();
         u32::try_from(value).map_err(|_| WireDecodeError::LongVarint { field })
     }
 
     /// A length or count; `None` for null.
-    fn read_length(&mut self, field: &'static str, is_short: bool) -> Result<Option<usize>, WireDecodeError> {
+    fn read_length(
+        &mut self,
+        field: &'static str,
+        is_short: bool,
+    ) -> Result<Option<usize>, WireDecodeError> {
         let length = if self.is_flexible {
             i64::from(self.read_varint(field)?) - 1
         } else if is_short {
@@ -192,7 +224,9 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         };
         match length {
             -1 => Ok(None),
-            _ => usize::try_from(length).map(Some).map_err(|_| WireDecodeError::NegativeLength { field, length }),
+            _ => usize::try_from(length)
+                .map(Some)
+                .map_err(|_| WireDecodeError::NegativeLength { field, length }),
         }
     }
 
@@ -202,7 +236,11 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         Ok(())
     }
 
-    fn walk_struct(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireDecodeError> {
+    fn walk_struct(
+        &mut self,
+        name: &'static str,
+        fields: &'static [Field],
+    ) -> Result<(), WireDecodeError> {
         let version = self.version;
         for field in fields.iter().filter(|field| field.tag.is_none() && field.is_in(version)) {
             self.walk_value(field.name, None, field.kind, field.is_nullable(version))?;
@@ -210,7 +248,11 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         if self.is_flexible { self.walk_tagged_fields(name, fields) } else { Ok(()) }
     }
 
-    fn walk_tagged_fields(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireDecodeError> {
+    fn walk_tagged_fields(
+        &mut self,
+        name: &'static str,
+        fields: &'static [Field],
+    ) -> Result<(), WireDecodeError> {
         let count = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
         // Each needs a tag and a size.
         if count > self.remaining() / 2 {
@@ -234,7 +276,13 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
                 }
                 None => {
                     let range = self.advance_by(name, size)?;
-                    self.visit.visit_value("unknown tagged field", None, FieldType::Bytes, range.clone(), Some(range));
+                    self.visit.visit_value(
+                        "unknown tagged field",
+                        None,
+                        FieldType::Bytes,
+                        range.clone(),
+                        Some(range),
+                    );
                 }
             }
         }
@@ -327,14 +375,18 @@ mod tests {
     use crate::schema;
 
     fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WireDecodeError {
-        validate(body, schema::request(api), version, MAX_REQUEST_ELEMENTS).expect_err("hostile bytes")
+        validate(body, schema::request(api), version, MAX_REQUEST_ELEMENTS)
+            .expect_err("hostile bytes")
     }
 
     #[test]
     fn a_count_without_bytes_is_refused() {
         let error = walk_error(ApiKey::Metadata, 0, &[0x7F, 0xFF, 0xFF, 0xFF]);
         let claimed = usize::try_from(i32::MAX).expect("fits");
-        assert_eq!(error, WireDecodeError::Truncated { field: "Topics", needed: claimed, remaining: 0 });
+        assert_eq!(
+            error,
+            WireDecodeError::Truncated { field: "Topics", needed: claimed, remaining: 0 }
+        );
         let error = walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x0F]);
         assert!(matches!(error, WireDecodeError::Truncated { field: "Topics", .. }), "{error}");
     }
@@ -345,7 +397,10 @@ mod tests {
         let named = |length: usize| {
             let mut body = vec![2];
             let claimed = u32::try_from(length + 1).expect("short");
-            body.extend([claimed & 0x7F | 0x80, (claimed >> 7) & 0x7F | 0x80, claimed >> 14].map(|byte| byte as u8));
+            body.extend(
+                [claimed & 0x7F | 0x80, (claimed >> 7) & 0x7F | 0x80, claimed >> 14]
+                    .map(|byte| byte as u8),
+            );
             body.extend(vec![b'g'; length]);
             body.extend([0, 0]);
             body
@@ -363,19 +418,34 @@ mod tests {
             WireDecodeError::NegativeLength { field: "Topics", length: -2 }
         );
         // Null topics: from version 1 on only.
-        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0xFF; 4]), WireDecodeError::UnexpectedNull { field: "Topics" });
+        assert_eq!(
+            walk_error(ApiKey::Metadata, 0, &[0xFF; 4]),
+            WireDecodeError::UnexpectedNull { field: "Topics" }
+        );
         assert_eq!(validate(&[0xFF; 4], schema::request(ApiKey::Metadata), 1, 1), Ok(()));
-        assert_eq!(walk_error(ApiKey::Metadata, 9, &[0xFF; 6]), WireDecodeError::LongVarint { field: "Topics" });
+        assert_eq!(
+            walk_error(ApiKey::Metadata, 9, &[0xFF; 6]),
+            WireDecodeError::LongVarint { field: "Topics" }
+        );
         assert_eq!(
             walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x1F]),
             WireDecodeError::LongVarint { field: "Topics" }
         );
-        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]), WireDecodeError::TrailingBytes(1));
+        assert_eq!(
+            walk_error(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]),
+            WireDecodeError::TrailingBytes(1)
+        );
         // ListConfigResources 0: an unknown tag with three bytes is valid, with four not.
         let schema = schema::request(ApiKey::ListConfigResources);
         assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 1), Ok(()));
-        assert!(matches!(validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1), Err(WireDecodeError::Truncated { .. })));
-        assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0), Err(WireDecodeError::TooManyElements(0)));
+        assert!(matches!(
+            validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1),
+            Err(WireDecodeError::Truncated { .. })
+        ));
+        assert_eq!(
+            validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0),
+            Err(WireDecodeError::TooManyElements(0))
+        );
     }
 
     #[test]
@@ -389,6 +459,9 @@ mod tests {
         };
         let schema = schema::request(ApiKey::Fetch);
         assert_eq!(validate(&with_tag(3), schema, 12, 1), Ok(()));
-        assert_eq!(validate(&with_tag(2), schema, 12, 1), Err(WireDecodeError::TagSize { field: "ClusterId" }));
+        assert_eq!(
+            validate(&with_tag(2), schema, 12, 1),
+            Err(WireDecodeError::TagSize { field: "ClusterId" })
+        );
     }
 }

@@ -45,7 +45,8 @@ impl RecentSchemas {
     fn insert(&mut self, id: SchemaId, schema: CachedSchema) {
         self.by_id.insert(id, (schema, self.lookups));
         if self.by_id.len() > CACHED_SCHEMAS_MAX
-            && let Some((&oldest, _)) = self.by_id.iter().min_by_key(|(_, (_, last_lookup))| *last_lookup)
+            && let Some((&oldest, _)) =
+                self.by_id.iter().min_by_key(|(_, (_, last_lookup))| *last_lookup)
         {
             self.by_id.remove(&oldest);
         }
@@ -91,12 +92,14 @@ impl SchemaCache {
     /// Sends a GET, or a POST if there is a body.
     fn send_request(&self, path: &str, body: Option<&Json>) -> Result<Json, String> {
         let url = &self.config.url;
-        let mut request =
-            ureq::http::Request::builder().uri(format!("{url}{path}")).header("Accept", "application/json");
+        let mut request = ureq::http::Request::builder()
+            .uri(format!("{url}{path}"))
+            .header("Accept", "application/json");
         if let Some(login) = &self.config.authorization {
             request = request.header("Authorization", login.reveal());
         }
-        let failed = |error: ureq::Error| format!("the schema registry at {url} does not answer: {error}");
+        let failed =
+            |error: ureq::Error| format!("the schema registry at {url} does not answer: {error}");
         let response = match body {
             Some(body) => {
                 let request = request.method("POST").header("Content-Type", "application/json");
@@ -110,16 +113,24 @@ impl SchemaCache {
         if response.status().is_success() {
             return json.map_err(|_| format!("{url} answers no JSON: it is not a schema registry"));
         }
-        let message = json.ok().and_then(|json| json.get_str("message").map(str::to_owned)).unwrap_or_default();
+        let message = json
+            .ok()
+            .and_then(|json| json.get_str("message").map(str::to_owned))
+            .unwrap_or_default();
         Err(format!("the schema registry refuses ({}): {message}", response.status().as_u16()))
     }
 
     fn parse_schema(&self, json: &Json) -> Result<ParsedSchema, String> {
         let mut text = RawSchema::from_json(json).map_err(|error| error.message)?;
         let find = |reference: &SchemaReference| {
-            let path =
-                format!("/subjects/{}/versions/{}?deleted=true", percent_encode(&reference.subject), reference.version);
-            RawSchema::from_json(&self.fetch_json(&path)?).map(Arc::new).map_err(|error| error.message)
+            let path = format!(
+                "/subjects/{}/versions/{}?deleted=true",
+                percent_encode(&reference.subject),
+                reference.version
+            );
+            RawSchema::from_json(&self.fetch_json(&path)?)
+                .map(Arc::new)
+                .map_err(|error| error.message)
         };
         let others = text.resolve_references(find)?;
         ParsedSchema::parse(&mut text, &others, false)
@@ -129,12 +140,16 @@ impl SchemaCache {
     fn get_or_fetch(&self, id: SchemaId) -> Result<Arc<ParsedSchema>, String> {
         match self.lock().get(id) {
             Some(Ok(schema)) => return Ok(Arc::clone(schema)),
-            Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => return Err(reason.clone()),
+            Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => {
+                return Err(reason.clone());
+            }
             _ => {}
         }
         let kind = if matches!(id, SchemaId::Guid(_)) { "guids" } else { "ids" };
-        let found =
-            self.fetch_json(&format!("/schemas/{kind}/{id}")).and_then(|json| self.parse_schema(&json)).map(Arc::new);
+        let found = self
+            .fetch_json(&format!("/schemas/{kind}/{id}"))
+            .and_then(|json| self.parse_schema(&json))
+            .map(Arc::new);
         self.lock().insert(id, found.clone().map_err(|reason| (reason, Instant::now())));
         found
     }
@@ -144,10 +159,12 @@ impl SchemaCache {
     pub fn decode(&self, bytes: &[u8], id_header: Option<&[u8]>) -> Option<Result<String, String>> {
         let (id, value): (_, Cow<[u8]>) = match id_header.and_then(wire::split_id_header) {
             Some((id, indexes)) => (id, [indexes, bytes].concat().into()),
-            None => wire::split_schema_id(bytes).map(|(id, value)| (SchemaId::Number(id), value.into()))?,
+            None => wire::split_schema_id(bytes)
+                .map(|(id, value)| (SchemaId::Number(id), value.into()))?,
         };
-        let text =
-            self.get_or_fetch(id).and_then(|schema| schema.decode_to_json(&value).map_err(|error| error.to_string()));
+        let text = self
+            .get_or_fetch(id)
+            .and_then(|schema| schema.decode_to_json(&value).map_err(|error| error.to_string()));
         Some(text.map_err(|reason| format!("schema {id}: {reason}")))
     }
 
@@ -156,7 +173,13 @@ impl SchemaCache {
     /// # Errors
     /// If the registry does not respond.
     pub fn list_subjects(&self) -> Result<Vec<String>, String> {
-        Ok(self.fetch_json("/subjects")?.items().iter().filter_map(Json::as_str).map(str::to_owned).collect())
+        Ok(self
+            .fetch_json("/subjects")?
+            .items()
+            .iter()
+            .filter_map(Json::as_str)
+            .map(str::to_owned)
+            .collect())
     }
 
     /// A version of a subject as the registry describes it: with `version`, `id` and `schema`. `None` is the latest version.
@@ -191,12 +214,16 @@ impl SchemaCache {
         for (subject, schema) in imports.chain([(subject, &files.root)]) {
             let mut schema = schema.clone();
             for reference in &mut schema.references {
-                reference.version = versions.get(reference.subject.as_str()).copied().unwrap_or(reference.version);
+                reference.version =
+                    versions.get(reference.subject.as_str()).copied().unwrap_or(reference.version);
             }
             let is_root = registered.len() == files.imports.len();
             let of_import = |reason| if is_root { reason } else { format!("{subject}: {reason}") };
             let version = self.register(subject, &schema).map_err(of_import)?;
-            let number = version.get("version").and_then(Json::as_i64).and_then(|number| i32::try_from(number).ok());
+            let number = version
+                .get("version")
+                .and_then(Json::as_i64)
+                .and_then(|number| i32::try_from(number).ok());
             versions.extend(number.map(|number| (subject, number)));
             registered.push(version);
         }
@@ -218,7 +245,9 @@ impl SchemaCache {
 /// A name, escaped for a path.
 fn percent_encode(name: &str) -> String {
     let escape = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => char::from(byte).to_string(),
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
+            char::from(byte).to_string()
+        }
         byte => format!("%{byte:02X}"),
     };
     name.bytes().map(escape).collect()
@@ -238,7 +267,10 @@ mod tests {
             assert!(recent.get(SchemaId::Number(0)).is_some());
         }
         assert_eq!(recent.by_id.len(), CACHED_SCHEMAS_MAX);
-        assert_eq!([1_000, 1_001, 1_999].map(|id| recent.get(SchemaId::Number(id)).is_some()), [false, true, true]);
+        assert_eq!(
+            [1_000, 1_001, 1_999].map(|id| recent.get(SchemaId::Number(id)).is_some()),
+            [false, true, true]
+        );
     }
 
     #[test]

@@ -53,7 +53,9 @@ impl Json {
     /// The name of a repeated field of an object.
     pub(crate) fn find_duplicate_key(&self) -> Option<&str> {
         let mut seen = HashSet::new();
-        self.fields().iter().find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
+        self.fields()
+            .iter()
+            .find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
     }
 
     pub fn from_fields<const N: usize>(fields: [(&str, Json); N]) -> Json {
@@ -104,8 +106,10 @@ impl Json {
         match self {
             Json::List(items) => Json::List(items.iter().map(Json::with_sorted_keys).collect()),
             Json::Object(fields) => {
-                let mut fields: Vec<_> =
-                    fields.iter().map(|(name, value)| (name.clone(), value.with_sorted_keys())).collect();
+                let mut fields: Vec<_> = fields
+                    .iter()
+                    .map(|(name, value)| (name.clone(), value.with_sorted_keys()))
+                    .collect();
                 fields.sort_by(|(one, _), (other, _)| one.cmp(other));
                 Json::Object(fields)
             }
@@ -243,12 +247,14 @@ impl JsonParser<'_> {
 
     fn skip_whitespace(&mut self) {
         loop {
-            self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
-            let length = match self.allows_comments.then(|| self.rest().split_at_checked(2)).flatten() {
-                Some(("//", rest)) => Some(rest.find(['\n', '\r']).unwrap_or(rest.len())),
-                Some(("/*", rest)) => rest.find("*/").map(|end| end + 2),
-                _ => None,
-            };
+            self.at =
+                self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
+            let length =
+                match self.allows_comments.then(|| self.rest().split_at_checked(2)).flatten() {
+                    Some(("//", rest)) => Some(rest.find(['\n', '\r']).unwrap_or(rest.len())),
+                    Some(("/*", rest)) => rest.find("*/").map(|end| end + 2),
+                    _ => None,
+                };
             let Some(length) = length else { return };
             self.at += 2 + length;
         }
@@ -361,7 +367,8 @@ impl JsonParser<'_> {
                 let is_pair = (0xD800..0xDC00).contains(&first) && self.rest().starts_with("\\u");
                 self.at += 2 * usize::from(is_pair);
                 let units = [first, if is_pair { self.parse_code_unit()? } else { 0 }];
-                let mut decoded = char::decode_utf16(units[..1 + usize::from(is_pair)].iter().copied());
+                let mut decoded =
+                    char::decode_utf16(units[..1 + usize::from(is_pair)].iter().copied());
                 decoded.next().and_then(Result::ok).ok_or("half of a character")?
             }
             _ => return Err("invalid escape"),
@@ -369,8 +376,13 @@ impl JsonParser<'_> {
     }
 
     fn parse_code_unit(&mut self) -> ParseResult<u16> {
-        let digits = self.rest().get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let unit = digits.and_then(|digits| u16::from_str_radix(digits, 16).ok()).ok_or("invalid escape")?;
+        let digits = self
+            .rest()
+            .get(..4)
+            .filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let unit = digits
+            .and_then(|digits| u16::from_str_radix(digits, 16).ok())
+            .ok_or("invalid escape")?;
         self.at += 4;
         Ok(unit)
     }
@@ -385,8 +397,14 @@ mod tests {
         let text = r#"{"z":1,"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{}}"#;
         let json = Json::parse(text).expect("JSON");
         assert_eq!(json.to_string(), text);
-        assert_eq!(json.with_sorted_keys().to_string(), r#"{"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{},"z":1}"#);
-        assert_eq!(Json::parse(r#"{"a":1,"b":2,"a":3}"#).expect("JSON").to_string(), r#"{"b":2,"a":3}"#);
+        assert_eq!(
+            json.with_sorted_keys().to_string(),
+            r#"{"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{},"z":1}"#
+        );
+        assert_eq!(
+            Json::parse(r#"{"a":1,"b":2,"a":3}"#).expect("JSON").to_string(),
+            r#"{"b":2,"a":3}"#
+        );
         assert!(Json::parse("{").is_err() && Json::parse("{} x").is_err());
     }
 
@@ -394,6 +412,9 @@ mod tests {
     fn too_deep_a_value_is_refused_with_the_limit() {
         let nested = |depth: usize| Json::parse(&("[".repeat(depth) + &"]".repeat(depth)));
         assert!(nested(DEPTH_MAX).is_ok());
-        assert!(nested(DEPTH_MAX + 1).is_err_and(|reason| reason.contains(&format!("depth ({DEPTH_MAX} levels)"))));
+        assert!(
+            nested(DEPTH_MAX + 1)
+                .is_err_and(|reason| reason.contains(&format!("depth ({DEPTH_MAX} levels)")))
+        );
     }
 }

@@ -118,10 +118,13 @@ impl RawSchema {
         }
         let mut hash = Md5::new_with_prefix(&self.schema);
         for SchemaReference { name, subject, version } in &self.references {
-            [name.as_bytes(), subject.as_bytes(), &version.to_be_bytes()].iter().for_each(|part| hash.update(part));
+            [name.as_bytes(), subject.as_bytes(), &version.to_be_bytes()]
+                .iter()
+                .for_each(|part| hash.update(part));
         }
-        let metadata =
-            ["tags", "properties", "sensitive"].into_iter().filter_map(|part| self.metadata.as_ref()?.get(part));
+        let metadata = ["tags", "properties", "sensitive"]
+            .into_iter()
+            .filter_map(|part| self.metadata.as_ref()?.get(part));
         metadata.for_each(|part| add_texts(&part.with_sorted_keys(), &mut hash));
         self.rule_set.iter().for_each(|rules| hash.update(rules.to_string()));
         Uuid::from_bytes(hash.finalize().into())
@@ -130,21 +133,30 @@ impl RawSchema {
     /// Its identity, which ignores comments, white space, and the order of fields that the specification defines.
     pub fn fingerprint(&self) -> SchemaFingerprint {
         let normalized = match self.kind {
-            SchemaType::Avro => Json::parse(&self.schema)
-                .map_or_else(|_| self.schema.clone(), |json| AvroSchema::canonical_text(&json, false)),
+            SchemaType::Avro => Json::parse(&self.schema).map_or_else(
+                |_| self.schema.clone(),
+                |json| AvroSchema::canonical_text(&json, false),
+            ),
             SchemaType::Json => self.schema.clone(),
             SchemaType::Protobuf => ProtobufSchema::normalize_source(&self.schema),
         };
         let normalized = RawSchema { schema: normalized, ..self.clone() };
-        let fields = [vec![("kind".to_owned(), self.kind.name().into())], normalized.json_fields()].concat();
-        digest(&SHA256, Json::Object(fields).to_string().as_bytes()).as_ref().try_into().expect("a hash has its length")
+        let fields =
+            [vec![("kind".to_owned(), self.kind.name().into())], normalized.json_fields()].concat();
+        digest(&SHA256, Json::Object(fields).to_string().as_bytes())
+            .as_ref()
+            .try_into()
+            .expect("a hash has its length")
     }
 
     /// The length of its text, metadata, rules and references.
     fn size_bytes(&self) -> usize {
-        let attached = self.metadata.iter().chain(&self.rule_set).map(|json| json.to_string().len());
-        let references =
-            self.references.iter().map(|it| size_of::<SchemaReference>() + it.name.len() + it.subject.len());
+        let attached =
+            self.metadata.iter().chain(&self.rule_set).map(|json| json.to_string().len());
+        let references = self
+            .references
+            .iter()
+            .map(|it| size_of::<SchemaReference>() + it.name.len() + it.subject.len());
         self.schema.len() + attached.chain(references).sum::<usize>()
     }
 
@@ -175,8 +187,9 @@ impl RawSchema {
                 continue;
             }
             limits::REFERENCES.check(visited.len())?;
-            let text = find(&reference)
-                .map_err(|reason| format!("the reference {} cannot be resolved: {reason}", reference.name))?;
+            let text = find(&reference).map_err(|reason| {
+                format!("the reference {} cannot be resolved: {reason}", reference.name)
+            })?;
             bytes += text.size_bytes();
             limits::TOTAL_SIZE.check(bytes)?;
             left.push(Ok((reference.name, Arc::clone(&text))));
@@ -221,24 +234,34 @@ impl ParsedSchema {
         } else {
             Json::parse(&text.schema)
         }?;
-        let read = |(name, other): &(String, Arc<RawSchema>)| Ok((name.clone(), Json::parse(&other.schema)?));
+        let read = |(name, other): &(String, Arc<RawSchema>)| {
+            Ok((name.clone(), Json::parse(&other.schema)?))
+        };
         let others = others.iter().map(read).collect::<Result<Vec<(String, Json)>, String>>()?;
         if text.kind == SchemaType::Json {
             let schema = JsonSchema::parse(&json, others)?;
             text.schema = if normalize { json.with_sorted_keys() } else { json }.to_string();
             return Ok(ParsedSchema::Json(schema));
         }
-        let avro = AvroSchema::parse(&json, &others.iter().map(|(_, other)| other).collect::<Vec<_>>())?;
+        let avro =
+            AvroSchema::parse(&json, &others.iter().map(|(_, other)| other).collect::<Vec<_>>())?;
         text.schema = AvroSchema::canonical_text(&json, normalize);
         Ok(ParsedSchema::Avro(avro))
     }
 
     /// The text of an Avro schema with its references included. `None`: it is another type, or invalid.
-    fn inline_references(text: &RawSchema, others: &[(String, Arc<RawSchema>)], normalize: bool) -> Option<String> {
+    fn inline_references(
+        text: &RawSchema,
+        others: &[(String, Arc<RawSchema>)],
+        normalize: bool,
+    ) -> Option<String> {
         if text.kind != SchemaType::Avro {
             return None;
         }
-        let others = others.iter().map(|(_, other)| Json::parse(&other.schema).ok()).collect::<Option<Vec<Json>>>()?;
+        let others = others
+            .iter()
+            .map(|(_, other)| Json::parse(&other.schema).ok())
+            .collect::<Option<Vec<Json>>>()?;
         Some(AvroSchema::inline_references(
             &Json::parse(&text.schema).ok()?,
             &others.iter().collect::<Vec<_>>(),
@@ -258,7 +281,11 @@ impl ParsedSchema {
 
     /// The schema's descriptor, for clients without a parser: only Protobuf has one.
     pub fn descriptor_base64(&self) -> Option<String> {
-        if let ParsedSchema::Protobuf(schema) = self { Some(schema.descriptor_base64()) } else { None }
+        if let ParsedSchema::Protobuf(schema) = self {
+            Some(schema.descriptor_base64())
+        } else {
+            None
+        }
     }
 
     /// The value after the schema's id in a record, as JSON.
@@ -277,9 +304,17 @@ impl ParsedSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub(crate) fn encode_json_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
+    pub(crate) fn encode_json_text(
+        &self,
+        text: &str,
+        value: &Json,
+    ) -> Result<Vec<u8>, SchemaMismatchError> {
         let bytes = self.encode(value)?;
-        Ok(if matches!(self, ParsedSchema::Json(_)) { text.trim().as_bytes().to_vec() } else { bytes })
+        Ok(if matches!(self, ParsedSchema::Json(_)) {
+            text.trim().as_bytes().to_vec()
+        } else {
+            bytes
+        })
     }
 
     /// The bytes of a value, which follow the schema's id.
@@ -301,14 +336,23 @@ impl ParsedSchema {
         context: SchemaCompatibilityOptions<'_>,
     ) -> Vec<SchemaIncompatibility> {
         match (self, writer) {
-            (ParsedSchema::Avro(reader), ParsedSchema::Avro(writer)) => reader.incompatibilities(writer, context),
-            (ParsedSchema::Json(reader), ParsedSchema::Json(writer)) => reader.incompatibilities(writer, context),
+            (ParsedSchema::Avro(reader), ParsedSchema::Avro(writer)) => {
+                reader.incompatibilities(writer, context)
+            }
+            (ParsedSchema::Json(reader), ParsedSchema::Json(writer)) => {
+                reader.incompatibilities(writer, context)
+            }
             (ParsedSchema::Protobuf(reader), ParsedSchema::Protobuf(writer)) => {
                 reader.incompatibilities(writer, context)
             }
             _ => {
-                let reason = format!("{} and {} are of different types", context.reader, context.writer);
-                vec![SchemaIncompatibility { kind: "SCHEMA_TYPE_CHANGED", path: "/".to_owned(), reason }]
+                let reason =
+                    format!("{} and {} are of different types", context.reader, context.writer);
+                vec![SchemaIncompatibility {
+                    kind: "SCHEMA_TYPE_CHANGED",
+                    path: "/".to_owned(),
+                    reason,
+                }]
             }
         }
     }
@@ -410,7 +454,10 @@ impl CompatibilityLevel {
 
     /// The level with a name, in upper or lower case.
     pub fn from_name(name: &str) -> Option<CompatibilityLevel> {
-        CompatibilityLevel::ALL.iter().find(|(_, other)| other.eq_ignore_ascii_case(name)).map(|(level, _)| *level)
+        CompatibilityLevel::ALL
+            .iter()
+            .find(|(_, other)| other.eq_ignore_ascii_case(name))
+            .map(|(level, _)| *level)
     }
 
     /// Whether all older versions count, not only the last one.
@@ -432,15 +479,25 @@ impl CompatibilityLevel {
         is_lenient: bool,
     ) -> Vec<SchemaIncompatibility> {
         const NEW: &str = "the new schema";
-        let backward =
-            || new.incompatibilities(old, SchemaCompatibilityOptions { reader: NEW, writer: name, is_lenient });
-        let forward =
-            || old.incompatibilities(new, SchemaCompatibilityOptions { reader: name, writer: NEW, is_lenient });
+        let backward = || {
+            new.incompatibilities(
+                old,
+                SchemaCompatibilityOptions { reader: NEW, writer: name, is_lenient },
+            )
+        };
+        let forward = || {
+            old.incompatibilities(
+                new,
+                SchemaCompatibilityOptions { reader: name, writer: NEW, is_lenient },
+            )
+        };
         match self {
             CompatibilityLevel::None => Vec::new(),
             CompatibilityLevel::Backward | CompatibilityLevel::BackwardTransitive => backward(),
             CompatibilityLevel::Forward | CompatibilityLevel::ForwardTransitive => forward(),
-            CompatibilityLevel::Full | CompatibilityLevel::FullTransitive => [backward(), forward()].concat(),
+            CompatibilityLevel::Full | CompatibilityLevel::FullTransitive => {
+                [backward(), forward()].concat()
+            }
         }
     }
 }

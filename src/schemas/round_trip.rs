@@ -16,18 +16,24 @@ use std::collections::HashMap;
 pub(super) fn check_unchanged(given: &Json, read: &Json) -> Result<(), SchemaMismatchError> {
     match (given, read) {
         _ if given == read => Ok(()),
-        (Json::List(given), Json::List(read)) => given.iter().zip(read).enumerate().try_for_each(|(index, pair)| {
-            check_unchanged(pair.0, pair.1).map_err(|error| error.with_parent_field(&index.to_string()))
-        }),
+        (Json::List(given), Json::List(read)) => {
+            given.iter().zip(read).enumerate().try_for_each(|(index, pair)| {
+                check_unchanged(pair.0, pair.1)
+                    .map_err(|error| error.with_parent_field(&index.to_string()))
+            })
+        }
         (Json::Object(fields), Json::Object(read_fields)) => {
             let by_name: HashMap<&str, &Json> =
                 read_fields.iter().map(|(name, value)| (name.as_str(), value)).collect();
             let mut by_folded_name: Option<HashMap<String, &Json>> = None;
             let mut is_any_found = false;
             for (name, value) in fields {
-                let folded = || read_fields.iter().map(|(name, value)| (fold_name(name), value)).collect();
+                let folded =
+                    || read_fields.iter().map(|(name, value)| (fold_name(name), value)).collect();
                 let found = by_name.get(name.as_str());
-                if let Some(found) = found.or_else(|| by_folded_name.get_or_insert_with(folded).get(&fold_name(name))) {
+                if let Some(found) = found
+                    .or_else(|| by_folded_name.get_or_insert_with(folded).get(&fold_name(name)))
+                {
                     is_any_found = true;
                     check_unchanged(value, found).map_err(|error| error.with_parent_field(name))?;
                 }
@@ -35,7 +41,9 @@ pub(super) fn check_unchanged(given: &Json, read: &Json) -> Result<(), SchemaMis
             if is_any_found { Ok(()) } else { check_inside_union(given, read) }
         }
         (Json::Object(_), _) | (_, Json::Object(_)) => check_inside_union(given, read),
-        _ if is_changed(given, read) => Err(SchemaMismatchError::new(format!("{given} would be read as {read}"))),
+        _ if is_changed(given, read) => {
+            Err(SchemaMismatchError::new(format!("{given} would be read as {read}")))
+        }
         _ => Ok(()),
     }
 }
@@ -60,13 +68,19 @@ fn scalar_text(value: &Json) -> Option<&str> {
 }
 
 fn is_changed(given: &Json, read: &Json) -> bool {
-    let (Some(given_text), Some(read_text)) = (scalar_text(given), scalar_text(read)) else { return false };
+    let (Some(given_text), Some(read_text)) = (scalar_text(given), scalar_text(read)) else {
+        return false;
+    };
     match (Decimal::parse_lenient(given_text), Decimal::parse(read_text)) {
         (Some(given), Some(number)) if given.compare(&number).is_eq() => false,
-        (Some(given), Some(number)) => read.as_number().is_none() || !is_nearest_float(&given, &number),
+        (Some(given), Some(number)) => {
+            read.as_number().is_none() || !is_nearest_float(&given, &number)
+        }
         (Some(_), None) => matches!(read_text.trim_start_matches('-'), "inf" | "Infinity"),
         // A decimal of a fixed size takes any text of that size as its bytes.
-        (None, Some(_)) => given_text.chars().all(|sign| sign.is_ascii_digit() || "+-.,' ".contains(sign)),
+        (None, Some(_)) => {
+            given_text.chars().all(|sign| sign.is_ascii_digit() || "+-.,' ".contains(sign))
+        }
         (None, None) => is_time_changed(given_text, read_text),
     }
 }
@@ -77,9 +91,11 @@ fn is_nearest_float(given: &Decimal, read: &Decimal) -> bool {
         return read.to_f64() != 0.0;
     }
     // A float is printed with as few digits as identify it: 4294967296 as 4294967300.0.
-    let is_exact =
-        |float: f64| Decimal::parse(&format!("{float:.0}")).is_some_and(|exact| exact.compare(given).is_eq());
-    is_exact(read.to_f64()) || read.as_str().parse::<f32>().is_ok_and(|float| is_exact(float.into()))
+    let is_exact = |float: f64| {
+        Decimal::parse(&format!("{float:.0}")).is_some_and(|exact| exact.compare(given).is_eq())
+    };
+    is_exact(read.to_f64())
+        || read.as_str().parse::<f32>().is_ok_and(|float| is_exact(float.into()))
 }
 
 fn is_time_changed(given: &str, read: &str) -> bool {
@@ -88,7 +104,8 @@ fn is_time_changed(given: &str, read: &str) -> bool {
     }
     if let (Ok(local), Ok(read)) = (given.parse::<DateTime>(), read.parse::<DateTime>()) {
         // A local time and a date have no offset.
-        let in_utc = given.parse::<Timestamp>().map_or(local, |at| jiff::tz::Offset::UTC.to_datetime(at));
+        let in_utc =
+            given.parse::<Timestamp>().map_or(local, |at| jiff::tz::Offset::UTC.to_datetime(at));
         return local != read || in_utc != read;
     }
     match (given.parse::<Time>(), read.parse::<Time>()) {

@@ -34,11 +34,14 @@ fn json_schema_sample(root: &Json, schema: &Json, depth: usize, budget: &mut usi
     }
     *budget -= 1;
     let first = |keyword: &str| schema.get(keyword)?.items().first();
-    if let Some(given) = schema.get("const").or(first("examples")).or(first("enum")).or(schema.get("default")) {
+    if let Some(given) =
+        schema.get("const").or(first("examples")).or(first("enum")).or(schema.get("default"))
+    {
         return given.clone();
     }
     let pointer = schema.get_str("$ref").and_then(|reference| reference.strip_prefix("#/"));
-    let target = pointer.and_then(|path| path.split('/').try_fold(root, |json, name| json.get(name)));
+    let target =
+        pointer.and_then(|path| path.split('/').try_fold(root, |json, name| json.get(name)));
     if let Some(other) = target.or(first("oneOf")).or(first("anyOf")).or(first("allOf")) {
         return json_schema_sample(root, other, depth + 1, budget);
     }
@@ -53,11 +56,16 @@ fn json_schema_sample(root: &Json, schema: &Json, depth: usize, budget: &mut usi
         }
         _ => {
             let required = schema.get("required").map_or(&[][..], Json::items);
-            let is_included = |name: &str| depth < OPTIONAL_DEPTH_MAX || required.contains(&name.into());
+            let is_included =
+                |name: &str| depth < OPTIONAL_DEPTH_MAX || required.contains(&name.into());
             let properties = schema.get("properties").map_or(&[][..], Json::fields).iter();
             let included = properties.filter(|(name, _)| is_included(name));
             Json::Object(
-                included.map(|(name, it)| (name.clone(), json_schema_sample(root, it, depth + 1, budget))).collect(),
+                included
+                    .map(|(name, it)| {
+                        (name.clone(), json_schema_sample(root, it, depth + 1, budget))
+                    })
+                    .collect(),
             )
         }
     }
@@ -68,8 +76,13 @@ mod tests {
     use crate::{ParsedSchema, RawSchema, SchemaType};
 
     fn sample(kind: SchemaType, source: &str) -> Result<String, String> {
-        let mut raw =
-            RawSchema { kind, schema: source.to_owned(), references: Vec::new(), metadata: None, rule_set: None };
+        let mut raw = RawSchema {
+            kind,
+            schema: source.to_owned(),
+            references: Vec::new(),
+            metadata: None,
+            rule_set: None,
+        };
         let sample = ParsedSchema::parse(&mut raw, &[], false)?.sample(source);
         sample.map(|json| json.to_string()).map_err(|error| error.to_string())
     }
@@ -77,14 +90,24 @@ mod tests {
     #[test]
     fn each_format_has_an_example_also_of_a_recursive_schema() {
         let avro = r#"{"type":"record","name":"A","fields":[{"name":"id","type":"long"},{"name":"next","type":["null","A"]}]}"#;
-        assert_eq!(sample(SchemaType::Avro, avro).as_deref(), Ok(r#"{"id":1,"next":{"id":1,"next":null}}"#));
+        assert_eq!(
+            sample(SchemaType::Avro, avro).as_deref(),
+            Ok(r#"{"id":1,"next":{"id":1,"next":null}}"#)
+        );
         let proto = r#"syntax = "proto3"; message A { string id = 1; A next = 2; int32 n = 3; }"#;
-        assert!(sample(SchemaType::Protobuf, proto).is_ok_and(|json| json.starts_with(r#"{"id":"text","next":{"id""#)));
+        assert!(
+            sample(SchemaType::Protobuf, proto)
+                .is_ok_and(|json| json.starts_with(r#"{"id":"text","next":{"id""#))
+        );
         let json = r##"{"properties":{"id":{"$ref":"#/$defs/id"},"n":{"type":"integer","minimum":5}},"$defs":{"id":{"enum":["a"]}}}"##;
         assert_eq!(sample(SchemaType::Json, json).as_deref(), Ok(r#"{"id":"a","n":5}"#));
         assert!(sample(SchemaType::Json, r#"{"type":"string","pattern":"^[0-9]+$"}"#).is_err());
         assert!(
-            sample(SchemaType::Avro, r#"{"type":"record","name":"A","fields":[{"name":"a","type":"A"}]}"#).is_err()
+            sample(
+                SchemaType::Avro,
+                r#"{"type":"record","name":"A","fields":[{"name":"a","type":"A"}]}"#
+            )
+            .is_err()
         );
     }
 }

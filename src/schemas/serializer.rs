@@ -27,12 +27,18 @@ pub struct SchemaSerializer {
 impl SchemaSerializer {
     pub(crate) fn for_registry(id: i32, schema: ParsedSchema) -> SchemaSerializer {
         let value_types = schema.value_types();
-        SchemaSerializer { schema: SerializerSchema::Registered { id, schema: Arc::new(schema) }, value_types }
+        SchemaSerializer {
+            schema: SerializerSchema::Registered { id, schema: Arc::new(schema) },
+            value_types,
+        }
     }
 
     /// A serializer that writes values without a prefix.
     pub(crate) fn for_file(schema: Arc<LocalSchema>) -> SchemaSerializer {
-        SchemaSerializer { value_types: schema.value_types(), schema: SerializerSchema::File(schema) }
+        SchemaSerializer {
+            value_types: schema.value_types(),
+            schema: SerializerSchema::File(schema),
+        }
     }
 
     /// The types that the schema allows for a whole value.
@@ -64,7 +70,9 @@ impl SchemaSerializer {
         };
         let bytes = match &parsed {
             None => as_text(),
-            Some(json) if self.can_only_be_text(json) => self.encode(text, json).or_else(|_| as_text()),
+            Some(json) if self.can_only_be_text(json) => {
+                self.encode(text, json).or_else(|_| as_text())
+            }
             Some(json) => self.encode(text, json),
         };
         bytes.map_err(|error| error.to_string())
@@ -74,9 +82,14 @@ impl SchemaSerializer {
     ///
     /// # Errors
     /// Which of them does not fit, and why.
-    pub fn serialize_in_place(&self, part: KeyOrValue, bytes: &mut Option<Bytes>) -> Result<(), String> {
+    pub fn serialize_in_place(
+        &self,
+        part: KeyOrValue,
+        bytes: &mut Option<Bytes>,
+    ) -> Result<(), String> {
         if let Some(bytes) = bytes {
-            let mismatch = |reason| format!("the {} does not fit its schema: {reason}", part.name());
+            let mismatch =
+                |reason| format!("the {} does not fit its schema: {reason}", part.name());
             *bytes = self.serialize(bytes).map_err(mismatch)?.into();
         }
         Ok(())
@@ -89,10 +102,12 @@ impl SchemaSerializer {
             Json::Text(_) => false,
             // A schema that is a string holds any document.
             Json::List(_) | Json::Object(_) => {
-                allowed.intersects(ValueTypes::TEXT) && (ValueTypes::TEXT | ValueTypes::NULL).contains(allowed)
+                allowed.intersects(ValueTypes::TEXT)
+                    && (ValueTypes::TEXT | ValueTypes::NULL).contains(allowed)
             }
             scalar => {
-                allowed.intersects(ValueTypes::TEXT | ValueTypes::DECIMAL) && !allowed.contains(ValueTypes::of(scalar))
+                allowed.intersects(ValueTypes::TEXT | ValueTypes::DECIMAL)
+                    && !allowed.contains(ValueTypes::of(scalar))
             }
         }
     }
@@ -109,7 +124,9 @@ impl SchemaSerializer {
                 SerializerSchema::File(schema) => schema.decode_to_json(&bytes),
             };
             // The decoder has limits that other readers do not have.
-            if let Some(read) = decoded.ok().and_then(|text| Json::parse_with_duplicates(&text).ok()) {
+            if let Some(read) =
+                decoded.ok().and_then(|text| Json::parse_with_duplicates(&text).ok())
+            {
                 check_unchanged(value, &read)?;
             }
         }
@@ -127,13 +144,20 @@ mod tests {
     use crate::{RawSchema, SchemaType};
 
     fn parse(kind: SchemaType, schema: &str) -> ParsedSchema {
-        let mut raw = RawSchema { kind, schema: schema.into(), references: Vec::new(), metadata: None, rule_set: None };
+        let mut raw = RawSchema {
+            kind,
+            schema: schema.into(),
+            references: Vec::new(),
+            metadata: None,
+            rule_set: None,
+        };
         ParsedSchema::parse(&mut raw, &[], false).expect(schema)
     }
 
     /// What a consumer reads of a value.
     fn write_and_read(kind: SchemaType, schema: &str, value: &str) -> Result<String, String> {
-        let bytes = SchemaSerializer::for_registry(1, parse(kind, schema)).serialize(value.as_bytes())?;
+        let bytes =
+            SchemaSerializer::for_registry(1, parse(kind, schema)).serialize(value.as_bytes())?;
         let (_, bytes) = wire::split_schema_id(&bytes).expect("a prefix");
         Ok(parse(kind, schema).decode_to_json(bytes).expect(value))
     }
@@ -177,7 +201,8 @@ mod tests {
 
     #[test]
     fn a_value_that_would_be_read_as_another_one_is_refused() {
-        let logical = |kind: &str, name: &str| format!(r#"{{"type":"{kind}","logicalType":"{name}"}}"#);
+        let logical =
+            |kind: &str, name: &str| format!(r#"{{"type":"{kind}","logicalType":"{name}"}}"#);
         for (kind, schema, value) in [
             (Avro, r#""float""#, "1e39"),
             (Avro, r#""float""#, "1e-50"),

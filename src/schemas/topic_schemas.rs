@@ -41,7 +41,12 @@ impl TopicSchemaFile {
     /// A file for the keys or values of `topics`: a topic's name, or a prefix and `*`.
     pub fn new(topics: String, part: KeyOrValue, schema: LocalSchema) -> TopicSchemaFile {
         let schema = Arc::new(schema);
-        TopicSchemaFile { topics, part, serializer: SchemaSerializer::for_file(Arc::clone(&schema)), schema }
+        TopicSchemaFile {
+            topics,
+            part,
+            serializer: SchemaSerializer::for_file(Arc::clone(&schema)),
+            schema,
+        }
     }
 
     /// Whether it is for these records, unless another file matches more closely.
@@ -74,7 +79,9 @@ impl TopicSchemas {
 
     fn find_file(&self, topic: &str, part: KeyOrValue) -> Option<&TopicSchemaFile> {
         let files = self.files.iter().filter(|file| file.part == part);
-        let best = files.filter_map(|file| Some((file.specificity(topic)?, file))).max_by_key(|(rank, _)| *rank);
+        let best = files
+            .filter_map(|file| Some((file.specificity(topic)?, file)))
+            .max_by_key(|(rank, _)| *rank);
         best.map(|(_, file)| file)
     }
 
@@ -87,8 +94,14 @@ impl TopicSchemas {
     ///
     /// # Errors
     /// Why it does not fit the schema.
-    pub fn encode_in_place(&self, topic: &str, part: KeyOrValue, bytes: &mut Option<Bytes>) -> Result<(), String> {
-        self.file_serializer(topic, part).map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
+    pub fn encode_in_place(
+        &self,
+        topic: &str,
+        part: KeyOrValue,
+        bytes: &mut Option<Bytes>,
+    ) -> Result<(), String> {
+        self.file_serializer(topic, part)
+            .map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
     }
 
     /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
@@ -102,14 +115,19 @@ impl TopicSchemas {
     ) -> Option<Result<String, String>> {
         let id_header = id_header.map(|header| &header[..]);
         let by_registry = || self.registry.as_ref()?.decode(bytes, id_header);
-        let Some(TopicSchemaFile { schema, .. }) = self.find_file(topic, part) else { return by_registry() };
+        let Some(TopicSchemaFile { schema, .. }) = self.find_file(topic, part) else {
+            return by_registry();
+        };
         // The registry has the writer's own schema, so it precedes the file.
         let by_writer = || by_registry()?.ok().map(Ok);
         let decoded = match id_header.and_then(wire::split_id_header) {
-            Some((_, indexes)) => by_writer().unwrap_or_else(|| schema.decode_after_id(&[indexes, bytes].concat())),
+            Some((_, indexes)) => {
+                by_writer().unwrap_or_else(|| schema.decode_after_id(&[indexes, bytes].concat()))
+            }
             // A plain Avro value can start like a prefix, so it comes first.
-            None => (schema.decode_to_json(bytes))
-                .or_else(|error| by_writer().or_else(|| schema.decode_prefixed(bytes)).unwrap_or(Err(error))),
+            None => (schema.decode_to_json(bytes)).or_else(|error| {
+                by_writer().or_else(|| schema.decode_prefixed(bytes)).unwrap_or(Err(error))
+            }),
         };
         Some(decoded.map_err(|error: SchemaMismatchError| format!("{}: {error}", schema.name())))
     }
@@ -120,7 +138,12 @@ impl TopicSchemas {
         let Record { key, value, headers, .. } = &mut record.record;
         for (part, place) in [(KeyOrValue::Key, key), (KeyOrValue::Value, value)] {
             if let Some(bytes) = place
-                && let Some(decoded) = self.decode(&record.partition.topic, part, bytes, wire::id_header(headers, part))
+                && let Some(decoded) = self.decode(
+                    &record.partition.topic,
+                    part,
+                    bytes,
+                    wire::id_header(headers, part),
+                )
             {
                 // The reason can contain names from the record, and has to stay on one line.
                 let escape = |character: char| match character.is_control() {
@@ -128,7 +151,11 @@ impl TopicSchemas {
                     false => character.to_string(),
                 };
                 let describe = |reason: String| {
-                    format!("({}) {}", String::from_iter(reason.chars().map(escape)), bytes.escape_ascii())
+                    format!(
+                        "({}) {}",
+                        String::from_iter(reason.chars().map(escape)),
+                        bytes.escape_ascii()
+                    )
                 };
                 *bytes = decoded.unwrap_or_else(describe).into();
                 is_any = true;

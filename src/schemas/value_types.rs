@@ -33,7 +33,9 @@ impl ValueTypes {
         match value {
             Json::Null => ValueTypes::NULL,
             Json::Bool(_) => ValueTypes::BOOLEAN,
-            Json::Number(number) if !number.as_str().contains(['.', 'e', 'E']) => ValueTypes::INTEGER,
+            Json::Number(number) if !number.as_str().contains(['.', 'e', 'E']) => {
+                ValueTypes::INTEGER
+            }
             Json::Number(_) => ValueTypes::NUMBER,
             Json::Text(text) if text.is_empty() => ValueTypes::TEXT,
             Json::Text(_) => ValueTypes::FORMATTED_TEXT,
@@ -90,7 +92,9 @@ impl ParsedSchema {
         match self {
             ParsedSchema::Avro(schema) => schema.value_types(),
             ParsedSchema::Json(schema) => schema.value_types(),
-            ParsedSchema::Protobuf(schema) => schema.first_message().map_or(ValueTypes::NONE, |it| it.value_types()),
+            ParsedSchema::Protobuf(schema) => {
+                schema.first_message().map_or(ValueTypes::NONE, |it| it.value_types())
+            }
         }
     }
 

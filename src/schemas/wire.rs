@@ -49,9 +49,9 @@ pub fn id_header(headers: &[(String, Option<Bytes>)], part: KeyOrValue) -> Optio
 /// The schema in a header, and the bytes that follow it in a prefix: Protobuf's message indexes.
 pub(crate) fn split_id_header(header: &[u8]) -> Option<(SchemaId, &[u8])> {
     match header.split_first()? {
-        (&GUID_MAGIC, rest) => {
-            rest.split_first_chunk().map(|(guid, rest)| (SchemaId::Guid(Uuid::from_bytes(*guid)), rest))
-        }
+        (&GUID_MAGIC, rest) => rest
+            .split_first_chunk()
+            .map(|(guid, rest)| (SchemaId::Guid(Uuid::from_bytes(*guid)), rest)),
         _ => split_schema_id(header).map(|(id, rest)| (SchemaId::Number(id), rest)),
     }
 }

@@ -38,10 +38,15 @@ impl TableCatalog {
     ///
     /// # Errors
     /// If no broker returns them.
-    pub(crate) fn get_or_fetch_topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
+    pub(crate) fn get_or_fetch_topics(
+        &mut self,
+    ) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
         if self.topics.is_none() {
-            self.topics =
-                Some(topic_copy::describe_cluster(&mut self.transport).map_err(QueryError::Unreachable)?.topics);
+            self.topics = Some(
+                topic_copy::describe_cluster(&mut self.transport)
+                    .map_err(QueryError::Unreachable)?
+                    .topics,
+            );
         }
         Ok(self.topics.as_ref().expect("just asked"))
     }
@@ -60,7 +65,12 @@ impl TableCatalog {
     ///
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.
-    pub(crate) fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
+    pub(crate) fn add_missing_table(
+        &mut self,
+        db: &Connection,
+        sql: &str,
+        error: &Error,
+    ) -> Result<(), QueryError> {
         let message = sqlite_error_message(error);
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
             return Err(self.error_with_hint(db, sql, &message).into());
@@ -74,9 +84,14 @@ impl TableCatalog {
             return self.create_topic_table(db, sql, name);
         }
         if is_file {
-            return csv_table::load_csv(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
+            return csv_table::load_csv(db, name, Path::new(name))
+                .map_err(|reason| format!("{name}: {reason}").into());
         }
-        let known = self.get_or_fetch_topics()?.keys().cloned().chain(system_tables::table_names().map(str::to_owned));
+        let known = self
+            .get_or_fetch_topics()?
+            .keys()
+            .cloned()
+            .chain(system_tables::table_names().map(str::to_owned));
         let known: Vec<String> = known.collect();
         let nearest = most_similar_name(name, known.iter().map(String::as_str));
         let hint = nearest.map(|nearest| format!(": did you mean {nearest}?")).unwrap_or_default();
@@ -84,19 +99,35 @@ impl TableCatalog {
         Err(format!("there is no {kind} {name}{hint}").into())
     }
 
-    fn create_topic_table(&mut self, db: &Connection, sql: &str, name: &str) -> Result<(), QueryError> {
+    fn create_topic_table(
+        &mut self,
+        db: &Connection,
+        sql: &str,
+        name: &str,
+    ) -> Result<(), QueryError> {
         if self.tables.contains(name) {
             // It is a table already: the statement has named it in parts.
-            return Err(format!("put a name with dots in double quotes: {}", quote_identifier(name)).into());
+            return Err(format!(
+                "put a name with dots in double quotes: {}",
+                quote_identifier(name)
+            )
+            .into());
         }
-        let is_same =
-            |other: &&String| *other != name && other.eq_ignore_ascii_case(name) && sql.contains(other.as_str());
+        let is_same = |other: &&String| {
+            *other != name && other.eq_ignore_ascii_case(name) && sql.contains(other.as_str())
+        };
         if let Some(other) = self.get_or_fetch_topics()?.keys().find(is_same) {
-            return Err(format!("SQLite takes {name} and {other} for one name: ask for one at a time").into());
+            return Err(format!(
+                "SQLite takes {name} and {other} for one name: ask for one at a time"
+            )
+            .into());
         }
         self.tables.insert(name.to_owned());
         self.fetch_offsets(&[name.to_owned()])?;
-        db.execute_batch(&format!("create virtual table temp.{} using topic", quote_identifier(name)))?;
+        db.execute_batch(&format!(
+            "create virtual table temp.{} using topic",
+            quote_identifier(name)
+        ))?;
         Ok(())
     }
 
@@ -122,8 +153,14 @@ impl TableCatalog {
 
     /// SQLite's message about a statement, with a correction if one is known.
     fn error_with_hint(&mut self, db: &Connection, sql: &str, message: &str) -> String {
-        match self.get_or_fetch_topics().ok().and_then(|topics| hints::unquoted_topic(sql, topics.keys())) {
-            Some(name) => format!("{message}: put a name with dots or dashes in double quotes: \"{name}\""),
+        match self
+            .get_or_fetch_topics()
+            .ok()
+            .and_then(|topics| hints::unquoted_topic(sql, topics.keys()))
+        {
+            Some(name) => {
+                format!("{message}: put a name with dots or dashes in double quotes: \"{name}\"")
+            }
             None => hints::explain_unknown_column(db, sql, message, !self.tables.is_empty())
                 .unwrap_or_else(|| message.to_owned()),
         }

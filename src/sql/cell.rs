@@ -14,7 +14,11 @@ pub fn format_cell(cell: ValueRef<'_>) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
-            if character.is_control() { text.extend(character.escape_default()) } else { text.push(character) }
+            if character.is_control() {
+                text.extend(character.escape_default())
+            } else {
+                text.push(character)
+            }
         }
         for byte in chunk.invalid() {
             write!(text, "\\x{byte:02x}").expect("a string takes everything");

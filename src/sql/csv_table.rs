@@ -52,7 +52,11 @@ impl CsvColumnStats {
         self.has_cells = true;
         self.numbers.observe(cell);
         let is_point = self.numbers.fits_decimal_point();
-        let number = if is_point { Some(Cow::Borrowed(cell)) } else { normalize_decimal_comma(cell).map(Cow::Owned) };
+        let number = if is_point {
+            Some(Cow::Borrowed(cell))
+        } else {
+            normalize_decimal_comma(cell).map(Cow::Owned)
+        };
         self.loses_digits |= number.is_some_and(|number| parse_lossless_number(&number).is_none());
     }
 
@@ -60,7 +64,9 @@ impl CsvColumnStats {
         let is_comma = self.numbers.uses_decimal_comma(separator);
         match (self.loses_digits, is_comma) {
             (true, true) => CsvCellConversion::Digits { is_comma },
-            (true, false) if self.numbers.fits_decimal_point() => CsvCellConversion::Digits { is_comma },
+            (true, false) if self.numbers.fits_decimal_point() => {
+                CsvCellConversion::Digits { is_comma }
+            }
             (false, true) => CsvCellConversion::DecimalComma,
             _ => CsvCellConversion::PerCell,
         }
@@ -70,8 +76,10 @@ impl CsvColumnStats {
 /// The SQLite number that prints as exactly this text.
 fn parse_lossless_number(cell: &str) -> Option<Value> {
     Decimal::parse(cell)?;
-    let integer = cell.parse::<i64>().ok().filter(|number| number.to_string() == cell).map(Value::Integer);
-    let real = || cell.parse::<f64>().ok().filter(|number| format!("{number:?}") == cell).map(Value::Real);
+    let integer =
+        cell.parse::<i64>().ok().filter(|number| number.to_string() == cell).map(Value::Integer);
+    let real =
+        || cell.parse::<f64>().ok().filter(|number| format!("{number:?}") == cell).map(Value::Real);
     integer.or_else(real)
 }
 
@@ -122,15 +130,22 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
         Ok(())
     })?;
     if titles.is_empty() {
-        return Err("it is empty, and its first line should have the names of its columns".to_owned());
+        return Err(
+            "it is empty, and its first line should have the names of its columns".to_owned()
+        );
     }
     // Spreadsheets end lines with separators behind which there is nothing.
-    let is_there = |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || column.has_cells;
+    let is_there =
+        |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || column.has_cells;
     let are_there: Vec<bool> = titles.iter().zip(&stats).map(is_there).collect();
     let column_types: Vec<CsvCellConversion> =
         stats.into_iter().map(|column| column.cell_conversion(separator)).collect();
-    let declared = titles.iter().zip(&column_types).enumerate().filter(|(position, _)| are_there[*position]).map(
-        |(position, (title, column_types))| {
+    let declared = titles
+        .iter()
+        .zip(&column_types)
+        .enumerate()
+        .filter(|(position, _)| are_there[*position])
+        .map(|(position, (title, column_types))| {
             let name = if title.is_empty() {
                 quote_identifier(&format!("column{}", position + 1))
             } else {
@@ -141,15 +156,16 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
             } else {
                 name
             }
-        },
-    );
+        });
     let declared: Vec<String> = declared.collect();
     let failed = |error: rusqlite::Error| sqlite_error_message(&error);
     db.create_collation(DIGITS_COLLATION, compare_numeric).map_err(failed)?;
     let table = quote_identifier(name);
-    db.execute_batch(&format!("create temp table {table} ({})", declared.join(", "))).map_err(failed)?;
+    db.execute_batch(&format!("create temp table {table} ({})", declared.join(", ")))
+        .map_err(failed)?;
     let placeholders = vec!["?"; declared.len()].join(", ");
-    let mut insert = db.prepare(&format!("insert into temp.{table} values ({placeholders})")).map_err(failed)?;
+    let mut insert =
+        db.prepare(&format!("insert into temp.{table} values ({placeholders})")).map_err(failed)?;
     let mut row: Vec<Value> = Vec::with_capacity(declared.len());
     for_each_cell(&mut open()?, |position, cell| {
         if position.title.is_none() && are_there[position.column] {
@@ -183,11 +199,13 @@ fn for_each_cell(
         }
         width = if is_header { row.len() } else { width };
         for column in 0..width.max(row.len()) {
-            let with_position = |reason: String| format!("line {line}, column {}: {reason}", column + 1);
+            let with_position =
+                |reason: String| format!("line {line}, column {}: {reason}", column + 1);
             // Spreadsheets leave empty cells at the end of a row out, and add some.
             let cell = decode_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
             if column < width {
-                visit(CsvCellColumn { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
+                visit(CsvCellColumn { column, title: is_header.then_some(cell) }, cell)
+                    .map_err(with_position)?;
             } else if !cell.is_empty() {
                 return Err(with_position(format!("`{cell}` has no column name in the header")));
             }
@@ -221,10 +239,11 @@ mod tests {
 
     #[test]
     fn every_encoding_and_separator_gives_the_same_table() {
-        let utf16: Vec<u8> = "\u{feff}city;zip;people\r\nBerlin;007;3700000\r\n\"Zürich, CH\";8001;4.5\r\n"
-            .encode_utf16()
-            .flat_map(u16::to_le_bytes)
-            .collect();
+        let utf16: Vec<u8> =
+            "\u{feff}city;zip;people\r\nBerlin;007;3700000\r\n\"Zürich, CH\";8001;4.5\r\n"
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes)
+                .collect();
         for saved in [
             "city,zip,people\nBerlin,007,3700000\n\"Zürich, CH\",8001,4.5\n".as_bytes(),
             "\u{feff}city;zip;people\r\nBerlin;007;3700000\r\n\"Zürich, CH\";8001;4.5\r\n".as_bytes(),
@@ -244,13 +263,20 @@ mod tests {
         assert_eq!(query_csv(b"a\n1E3\n1.10\n0805\n", all).as_deref(), Ok("1E3 1.10 0805"));
         let prices = b"a\n10.50\n9.25\n1.10\n";
         assert_eq!(
-            query_csv(prices, "select group_concat(a, ' ') from (select a from t order by a)").as_deref(),
+            query_csv(prices, "select group_concat(a, ' ') from (select a from t order by a)")
+                .as_deref(),
             Ok("1.10 9.25 10.50")
         );
-        assert_eq!(query_csv(prices, "select group_concat(a, ' ') from t where a > 2").as_deref(), Ok("10.50 9.25"));
         assert_eq!(
-            query_csv(prices, "select max(a) || ' ' || sum(a) || ' ' || count(*) from t where a = 10.5 or a < 1.2")
-                .as_deref(),
+            query_csv(prices, "select group_concat(a, ' ') from t where a > 2").as_deref(),
+            Ok("10.50 9.25")
+        );
+        assert_eq!(
+            query_csv(
+                prices,
+                "select max(a) || ' ' || sum(a) || ' ' || count(*) from t where a = 10.5 or a < 1.2"
+            )
+            .as_deref(),
             Ok("10.50 11.6 2")
         );
         assert_eq!(query_csv(b"a\nNaN\n1.5\ninf\n", all).as_deref(), Ok("NaN 1.5 inf"));
@@ -262,7 +288,10 @@ mod tests {
             .as_deref(),
             Ok("1x23")
         );
-        assert_eq!(query_csv(b"a\n1234567890123456789012\n7\n", all).as_deref(), Ok("1234567890123456789012 7"));
+        assert_eq!(
+            query_csv(b"a\n1234567890123456789012\n7\n", all).as_deref(),
+            Ok("1234567890123456789012 7")
+        );
     }
 
     #[test]
@@ -271,7 +300,8 @@ mod tests {
         assert_eq!(query_csv("a;b\n1,75;x\n2,5;y\n".as_bytes(), sum).as_deref(), Ok("4.25"));
         assert_eq!(query_csv("a;b\n1.000,50;x\n2;y\n".as_bytes(), sum).as_deref(), Ok("1002.5"));
         assert_eq!(
-            query_csv("a;b\n1,5;x\nyes, no;y\n".as_bytes(), "select group_concat(a, '|') from t").as_deref(),
+            query_csv("a;b\n1,5;x\nyes, no;y\n".as_bytes(), "select group_concat(a, '|') from t")
+                .as_deref(),
             Ok("1,5|yes, no")
         );
     }
@@ -288,7 +318,10 @@ mod tests {
                 "line 2, column 2: `b` has no column name: the first line has to name the columns, without a title before it",
             ),
             (b"", "it is empty, and its first line should have the names of its columns"),
-            (b"a,b;c\n", "line 1: ; and , stand in the header: a line `sep=;` before it names the separator"),
+            (
+                b"a,b;c\n",
+                "line 1: ; and , stand in the header: a line `sep=;` before it names the separator",
+            ),
         ] {
             assert_eq!(query_csv(saved, all), Err(reason.to_owned()));
         }

@@ -51,7 +51,12 @@ impl SqlValueDecoder {
     }
 
     /// Decodes the key or the value of a record of a topic.
-    pub(super) fn decode_part<'a>(&self, topic: &str, part: KeyOrValue, record: &'a Record) -> DecodedSqlValue<'a> {
+    pub(super) fn decode_part<'a>(
+        &self,
+        topic: &str,
+        part: KeyOrValue,
+        record: &'a Record,
+    ) -> DecodedSqlValue<'a> {
         let bytes = if part == KeyOrValue::Key { &record.key } else { &record.value };
         self.decode(topic, part, bytes.as_deref(), wire::id_header(&record.headers, part))
     }
@@ -65,7 +70,11 @@ impl SqlValueDecoder {
         id_header: Option<&Bytes>,
     ) -> DecodedSqlValue<'a> {
         let Some(bytes) = bytes else { return DecodedSqlValue::Null };
-        match self.schemas.as_ref().and_then(|schemas| schemas.decode(topic, part, bytes, id_header)) {
+        match self
+            .schemas
+            .as_ref()
+            .and_then(|schemas| schemas.decode(topic, part, bytes, id_header))
+        {
             Some(Ok(text)) => return DecodedSqlValue::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
             Some(Err(reason)) if part == KeyOrValue::Value => {
@@ -81,8 +90,14 @@ impl SqlValueDecoder {
     ///
     /// # Errors
     /// Which of them does not fit, and why.
-    pub(super) fn encode(&self, record: &mut ProducerRecord, cells: &[ValueRef<'_>]) -> Result<(), String> {
-        let (Some(schemas), [_, _, _, key, value, ..]) = (&self.schemas, cells) else { return Ok(()) };
+    pub(super) fn encode(
+        &self,
+        record: &mut ProducerRecord,
+        cells: &[ValueRef<'_>],
+    ) -> Result<(), String> {
+        let (Some(schemas), [_, _, _, key, value, ..]) = (&self.schemas, cells) else {
+            return Ok(());
+        };
         for (part, cell, bytes) in
             [(KeyOrValue::Key, key, &mut record.key), (KeyOrValue::Value, value, &mut record.value)]
         {
@@ -138,7 +153,8 @@ pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<Str
         };
         format!("{}:{value}", json!(name))
     };
-    (!headers.is_empty()).then(|| format!("{{{}}}", headers.iter().map(entry).collect::<Vec<_>>().join(",")))
+    (!headers.is_empty())
+        .then(|| format!("{{{}}}", headers.iter().map(entry).collect::<Vec<_>>().join(",")))
 }
 
 #[cfg(test)]
@@ -152,14 +168,27 @@ mod tests {
             decoder.decode("t", KeyOrValue::Value, Some(b"{\"a\":1}"), None),
             DecodedSqlValue::Text("{\"a\":1}".into())
         );
-        assert_eq!(decoder.decode("t", KeyOrValue::Key, Some(b"\xff\x00"), None), DecodedSqlValue::Blob(b"\xff\x00"));
+        assert_eq!(
+            decoder.decode("t", KeyOrValue::Key, Some(b"\xff\x00"), None),
+            DecodedSqlValue::Blob(b"\xff\x00")
+        );
     }
 
     #[test]
     fn headers_keep_their_order_and_all_of_their_values() {
-        let header = |name: &str, value: Option<&'static [u8]>| (name.to_owned(), value.map(Bytes::from_static));
-        let some = [header("b", Some(b"1")), header("a", None), header("b", Some(b"\xff")), header("\"", Some(b""))];
-        assert_eq!(headers_to_json(&some).as_deref(), Some(r#"{"b":"1","a":null,"b":{"hex":"ff"},"\"":""}"#));
+        let header = |name: &str, value: Option<&'static [u8]>| {
+            (name.to_owned(), value.map(Bytes::from_static))
+        };
+        let some = [
+            header("b", Some(b"1")),
+            header("a", None),
+            header("b", Some(b"\xff")),
+            header("\"", Some(b"")),
+        ];
+        assert_eq!(
+            headers_to_json(&some).as_deref(),
+            Some(r#"{"b":"1","a":null,"b":{"hex":"ff"},"\"":""}"#)
+        );
         assert_eq!(headers_to_json(&[]), None);
     }
 }

@@ -15,26 +15,40 @@ const JSON_COLUMNS: [&str; 3] = ["key", "value", "headers"];
 const CHARS_PER_TYPO: usize = 4;
 
 /// The longest topic name that needs quotes, and that a statement has without them.
-pub(super) fn unquoted_topic<'a>(sql: &str, topics: impl Iterator<Item = &'a String>) -> Option<&'a String> {
+pub(super) fn unquoted_topic<'a>(
+    sql: &str,
+    topics: impl Iterator<Item = &'a String>,
+) -> Option<&'a String> {
     let tokens = tokenize(sql);
     let is_unquoted = |name: &&String| {
         // SQLite reads `a--b` as one token and a comment.
         let parts = tokenize(name);
         let needs_quotes = parts.first().is_some_and(|first| first != name);
-        needs_quotes && sql.contains(name.as_str()) && tokens.windows(parts.len()).any(|window| window == parts)
+        needs_quotes
+            && sql.contains(name.as_str())
+            && tokens.windows(parts.len()).any(|window| window == parts)
     };
     topics.filter(is_unquoted).max_by_key(|name| name.len())
 }
 
 /// The message about an unknown column, with the column, text or JSON field that may be meant; `None` for other messages.
-pub(super) fn explain_unknown_column(db: &Connection, sql: &str, message: &str, has_topics: bool) -> Option<String> {
+pub(super) fn explain_unknown_column(
+    db: &Connection,
+    sql: &str,
+    message: &str,
+    has_topics: bool,
+) -> Option<String> {
     let name = message.strip_prefix(NO_SUCH_COLUMN)?;
-    let quoted = name.strip_suffix(STRING_LITERAL_HINT).and_then(|name| name.strip_prefix('"')?.strip_suffix('"'));
+    let quoted = name
+        .strip_suffix(STRING_LITERAL_HINT)
+        .and_then(|name| name.strip_prefix('"')?.strip_suffix('"'));
     let tokens = tokenize(sql);
     let parts = quoted.map_or_else(|| name.split('.').collect(), |name| vec![name]);
     let (column, qualifiers) = parts.split_last()?;
     let columns = table_columns(db, &tokens).unwrap_or_default();
-    let hint = if has_topics && let Some(position) = qualifiers.iter().position(|part| is_json_column(part)) {
+    let hint = if has_topics
+        && let Some(position) = qualifiers.iter().position(|part| is_json_column(part))
+    {
         field_hint(&parts[..=position].join("."), &parts[position + 1..])
     } else if columns.iter().any(|known| known.eq_ignore_ascii_case(column)) {
         // The column exists, so the name of its table is wrong, or the table is out of scope.
@@ -59,13 +73,20 @@ fn is_json_column(name: &str) -> bool {
 
 /// Whether a qualifier is a table or an alias, which a statement also has without a dot behind it.
 fn names_table(tokens: &[&str], name: &str) -> bool {
-    (0..tokens.len()).any(|at| unquote(tokens[at]).eq_ignore_ascii_case(name) && tokens.get(at + 1) != Some(&"."))
+    (0..tokens.len()).any(|at| {
+        unquote(tokens[at]).eq_ignore_ascii_case(name) && tokens.get(at + 1) != Some(&".")
+    })
 }
 
 fn field_hint(column: &str, path: &[&str]) -> String {
     let arrow = |position: usize| if position + 1 == path.len() { "->>" } else { "->" };
-    let step = |(position, name): (usize, &&str)| format!("{}'{}'", arrow(position), name.replace('\'', "''"));
-    format!("a field of a record's JSON is {column}{}", path.iter().enumerate().map(step).collect::<String>())
+    let step = |(position, name): (usize, &&str)| {
+        format!("{}'{}'", arrow(position), name.replace('\'', "''"))
+    };
+    format!(
+        "a field of a record's JSON is {column}{}",
+        path.iter().enumerate().map(step).collect::<String>()
+    )
 }
 
 /// The columns of the tables that a statement names.
@@ -76,7 +97,11 @@ fn table_columns(db: &Connection, tokens: &[&str]) -> rusqlite::Result<Vec<Strin
     for table in tables.query_map([], |row| row.get::<_, String>(0))? {
         let table = table?;
         if names_table(tokens, &table) {
-            columns.extend(columns_of.query_map([table], |row| row.get(0))?.collect::<Result<Vec<String>, _>>()?);
+            columns.extend(
+                columns_of
+                    .query_map([table], |row| row.get(0))?
+                    .collect::<Result<Vec<String>, _>>()?,
+            );
         }
     }
     Ok(columns)
@@ -107,7 +132,11 @@ mod tests {
             create temp table \"prices.csv\" (city, \"unit price\")";
         db.execute_batch(tables).expect("tables");
         let message = sqlite_error_message(&db.prepare(sql).expect_err("an unknown column"));
-        Some(explain_unknown_column(&db, sql, &message, has_topics)?.strip_prefix(NO_SUCH_COLUMN)?.to_owned())
+        Some(
+            explain_unknown_column(&db, sql, &message, has_topics)?
+                .strip_prefix(NO_SUCH_COLUMN)?
+                .to_owned(),
+        )
     }
 
     #[test]
@@ -115,7 +144,10 @@ mod tests {
         for (sql, expected) in [
             ("select \"vaule\" from orders", "\"vaule\": did you mean value?"),
             ("select o.[ofset] from orders o", "o.ofset: did you mean o.offset?"),
-            ("select \"unit prise\" from 'prices.csv'", "\"unit prise\": did you mean \"unit price\"?"),
+            (
+                "select \"unit prise\" from 'prices.csv'",
+                "\"unit prise\": did you mean \"unit price\"?",
+            ),
         ] {
             assert_eq!(explain(sql, true).as_deref(), Some(expected));
         }
@@ -129,11 +161,20 @@ mod tests {
             ("o.\"city\"", "o.city: a field of a record's JSON is o.value->>'city'"),
             ("o.value.city", "o.value.city: a field of a record's JSON is o.value->>'city'"),
             ("value.a.b", "value.a.b: a field of a record's JSON is value->'a'->>'b'"),
-            ("address.city", "address.city: a field of a record's JSON is value->'address'->>'city'"),
+            (
+                "address.city",
+                "address.city: a field of a record's JSON is value->'address'->>'city'",
+            ),
             ("headers.topic", "headers.topic: a field of a record's JSON is headers->>'topic'"),
-            ("\"a.b's\"", "\"a.b's\": text is in single quotes, and a field of a record's JSON is value->>'a.b''s'"),
+            (
+                "\"a.b's\"",
+                "\"a.b's\": text is in single quotes, and a field of a record's JSON is value->>'a.b''s'",
+            ),
         ] {
-            assert_eq!(explain(&format!("select {column} from orders o"), true).as_deref(), Some(expected));
+            assert_eq!(
+                explain(&format!("select {column} from orders o"), true).as_deref(),
+                Some(expected)
+            );
         }
     }
 

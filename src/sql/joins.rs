@@ -8,7 +8,9 @@
 
 use super::decoding::{self, KeyOrValue};
 use super::range::TopicScanRange;
-use super::statement::{QueryPlanStep, query_plan, quote_identifier, sqlite_error_message, tokenize};
+use super::statement::{
+    QueryPlanStep, query_plan, quote_identifier, sqlite_error_message, tokenize,
+};
 use super::{QueryError, SqlContext};
 use kafkarium_protocol::records::Record;
 use rusqlite::{Connection, params};
@@ -20,8 +22,7 @@ const PLAIN_COLUMNS: [&str; 3] = ["key", "partition, offset", "timestamp"];
 const FIELDS_MAX: usize = 30;
 /// The prefix of an index's name, before its number.
 const INDEX_PREFIX: &str = "kafkarium_join_";
-const COLUMNS: &str =
-    "partition integer, offset integer, timestamp integer, key text, value text, headers text, topic text";
+const COLUMNS: &str = "partition integer, offset integer, timestamp integer, key text, value text, headers text, topic text";
 
 /// The topic that a step reads from the cluster without a key: `SCAN p VIRTUAL TABLE INDEX 0:p= payments`.
 fn scanned_topic(step: &QueryPlanStep) -> Option<&str> {
@@ -32,7 +33,9 @@ fn scanned_topic(step: &QueryPlanStep) -> Option<&str> {
 
 /// The topics that a plan scans more than once.
 fn rescanned_topics(plan: &[QueryPlanStep], topics: &BTreeSet<String>) -> BTreeSet<String> {
-    let is_loop = |step: &QueryPlanStep| step.detail.starts_with("SCAN ") || step.detail.starts_with("SEARCH ");
+    let is_loop = |step: &QueryPlanStep| {
+        step.detail.starts_with("SCAN ") || step.detail.starts_with("SEARCH ")
+    };
     let is_inner = |position: usize| {
         let step = &plan[position];
         let mut above = step.parent;
@@ -44,14 +47,17 @@ fn rescanned_topics(plan: &[QueryPlanStep], topics: &BTreeSet<String>) -> BTreeS
         }
         plan[..position].iter().any(|before| before.parent == step.parent && is_loop(before))
     };
-    let found =
-        (0..plan.len()).filter(|position| is_inner(*position)).filter_map(|position| scanned_topic(&plan[position]));
+    let found = (0..plan.len())
+        .filter(|position| is_inner(*position))
+        .filter_map(|position| scanned_topic(&plan[position]));
     found.filter(|topic| topics.contains(*topic)).map(str::to_owned).collect()
 }
 
 /// The fields of JSON that a statement names, as expressions: `value ->> 'order'`.
 fn json_field_exprs(tokens: &[&str]) -> Vec<String> {
-    let is = |position: usize, word: &str| tokens.get(position).is_some_and(|token| token.eq_ignore_ascii_case(word));
+    let is = |position: usize, word: &str| {
+        tokens.get(position).is_some_and(|token| token.eq_ignore_ascii_case(word))
+    };
     let mut found = Vec::new();
     for position in 0..tokens.len() {
         if !["key", "value", "headers"].iter().any(|column| is(position, column)) {
@@ -60,7 +66,9 @@ fn json_field_exprs(tokens: &[&str]) -> Vec<String> {
         let is_step = |at: usize| {
             tokens[at].starts_with("->")
                 && tokens.get(at + 1).is_some_and(|step| {
-                    step.starts_with(|character: char| character == '\'' || character.is_ascii_digit())
+                    step.starts_with(|character: char| {
+                        character == '\'' || character.is_ascii_digit()
+                    })
                 })
         };
         let mut end = position + 1;
@@ -88,7 +96,11 @@ fn writes_to_table(tokens: &[&str], name: &str) -> bool {
     (1..tokens.len()).any(|at| is_name(tokens[at]) && (writes(tokens[at - 1]) || is_deleted(at)))
 }
 
-fn create_indexed_table(db: &Connection, topic: &str, candidates: &[String]) -> rusqlite::Result<()> {
+fn create_indexed_table(
+    db: &Connection,
+    topic: &str,
+    candidates: &[String],
+) -> rusqlite::Result<()> {
     let table = quote_identifier(topic);
     db.execute_batch(&format!("drop table temp.{table}; create temp table {table} ({COLUMNS})"))?;
     for (number, what) in candidates.iter().enumerate() {
@@ -106,9 +118,15 @@ fn format_create_index(topic: &str, number: usize, expression: &str) -> String {
     )
 }
 
-fn copy_topic_into_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), QueryError> {
-    let mut insert =
-        db.prepare(&format!("insert into temp.{} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)", quote_identifier(topic)))?;
+fn copy_topic_into_table(
+    db: &Connection,
+    shared: &SqlContext,
+    topic: &str,
+) -> Result<(), QueryError> {
+    let mut insert = db.prepare(&format!(
+        "insert into temp.{} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+        quote_identifier(topic)
+    ))?;
     let mut feed = shared.open_reader(topic, &TopicScanRange::default());
     db.execute_batch("begin")?;
     let mut take = |partition: i32, record: &Record| {
@@ -117,12 +135,22 @@ fn copy_topic_into_table(db: &Connection, shared: &SqlContext, topic: &str) -> R
         shared.monitor.count_record();
         shared.count_value_format(&value);
         let headers = decoding::headers_to_json(&record.headers);
-        insert.execute(params![partition, record.offset, record.timestamp, key, value, headers, topic])
+        insert.execute(params![
+            partition,
+            record.offset,
+            record.timestamp,
+            key,
+            value,
+            headers,
+            topic
+        ])
     };
     let read = loop {
         match feed.next_records() {
             Ok(Some((partition, records))) => {
-                if let Err(error) = records.iter().try_for_each(|record| take(partition, record).map(drop)) {
+                if let Err(error) =
+                    records.iter().try_for_each(|record| take(partition, record).map(drop))
+                {
                     break Err(sqlite_error_message(&error));
                 }
             }
@@ -178,7 +206,9 @@ impl SqlTemporaryTopicTables {
         let candidates: Vec<String> =
             PLAIN_COLUMNS.map(str::to_owned).into_iter().chain(json_field_exprs(&tokens)).collect();
         // If one is a table, SQLite may begin with it and read another one repeatedly.
-        while let Some(topic) = slow.iter().find(|topic| !self.0.contains(topic) && !writes_to_table(&tokens, topic)) {
+        while let Some(topic) =
+            slow.iter().find(|topic| !self.0.contains(topic) && !writes_to_table(&tokens, topic))
+        {
             create_indexed_table(db, topic, &candidates)?;
             self.0.push(topic.clone());
             steps = query_plan(db, sql)?;
@@ -186,15 +216,20 @@ impl SqlTemporaryTopicTables {
         }
         for topic in &self.0 {
             let name = |number: usize| format!("{INDEX_PREFIX}{number}_{topic}");
-            let is_used =
-                |number: &usize| steps.iter().any(|step| step.detail.contains(&format!(" {} ", name(*number))));
+            let is_used = |number: &usize| {
+                steps.iter().any(|step| step.detail.contains(&format!(" {} ", name(*number))))
+            };
             let used: Vec<usize> = (0..candidates.len()).filter(is_used).collect();
             for number in 0..candidates.len() {
-                db.execute_batch(&format!("drop index if exists temp.{}", quote_identifier(&name(number))))?;
+                db.execute_batch(&format!(
+                    "drop index if exists temp.{}",
+                    quote_identifier(&name(number))
+                ))?;
             }
             copy_topic_into_table(db, shared, topic)?;
-            used.iter()
-                .try_for_each(|number| db.execute_batch(&format_create_index(topic, *number, &candidates[*number])))?;
+            used.iter().try_for_each(|number| {
+                db.execute_batch(&format_create_index(topic, *number, &candidates[*number]))
+            })?;
         }
         Ok(())
     }
@@ -203,7 +238,9 @@ impl SqlTemporaryTopicTables {
     pub(crate) fn restore_virtual_tables(&mut self, db: &Connection) -> rusqlite::Result<()> {
         self.0.drain(..).try_for_each(|topic| {
             let table = quote_identifier(&topic);
-            db.execute_batch(&format!("drop table temp.{table}; create virtual table temp.{table} using topic"))
+            db.execute_batch(&format!(
+                "drop table temp.{table}; create virtual table temp.{table} using topic"
+            ))
         })
     }
 }
@@ -216,8 +253,12 @@ mod tests {
     fn the_fields_of_a_statement_are_found() {
         let sql = "select o.value ->> 'city' -- value->>'x'\n from orders o join payments p on p.value->'a'->0->>'b' = o.value->>'id' \
             and cast(p.value->>'c' as text) = o.key and o.value ->> 'it''s' = 1";
-        let expected =
-            ["value ->> 'city'", "value -> 'a' -> 0 ->> 'b'", "value ->> 'id'", "cast(value ->> 'c' as text)"];
+        let expected = [
+            "value ->> 'city'",
+            "value -> 'a' -> 0 ->> 'b'",
+            "value ->> 'id'",
+            "cast(value ->> 'c' as text)",
+        ];
         assert_eq!(json_field_exprs(&tokenize(sql))[..4], expected);
     }
 
@@ -235,14 +276,29 @@ mod tests {
 
     #[test]
     fn the_plan_shows_which_topics_are_rescanned() {
-        let step = |id, parent, detail: &str| QueryPlanStep { id, parent, detail: detail.to_owned() };
+        let step =
+            |id, parent, detail: &str| QueryPlanStep { id, parent, detail: detail.to_owned() };
         let topics = ["orders", "payments"].map(str::to_owned).into_iter().collect();
-        let found = |plan: &[QueryPlanStep]| rescanned_topics(plan, &topics).into_iter().collect::<Vec<_>>();
+        let found = |plan: &[QueryPlanStep]| {
+            rescanned_topics(plan, &topics).into_iter().collect::<Vec<_>>()
+        };
         let orders = || step(1, 0, "SCAN o VIRTUAL TABLE INDEX 0: orders");
-        assert_eq!(found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:p= payments LEFT-JOIN")]), ["payments"]);
-        assert!(found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:k= payments")]).is_empty(), "by its key");
-        assert!(found(&[orders(), step(2, 0, "SCAN j VIRTUAL TABLE INDEX 1:")]).is_empty(), "json_each");
+        assert_eq!(
+            found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:p= payments LEFT-JOIN")]),
+            ["payments"]
+        );
+        assert!(
+            found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:k= payments")]).is_empty(),
+            "by its key"
+        );
+        assert!(
+            found(&[orders(), step(2, 0, "SCAN j VIRTUAL TABLE INDEX 1:")]).is_empty(),
+            "json_each"
+        );
         let below = step(3, 2, "SCAN p VIRTUAL TABLE INDEX 0: payments");
-        assert_eq!(found(&[orders(), step(2, 0, "CORRELATED SCALAR SUBQUERY 1"), below]), ["payments"]);
+        assert_eq!(
+            found(&[orders(), step(2, 0, "CORRELATED SCALAR SUBQUERY 1"), below]),
+            ["payments"]
+        );
     }
 }

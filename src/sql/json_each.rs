@@ -5,7 +5,9 @@
 
 use super::lock_unpoisoned;
 use rusqlite::types::Value;
-use rusqlite::vtab::{Context, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor};
+use rusqlite::vtab::{
+    Context, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor,
+};
 use rusqlite::{Connection, Result, ffi, params};
 use std::borrow::Cow;
 use std::ffi::{CStr, c_int};
@@ -52,15 +54,22 @@ unsafe impl VTab for JsonEachTable {
         _table: &str,
         _arguments: &[&str],
     ) -> Result<(Cow<'static, CStr>, JsonEachTable)> {
-        let sql = format!("select key, value, type, atom, id, parent, fullkey, path from {module}(?1, ?2)");
+        let sql = format!(
+            "select key, value, type, atom, id, parent, fullkey, path from {module}(?1, ?2)"
+        );
         let builtin_db = Arc::new(Mutex::new(Connection::open_in_memory()?));
-        Ok((Cow::Borrowed(DECLARATION), JsonEachTable { base: ffi::sqlite3_vtab::default(), sql, builtin_db }))
+        Ok((
+            Cow::Borrowed(DECLARATION),
+            JsonEachTable { base: ffi::sqlite3_vtab::default(), sql, builtin_db },
+        ))
     }
 
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
         let mut arguments = [None; 2];
-        for (index, condition) in
-            info.constraints().enumerate().filter(|(_, condition)| condition.column() >= JSON_COLUMN)
+        for (index, condition) in info
+            .constraints()
+            .enumerate()
+            .filter(|(_, condition)| condition.column() >= JSON_COLUMN)
         {
             if !condition.is_usable() {
                 return Ok(false);
@@ -106,7 +115,12 @@ struct JsonEachCursor {
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
 unsafe impl VTabCursor for JsonEachCursor {
-    fn filter(&mut self, has_json: c_int, _codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
+    fn filter(
+        &mut self,
+        has_json: c_int,
+        _codes: Option<&CStr>,
+        values: &Filters<'_>,
+    ) -> Result<()> {
         self.at = 0;
         self.rows = Vec::new();
         if has_json == 0 {
@@ -144,7 +158,9 @@ unsafe impl VTabCursor for JsonEachCursor {
 
     fn column(&self, context: &mut Context, column: c_int) -> Result<()> {
         let index = usize::try_from(column).unwrap_or(0);
-        context.set_result(self.rows[self.at].get(index).unwrap_or_else(|| &self.arguments[index - COLUMNS]))
+        context.set_result(
+            self.rows[self.at].get(index).unwrap_or_else(|| &self.arguments[index - COLUMNS]),
+        )
     }
 
     fn rowid(&self) -> Result<i64> {
@@ -160,14 +176,21 @@ mod tests {
     fn a_value_that_is_not_json_has_no_rows() {
         let db = Connection::open_in_memory().expect("a database");
         register(&db).expect("known");
-        let query = |sql: &str| db.query_row(sql, [], |row| row.get::<_, String>(0)).map_err(|error| error.to_string());
+        let query = |sql: &str| {
+            db.query_row(sql, [], |row| row.get::<_, String>(0)).map_err(|error| error.to_string())
+        };
         let from = r#"from (select '{"items":["a",{"b":1.5}]}' v union all select 'no JSON' union all select null union all select '{"items":["c"]}') t"#;
-        let each = format!("select group_concat(e.value || e.fullkey, ' ') {from}, json_each(t.v, '$.items') e");
+        let each = format!(
+            "select group_concat(e.value || e.fullkey, ' ') {from}, json_each(t.v, '$.items') e"
+        );
         assert_eq!(query(&each).as_deref(), Ok(r#"a$.items[0] {"b":1.5}$.items[1] c$.items[0]"#));
-        let tree = format!("select group_concat(e.atom, ' ') {from}, json_tree(v) e where e.atom is not null");
+        let tree = format!(
+            "select group_concat(e.atom, ' ') {from}, json_tree(v) e where e.atom is not null"
+        );
         assert_eq!(query(&tree).as_deref(), Ok("a 1.5 c"));
         assert_eq!(
-            query("select group_concat(key || type) from json_each('{\"a\":1,\"b\":null}')").as_deref(),
+            query("select group_concat(key || type) from json_each('{\"a\":1,\"b\":null}')")
+                .as_deref(),
             Ok("ainteger,bnull")
         );
         assert!(query("select * from json_each('{}', 'x')").is_err(), "a path that is none");

@@ -67,7 +67,8 @@ impl JsonIndex {
         }
         let mut object = String::with_capacity(self.text.len());
         object.push('{');
-        self.members.retain(|member| names.iter().any(|name| *name == self.text[member.name.clone()]));
+        self.members
+            .retain(|member| names.iter().any(|name| *name == self.text[member.name.clone()]));
         for member in &mut self.members {
             if object.len() > 1 {
                 object.push(',');
@@ -132,7 +133,8 @@ impl<'de> Visitor<'de> for MemberCollector<'de> {
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<JsonKind, A::Error> {
         // A name with escapes cannot be borrowed, and is an error.
         while let Some((name, value)) = object.next_entry::<&str, &RawValue>()? {
-            self.members.push(JsonMember { name: self.range_of(name), value: self.range_of(value.get()) });
+            self.members
+                .push(JsonMember { name: self.range_of(name), value: self.range_of(value.get()) });
         }
         Ok(JsonKind::Object)
     }
@@ -195,10 +197,12 @@ mod tests {
     fn a_projection_keeps_its_index() {
         let mut cache = JsonIndexCache::default();
         let whole = r#"{"a": 1, "b" : "é", "c": 3, "d": [4]}"#;
-        let projected = cache.get(whole).and_then(|index| index.project(&["b", "d"].map(str::to_owned)));
+        let projected =
+            cache.get(whole).and_then(|index| index.project(&["b", "d"].map(str::to_owned)));
         let mut members = |text: &str| {
             let index = cache.get(text).expect("JSON");
-            ["a", "b", "d"].map(|name| index.member(JsonPathStep::Name(name)).unwrap_or("-").to_owned())
+            ["a", "b", "d"]
+                .map(|name| index.member(JsonPathStep::Name(name)).unwrap_or("-").to_owned())
         };
         assert_eq!(members(&projected.expect("an object")), ["-", "\"é\"", "[4]"]);
         assert_eq!(members(whole), ["1", "\"é\"", "[4]"]);
@@ -207,6 +211,9 @@ mod tests {
     #[test]
     fn json_without_an_index_is_json() {
         let mut cache = JsonIndexCache::default();
-        assert_eq!([r#"{"\u0062": 1}"#, "7", "{", ""].map(|text| cache.is_json(text)), [true, true, false, false]);
+        assert_eq!(
+            [r#"{"\u0062": 1}"#, "7", "{", ""].map(|text| cache.is_json(text)),
+            [true, true, false, false]
+        );
     }
 }

@@ -31,18 +31,26 @@ enum JsonOperator {
 
 /// Registers both operators with a connection.
 pub(super) fn register(db: &Connection, cache: &Arc<Mutex<JsonIndexCache>>) -> Result<()> {
-    let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_RESULT_SUBTYPE;
+    let flags = FunctionFlags::SQLITE_UTF8
+        | FunctionFlags::SQLITE_DETERMINISTIC
+        | FunctionFlags::SQLITE_RESULT_SUBTYPE;
     for (name, operator) in [("->", JsonOperator::Json), ("->>", JsonOperator::Sql)] {
         let builtin_db = Connection::open_in_memory()?;
         let cache = Arc::clone(cache);
         db.create_scalar_function(name, 2, flags, move |context| {
             let json = context.get_raw(0);
             let path = context.get_raw(1);
-            let value = match operator.evaluate_with_index(&mut lock_unpoisoned(&cache), &builtin_db, json, path) {
+            let value = match operator.evaluate_with_index(
+                &mut lock_unpoisoned(&cache),
+                &builtin_db,
+                json,
+                path,
+            ) {
                 Some(value) => value,
                 None => operator.evaluate_with_sqlite(&builtin_db, json, path),
             }?;
-            let subtype = (operator == JsonOperator::Json && value != Value::Null).then_some(JSON_SUBTYPE);
+            let subtype =
+                (operator == JsonOperator::Json && value != Value::Null).then_some(JSON_SUBTYPE);
             Ok((value, subtype))
         })?;
     }
@@ -91,17 +99,28 @@ impl JsonOperator {
             b'"' => Value::Text(member[1..member.len() - 1].to_owned()),
             _ => match member.parse() {
                 Ok(integer) => Value::Integer(integer),
-                Err(_) if member.len() > DECIMAL_CHARS_MAX || member.contains(['e', 'E']) => return None,
+                Err(_) if member.len() > DECIMAL_CHARS_MAX || member.contains(['e', 'E']) => {
+                    return None;
+                }
                 Err(_) => Value::Real(member.parse().ok()?),
             },
         })
     }
 
-    fn evaluate_with_sqlite(self, builtin_db: &Connection, json: ValueRef<'_>, path: ValueRef<'_>) -> Result<Value> {
-        let select = |sql| builtin_db.prepare_cached(sql)?.query_row([json, path], |row| row.get::<_, Value>(0));
+    fn evaluate_with_sqlite(
+        self,
+        builtin_db: &Connection,
+        json: ValueRef<'_>,
+        path: ValueRef<'_>,
+    ) -> Result<Value> {
+        let select = |sql| {
+            builtin_db.prepare_cached(sql)?.query_row([json, path], |row| row.get::<_, Value>(0))
+        };
         let as_json = "select ?1 -> ?2";
         let as_sql = "select ?1 ->> ?2";
-        let is_integer = |digits: &str| digits.trim_start_matches('-').bytes().all(|digit| digit.is_ascii_digit());
+        let is_integer = |digits: &str| {
+            digits.trim_start_matches('-').bytes().all(|digit| digit.is_ascii_digit())
+        };
         match select(if self == JsonOperator::Json { as_json } else { as_sql }) {
             Ok(Value::Real(number)) if number.abs() >= INTEGER_LIMIT => match select(as_json)? {
                 Value::Text(digits) if is_integer(&digits) => Ok(Value::Text(digits)),
@@ -166,18 +185,25 @@ mod tests {
 
     impl Connections {
         fn open() -> Connections {
-            let [ours, sqlite] = [(); 2].map(|()| Connection::open_in_memory().expect("a database"));
+            let [ours, sqlite] =
+                [(); 2].map(|()| Connection::open_in_memory().expect("a database"));
             register(&ours, &Arc::default()).expect("registered");
             Connections { ours, sqlite }
         }
 
         /// Compares values, errors and, through `json_array`, subtypes.
         fn assert_same(&self, json: &str, path: &Value) {
-            for sql in ["select ?1 -> ?2, json_array(?1 -> ?2)", "select ?1 ->> ?2, json_array(?1 ->> ?2)"] {
+            for sql in
+                ["select ?1 -> ?2, json_array(?1 -> ?2)", "select ?1 ->> ?2, json_array(?1 ->> ?2)"]
+            {
                 let run = |db: &Connection| {
                     let mut statement = db.prepare_cached(sql).expect("a statement");
-                    let cells = |row: &rusqlite::Row<'_>| Ok(format!("{:?}", [row.get_ref(0)?, row.get_ref(1)?]));
-                    statement.query_row(params![json, path], cells).map_err(|error| error.to_string())
+                    let cells = |row: &rusqlite::Row<'_>| {
+                        Ok(format!("{:?}", [row.get_ref(0)?, row.get_ref(1)?]))
+                    };
+                    statement
+                        .query_row(params![json, path], cells)
+                        .map_err(|error| error.to_string())
                 };
                 let expected = match run(&self.sqlite) {
                     Err(error) if error.contains("malformed JSON") => {
@@ -211,10 +237,12 @@ mod tests {
         "0x1F",
         "'a'",
     ];
-    const NAMES: &[&str] = &["a", "a", "a", "a", "b", "b", "b", "0", "a.b", "é b", "", "$", r"\u0061"];
+    const NAMES: &[&str] =
+        &["a", "a", "a", "a", "b", "b", "b", "0", "a.b", "é b", "", "$", r"\u0061"];
 
     fn arb_json() -> impl Strategy<Value = String> {
-        let decimal = (any::<i32>(), 0..999_999_u32).prop_map(|(whole, fraction)| format!("{whole}.{fraction}"));
+        let decimal = (any::<i32>(), 0..999_999_u32)
+            .prop_map(|(whole, fraction)| format!("{whole}.{fraction}"));
         let scalar = prop_oneof![4 => select(SCALARS).prop_map(str::to_owned), 1 => decimal];
         scalar.prop_recursive(3, 24, 4, |inner| {
             let members = proptest::collection::vec((select(NAMES), inner), 0..5);
@@ -224,16 +252,47 @@ mod tests {
                     0 => format!("{space}{value}"),
                     _ => format!("\"{name}\"{space}:{space}{value}{space}"),
                 };
-                format!("{open}{}{close}{space}", members.into_iter().map(member).collect::<Vec<_>>().join(","))
+                format!(
+                    "{open}{}{close}{space}",
+                    members.into_iter().map(member).collect::<Vec<_>>().join(",")
+                )
             })
         })
     }
 
     fn paths() -> Vec<Value> {
-        let usual = ["a", "b", "0", "a.b", "é b", "$.a", "$.a.b", "$.b[1]", "$[0].a", "$[1][0]", "$.é b", "$.$"];
-        let unusual = ["", "$", "$.", "$a", "$.a.", "$.a[", "$[+0]", "$[]", "$[#-1]", "[0]", "$.\"a.b\"", "a\0", "a\""];
-        let others = [Value::Integer(0), Value::Integer(2), Value::Integer(-1), Value::Real(0.0), Value::Null];
-        usual.into_iter().chain(unusual).map(|path| Value::Text(path.to_owned())).chain(others).collect()
+        let usual = [
+            "a", "b", "0", "a.b", "é b", "$.a", "$.a.b", "$.b[1]", "$[0].a", "$[1][0]", "$.é b",
+            "$.$",
+        ];
+        let unusual = [
+            "",
+            "$",
+            "$.",
+            "$a",
+            "$.a.",
+            "$.a[",
+            "$[+0]",
+            "$[]",
+            "$[#-1]",
+            "[0]",
+            "$.\"a.b\"",
+            "a\0",
+            "a\"",
+        ];
+        let others = [
+            Value::Integer(0),
+            Value::Integer(2),
+            Value::Integer(-1),
+            Value::Real(0.0),
+            Value::Null,
+        ];
+        usual
+            .into_iter()
+            .chain(unusual)
+            .map(|path| Value::Text(path.to_owned()))
+            .chain(others)
+            .collect()
     }
 
     #[test]
@@ -284,9 +343,14 @@ mod tests {
     fn usual_paths_and_values_do_not_need_sqlite() {
         let json = r#"{"city": "Bern", "items": [{"price": 2.5}]}"#;
         let mut db = Connection::open_in_memory().expect("a database");
-        db.authorizer(Some(|_: rusqlite::hooks::AuthContext<'_>| rusqlite::hooks::Authorization::Deny)).expect("set");
+        db.authorizer(Some(|_: rusqlite::hooks::AuthContext<'_>| {
+            rusqlite::hooks::Authorization::Deny
+        }))
+        .expect("set");
         let mut cache = JsonIndexCache::default();
-        let mut read = |path: &str| JsonOperator::Sql.evaluate_with_index(&mut cache, &db, json.into(), path.into());
+        let mut read = |path: &str| {
+            JsonOperator::Sql.evaluate_with_index(&mut cache, &db, json.into(), path.into())
+        };
         assert_eq!(read("city"), Some(Ok(Value::Text("Bern".to_owned()))));
         assert_eq!(read("$.items[0].price"), Some(Ok(Value::Real(2.5))));
         assert_eq!(read("missing"), Some(Ok(Value::Null)));

@@ -133,7 +133,9 @@ impl SqlContext {
         }
         let (is_json, bytes) = match value {
             DecodedSqlValue::Null => (true, &[][..]),
-            DecodedSqlValue::Text(text) => (lock_unpoisoned(&self.json_indexes).is_json(text), text.as_bytes()),
+            DecodedSqlValue::Text(text) => {
+                (lock_unpoisoned(&self.json_indexes).is_json(text), text.as_bytes())
+            }
             DecodedSqlValue::Blob(bytes) => (false, *bytes),
         };
         if !is_json && wire::split_schema_id(bytes).is_some() {
@@ -149,7 +151,9 @@ impl SqlContext {
     /// Prepares another statement.
     fn begin_statement(&self, sql: &str) {
         self.reset_query_start();
-        let reads_json = ["->", "json_each", "json_tree"].iter().any(|name| sql.to_ascii_lowercase().contains(name));
+        let reads_json = ["->", "json_each", "json_tree"]
+            .iter()
+            .any(|name| sql.to_ascii_lowercase().contains(name));
         self.reads_json.store(reads_json, Ordering::Relaxed);
         let mut state = lock_unpoisoned(&self.state);
         state.spools.clear();
@@ -179,7 +183,13 @@ impl SqlContext {
 
     /// Starts to read a topic within a range.
     fn open_reader(&self, topic: &str, range: &TopicScanRange) -> TopicScanReader {
-        TopicScanReader::open(&self.runtime, self.config.clone(), &self.offset_bounds(topic), range, &self.monitor)
+        TopicScanReader::open(
+            &self.runtime,
+            self.config.clone(),
+            &self.offset_bounds(topic),
+            range,
+            &self.monitor,
+        )
     }
 
     /// The full topic, stored to be read repeatedly.
@@ -187,7 +197,11 @@ impl SqlContext {
         if let Some(spool) = lock_unpoisoned(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
-        let spool = SqlJoinTopicCache::from_reader(topic, self.open_reader(topic, &TopicScanRange::default()), self)?;
+        let spool = SqlJoinTopicCache::from_reader(
+            topic,
+            self.open_reader(topic, &TopicScanRange::default()),
+            self,
+        )?;
         let spool = Arc::new(Mutex::new(spool));
         lock_unpoisoned(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)
@@ -196,14 +210,20 @@ impl SqlContext {
     /// Queues an inserted record for writing.
     fn enqueue_insert(&self, mut record: ProducerRecord) -> Result<(), String> {
         if self.config.is_read_only {
-            return Err("the cluster is read-only: its entry in clusters.toml has read-only = true".to_owned());
+            return Err(
+                "the cluster is read-only: its entry in clusters.toml has read-only = true"
+                    .to_owned(),
+            );
         }
         let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
         let mut state = lock_unpoisoned(&self.state);
         writer::assign_partition(&mut record, partitions, state.inserted)?;
         state.inserted += 1;
         if matches!(state.insert_target, SqlInsertDestination::Empty) {
-            state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(&self.runtime, self.config.clone()));
+            state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(
+                &self.runtime,
+                self.config.clone(),
+            ));
         }
         let is_taken = match &mut state.insert_target {
             SqlInsertDestination::Cluster(writer) => writer.enqueue(record),
@@ -306,8 +326,11 @@ impl SqlSession {
         monitor: Arc<SqlQueryProgressHandle>,
     ) -> Result<SqlSession, String> {
         let failed = |error: io::Error| error.to_string();
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(failed)?;
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .map_err(failed)?;
         let transport = TcpTransport::from_config(config.clone()).map_err(failed)?;
         let system_tables = Arc::new(SystemTableCache::new(config.clone()));
         let shared = Arc::new(SqlContext {
@@ -365,7 +388,11 @@ impl SqlSession {
     ///
     /// # Errors
     /// Why the first one that failed did.
-    pub(crate) fn run_read_only(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+    pub(crate) fn run_read_only(
+        &mut self,
+        sql: &str,
+        rows: &mut dyn RowSink,
+    ) -> Result<(), QueryError> {
         self.run_if_allowed(sql, rows, |statement| statement.readonly())
     }
 
@@ -378,16 +405,22 @@ impl SqlSession {
         let mut batch = Batch::new(&self.db, sql);
         while !self.shared.monitor.is_result_partial() {
             self.system_tables.clear();
-            let Some(statement) = prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)? else { break };
+            let Some(statement) =
+                prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)?
+            else {
+                break;
+            };
             if !may_run(&statement) {
                 return Err(QueryError::Query(
-                    "this query is read-only: `kafkarium sql` writes to topics and tables".to_owned(),
+                    "this query is read-only: `kafkarium sql` writes to topics and tables"
+                        .to_owned(),
                 ));
             }
             self.shared.begin_statement(sql);
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
-            lock_unpoisoned(&self.shared.state).projected_fields = projection::projected_fields(&self.db, &text)?;
+            lock_unpoisoned(&self.shared.state).projected_fields =
+                projection::projected_fields(&self.db, &text)?;
             let mut materialized = SqlTemporaryTopicTables::materialize_for_statement(
                 &self.db,
                 &self.shared,
@@ -431,7 +464,8 @@ fn execute(mut statement: Statement<'_>, out: &mut dyn RowSink) -> Result<(), Qu
     }
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
-        let cells: rusqlite::Result<Vec<ValueRef<'_>>> = (0..columns.len()).map(|index| row.get_ref(index)).collect();
+        let cells: rusqlite::Result<Vec<ValueRef<'_>>> =
+            (0..columns.len()).map(|index| row.get_ref(index)).collect();
         out.write_row(&cells?)?;
     }
     if !columns.is_empty() {

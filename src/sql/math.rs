@@ -54,13 +54,16 @@ fn positive_or_nan(number: f64) -> f64 {
 fn numeric_argument(context: &Context<'_>, index: usize) -> Value {
     let parse = |text: &str| {
         // Rust also reads `inf` and `nan`.
-        let real = || text.parse().ok().filter(|_| text.contains(|letter: char| letter.is_ascii_digit()));
+        let real =
+            || text.parse().ok().filter(|_| text.contains(|letter: char| letter.is_ascii_digit()));
         text.parse().ok().map(Value::Integer).or_else(|| real().map(Value::Real))
     };
     match context.get_raw(index) {
         ValueRef::Integer(integer) => Value::Integer(integer),
         ValueRef::Real(real) => Value::Real(real),
-        ValueRef::Text(text) => str::from_utf8(text.trim_ascii()).ok().and_then(parse).unwrap_or(Value::Null),
+        ValueRef::Text(text) => {
+            str::from_utf8(text.trim_ascii()).ok().and_then(parse).unwrap_or(Value::Null)
+        }
         ValueRef::Null | ValueRef::Blob(_) => Value::Null,
     }
 }
@@ -75,19 +78,27 @@ fn float_argument(context: &Context<'_>, index: usize) -> Option<f64> {
 
 /// Registers the functions with a connection.
 pub(super) fn register(db: &Connection) -> Result<()> {
-    let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
+    let flags = FunctionFlags::SQLITE_UTF8
+        | FunctionFlags::SQLITE_DETERMINISTIC
+        | FunctionFlags::SQLITE_INNOCUOUS;
     for (name, round) in ROUNDING {
-        db.create_scalar_function(name, 1, flags, move |context| match numeric_argument(context, 0) {
-            Value::Real(real) => Ok(Value::Real(round(real))),
-            other => Ok(other),
+        db.create_scalar_function(name, 1, flags, move |context| {
+            match numeric_argument(context, 0) {
+                Value::Real(real) => Ok(Value::Real(round(real))),
+                other => Ok(other),
+            }
         })?;
     }
     for (name, function) in UNARY {
-        db.create_scalar_function(name, 1, flags, move |context| Ok(float_argument(context, 0).map(function)))?;
+        db.create_scalar_function(name, 1, flags, move |context| {
+            Ok(float_argument(context, 0).map(function))
+        })?;
     }
     for (name, function) in BINARY {
         db.create_scalar_function(name, 2, flags, move |context| {
-            Ok(float_argument(context, 0).zip(float_argument(context, 1)).map(|(x, y)| function(x, y)))
+            Ok(float_argument(context, 0)
+                .zip(float_argument(context, 1))
+                .map(|(x, y)| function(x, y)))
         })?;
     }
     db.create_scalar_function("pi", 0, flags, |_| Ok(std::f64::consts::PI))
@@ -117,7 +128,8 @@ mod tests {
             ("pow(2, null)", "NULL"),
             ("degrees(pi())", "180.0"),
         ] {
-            let found: String = db.query_row(&format!("select quote({call})"), [], |row| row.get(0)).expect(call);
+            let found: String =
+                db.query_row(&format!("select quote({call})"), [], |row| row.get(0)).expect(call);
             assert_eq!(found, expected, "{call}");
         }
     }

@@ -12,7 +12,10 @@ use rusqlite::Connection;
 
 /// The top-level fields of `value` that a statement reads from the topics in the schema `temp`; `None` if it needs whole
 /// values, or does not sort them.
-pub(super) fn projected_fields(db: &Connection, sql: &str) -> rusqlite::Result<Option<Vec<String>>> {
+pub(super) fn projected_fields(
+    db: &Connection,
+    sql: &str,
+) -> rusqlite::Result<Option<Vec<String>>> {
     let tokens = tokenize(sql);
     let sorts = tokens.iter().any(|token| is_any_of(token, &["group", "over"]));
     let Some(fields) = sorts.then(|| named_fields(&tokens)).flatten() else { return Ok(None) };
@@ -30,12 +33,14 @@ fn is_any_of(token: &str, words: &[&str]) -> bool {
 fn named_fields(tokens: &[&str]) -> Option<Vec<String>> {
     // In `insert into totals (key, value) select` no column is read before `select`.
     let is_insert = is_any_of(tokens.first()?, &["insert"]);
-    let start = if is_insert { tokens.iter().position(|token| is_any_of(token, &["select"]))? } else { 0 };
+    let start =
+        if is_insert { tokens.iter().position(|token| is_any_of(token, &["select"]))? } else { 0 };
     let mut fields = Vec::new();
     for (position, token) in tokens.iter().enumerate().skip(start) {
         let before = &tokens[..position];
         let behind = &tokens[position + 1..];
-        let follows = |words: &[&str]| before.last().is_some_and(|previous| is_any_of(previous, words));
+        let follows =
+            |words: &[&str]| before.last().is_some_and(|previous| is_any_of(previous, words));
         let reads_unnamed_columns = is_any_of(token, &["natural"])
             || *token == "*" && follows(&["select", "distinct", "all", "returning", ",", "."])
             || *token != "(" && follows(&["in"]);
@@ -83,10 +88,22 @@ mod tests {
     fn a_statement_that_reads_only_fields_has_a_projection() {
         let db = Connection::open_in_memory().expect("a database");
         for (sql, expected) in [
-            ("select value->>'city', count(*), sum(VALUE ->> 'total' * 2) from t group by 1", "city total"),
-            ("select o.\"value\"->'a'->>'b', max([value]->>'$.c[0].d') from t o group by value->>'a'", "a c"),
-            ("select sum(value->>'value') over (order by value->>'it''s') from t where key in ('a')", "it's value"),
-            ("insert into u (key, value) select key, sum(value->>'a' - value->>'b') from t group by 1", "a b"),
+            (
+                "select value->>'city', count(*), sum(VALUE ->> 'total' * 2) from t group by 1",
+                "city total",
+            ),
+            (
+                "select o.\"value\"->'a'->>'b', max([value]->>'$.c[0].d') from t o group by value->>'a'",
+                "a c",
+            ),
+            (
+                "select sum(value->>'value') over (order by value->>'it''s') from t where key in ('a')",
+                "it's value",
+            ),
+            (
+                "insert into u (key, value) select key, sum(value->>'a' - value->>'b') from t group by 1",
+                "a b",
+            ),
         ] {
             assert_eq!(fields(&db, sql).as_deref(), Some(expected), "{sql}");
         }
@@ -117,15 +134,21 @@ mod tests {
             "value->'$' from t",
             "value->>'$.\"b\"' from t",
         ] {
-            assert_eq!(fields(&db, &format!("select value->>'a', {other} group by 1")), None, "{other}");
+            assert_eq!(
+                fields(&db, &format!("select value->>'a', {other} group by 1")),
+                None,
+                "{other}"
+            );
         }
     }
 
     #[test]
     fn a_view_prevents_it() {
         let db = Connection::open_in_memory().expect("a database");
-        db.execute_batch("create temp table t (value); create temp view v as select length(value) n from t")
-            .expect("a view");
+        db.execute_batch(
+            "create temp table t (value); create temp view v as select length(value) n from t",
+        )
+        .expect("a view");
         assert_eq!(fields(&db, "select n from v group by 1"), None);
     }
 }

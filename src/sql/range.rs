@@ -68,7 +68,8 @@ pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Op
         _ => return None,
     };
     let operator = match operator {
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_IS => '=',
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ
+        | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_IS => '=',
         IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GT => '>',
         IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GE => ']',
         IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LT => '<',
@@ -161,7 +162,8 @@ impl TopicScanRange {
     /// Whether anything of a partition is read.
     pub(crate) fn has_partition(&self, partition: i32) -> bool {
         let number = i64::from(partition);
-        self.partitions.contains(number) && self.partition_set.as_ref().is_none_or(|only| only.contains(&number))
+        self.partitions.contains(number)
+            && self.partition_set.as_ref().is_none_or(|only| only.contains(&number))
     }
 }
 
@@ -180,7 +182,11 @@ mod tests {
     #[test]
     fn a_range_keeps_everything_that_matches_its_constraints() {
         let number = ValueRef::Integer;
-        let range = constrained_range(&[(['o', '>'], number(5)), (['o', '['], number(9)), (['p', '='], number(2))]);
+        let range = constrained_range(&[
+            (['o', '>'], number(5)),
+            (['o', '['], number(9)),
+            (['p', '='], number(2)),
+        ]);
         assert_eq!(range.offsets, SqlIntegerRange { from: 6, to: 10 });
         assert_eq!([1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false]);
         let range = constrained_range(&[
@@ -189,8 +195,14 @@ mod tests {
             (['o', '>'], ValueRef::Real(2.5)),
         ]);
         assert_eq!((range.since_ms, range.offsets.from), (100, 3));
-        assert_eq!(constrained_range(&[(['o', '='], ValueRef::Real(2.5))]).offsets, SqlIntegerRange::NONE);
-        assert_eq!(constrained_range(&[(['t', '>'], ValueRef::Null)]).offsets, SqlIntegerRange::NONE);
+        assert_eq!(
+            constrained_range(&[(['o', '='], ValueRef::Real(2.5))]).offsets,
+            SqlIntegerRange::NONE
+        );
+        assert_eq!(
+            constrained_range(&[(['t', '>'], ValueRef::Null)]).offsets,
+            SqlIntegerRange::NONE
+        );
         assert_eq!(constrained_range(&[(['o', '<'], ValueRef::Text(b"7"))]).offsets.to, 7);
     }
 
@@ -199,14 +211,18 @@ mod tests {
         let mut range = TopicScanRange::default();
         range.apply_in_constraint('p', &[3, 1]);
         range.apply_in_constraint('o', &[40, 7]);
-        assert_eq!([0, 1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false, true]);
+        assert_eq!(
+            [0, 1, 2, 3].map(|partition| range.has_partition(partition)),
+            [false, true, false, true]
+        );
         assert_eq!(range.offsets, SqlIntegerRange { from: 7, to: 41 });
     }
 
     #[test]
     fn a_time_is_a_number() {
-        let refused =
-            TopicScanRange::default().apply_constraint(['t', '>'], ValueRef::Text(b"2026-01-31")).expect_err("text");
+        let refused = TopicScanRange::default()
+            .apply_constraint(['t', '>'], ValueRef::Text(b"2026-01-31"))
+            .expect_err("text");
         assert!(refused.contains("unixepoch("), "{refused}");
     }
 }

@@ -6,7 +6,10 @@
 use super::cell::{format_cell, to_number};
 use super::decoding::SqlValueDecoder;
 use super::system_tables::EventRowsFn;
-use super::{QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef, lock_unpoisoned};
+use super::{
+    QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef,
+    lock_unpoisoned,
+};
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_tasks::console::RunningSqlQuery;
 use kafkarium_view::{SqlCell, SqlQueryState, SqlResult};
@@ -69,13 +72,16 @@ impl RepeatingQuery {
         let sql = sql.to_owned();
         let decoding = Arc::new(SqlValueDecoder::new(schemas));
         let run = move || {
-            let opened = SqlSession::open(config, None, decoding, Arc::clone(&thread_shared.monitor));
+            let opened =
+                SqlSession::open(config, None, decoding, Arc::clone(&thread_shared.monitor));
             match opened {
                 Ok(mut session) => {
                     session.set_event_source(event_source);
                     thread_shared.run(&mut session, &sql, interval);
                 }
-                Err(problem) => thread_shared.publish_result(SqlResult { problem, ..SqlResult::default() }),
+                Err(problem) => {
+                    thread_shared.publish_result(SqlResult { problem, ..SqlResult::default() })
+                }
             }
         };
         let thread = thread::Builder::new().name("sql".to_owned()).spawn(run);
@@ -91,9 +97,14 @@ impl RunningSqlQuery for RepeatingQuery {
         let results = lock_unpoisoned(&self.shared.results);
         let percent = results.progress_at_start.map(|before| {
             let now = self.shared.monitor.progress();
-            QueryProgress { done: now.done - before.done, total: now.total - before.total, ..now }.percent()
+            QueryProgress { done: now.done - before.done, total: now.total - before.total, ..now }
+                .percent()
         });
-        SqlQueryState { result: results.result.clone(), result_count: results.result_count, percent }
+        SqlQueryState {
+            result: results.result.clone(),
+            result_count: results.result_count,
+            percent,
+        }
     }
 }
 

@@ -80,24 +80,35 @@ impl SqlJoinTopicCache {
     ///
     /// # Errors
     /// If the file cannot be read.
-    pub(crate) fn next_page(&mut self, position: &mut SqlTopicCacheCursor) -> Result<Vec<SqlRecordRow>, String> {
+    pub(crate) fn next_page(
+        &mut self,
+        position: &mut SqlTopicCacheCursor,
+    ) -> Result<Vec<SqlRecordRow>, String> {
         self.read_page(position).map_err(temp_file_error)
     }
 
-    fn read_page(&mut self, position: &mut SqlTopicCacheCursor) -> rusqlite::Result<Vec<SqlRecordRow>> {
+    fn read_page(
+        &mut self,
+        position: &mut SqlTopicCacheCursor,
+    ) -> rusqlite::Result<Vec<SqlRecordRow>> {
         if position.key.is_some() && !self.has_index {
             self.db.execute_batch("create index by_key on record (key)")?;
             self.has_index = true;
         }
         let condition = if position.key.is_some() { "key = ?2 and" } else { "?2 is null and" };
-        let columns = "rowid, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id";
-        let sql = format!("select {columns} from record where {condition} rowid > ?1 order by rowid limit {PAGE_ROWS}");
+        let columns =
+            "rowid, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id";
+        let sql = format!(
+            "select {columns} from record where {condition} rowid > ?1 order by rowid limit {PAGE_ROWS}"
+        );
         let mut statement = self.db.prepare_cached(&sql)?;
         let mut rows = statement.query(params![position.row, position.key])?;
         let mut page = Vec::new();
         while let Some(row) = rows.next()? {
             position.row = row.get(0)?;
-            let bytes = |column| Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from));
+            let bytes = |column| {
+                Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from))
+            };
             let partition = row.get(1)?;
             let offset = row.get(2)?;
             let timestamp = row.get(3)?;

@@ -28,15 +28,17 @@ pub(super) struct QueryPlanStep {
 /// The steps of `explain query plan`.
 pub(super) fn query_plan(db: &Connection, sql: &str) -> rusqlite::Result<Vec<QueryPlanStep>> {
     let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
-    let step =
-        |row: &rusqlite::Row<'_>| Ok(QueryPlanStep { id: row.get(0)?, parent: row.get(1)?, detail: row.get(3)? });
+    let step = |row: &rusqlite::Row<'_>| {
+        Ok(QueryPlanStep { id: row.get(0)?, parent: row.get(1)?, detail: row.get(3)? })
+    };
     plan.query_map([], step)?.collect()
 }
 
 /// The tokens of a statement: words, quoted names, strings and operators, without comments.
 pub(super) fn tokenize(sql: &str) -> Vec<&str> {
-    let is_of_word =
-        |character: char| character.is_ascii_alphanumeric() || !character.is_ascii() || matches!(character, '_' | '$');
+    let is_of_word = |character: char| {
+        character.is_ascii_alphanumeric() || !character.is_ascii() || matches!(character, '_' | '$')
+    };
     let is_space = |character: char| character.is_whitespace() || character == '\u{feff}';
     let mut tokens = Vec::new();
     let mut rest = sql.trim_start_matches(is_space);
@@ -48,7 +50,9 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
             '/' if rest.starts_with("/*") => rest[2..].find("*/").map_or(rest.len(), |end| end + 4),
             '-' if rest.starts_with("->>") => 3,
             '-' if rest.starts_with("->") => 2,
-            _ if is_of_word(character) => rest.find(|character| !is_of_word(character)).unwrap_or(rest.len()),
+            _ if is_of_word(character) => {
+                rest.find(|character| !is_of_word(character)).unwrap_or(rest.len())
+            }
             _ => character.len_utf8(),
         };
         let (token, behind) = rest.split_at(end);
@@ -72,7 +76,8 @@ fn quoted_len(text: &str, quote: char) -> usize {
 /// The name or string that a token stands for.
 pub(super) fn unquote(token: &str) -> Cow<'_, str> {
     let between = |open, close| token.strip_prefix(open)?.strip_suffix(close);
-    let unescape = |quote: &'static str| Some(between(quote, quote)?.replace(&quote.repeat(2), quote));
+    let unescape =
+        |quote: &'static str| Some(between(quote, quote)?.replace(&quote.repeat(2), quote));
     match ["'", "\"", "`"].into_iter().find_map(unescape) {
         Some(text) => text.into(),
         None => between("[", "]").unwrap_or(token).into(),

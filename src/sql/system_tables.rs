@@ -5,7 +5,9 @@
 //! group or topic if the statement needs only that one (`system_vtab`).
 
 use kafkarium_admin::Transport;
-use kafkarium_command::{Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand};
+use kafkarium_command::{
+    Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand,
+};
 use serde_json::{Value, json};
 
 pub(crate) use kafkarium_tasks::console::EventRowsFn;
@@ -99,7 +101,10 @@ fn run_admin_command(command: &Command, transport: &mut dyn Transport) -> Result
     }
 }
 
-fn admin_command_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
+fn admin_command_rows(
+    command: &Command,
+    transport: &mut dyn Transport,
+) -> Result<Vec<Value>, String> {
     match run_admin_command(command, transport)? {
         Value::Array(rows) => Ok(rows),
         _ => Ok(Vec::new()),
@@ -133,23 +138,36 @@ fn matching_names(all: Vec<String>, filter: Option<&str>) -> Vec<String> {
     all.into_iter().filter(|name| filter.is_none_or(|filter| filter == name)).collect()
 }
 
-fn fetch_partition_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn fetch_partition_rows(
+    transport: &mut dyn Transport,
+    filter: Option<&str>,
+) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
     for name in matching_names(field_values(&fetch_topic_rows(transport)?, "name"), filter) {
-        let topic = run_admin_command(&Command::Topic(TopicCommand::Describe { name: name.clone() }), transport)?;
+        let topic = run_admin_command(
+            &Command::Topic(TopicCommand::Describe { name: name.clone() }),
+            transport,
+        )?;
         rows.extend(with_common_fields(&topic["partitions"], &json!({ "topic": name })));
     }
     Ok(rows)
 }
 
-fn fetch_group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn fetch_group_rows(
+    transport: &mut dyn Transport,
+    filter: Option<&str>,
+) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
     for name in matching_names(
         field_values(&admin_command_rows(&Command::Group(GroupCommand::List), transport)?, "group"),
         filter,
     ) {
-        let group = run_admin_command(&Command::Group(GroupCommand::Describe { name: name.clone() }), transport)?;
-        let common = json!({"name": name, "state": group["state"], "protocol_type": group["protocol_type"]});
+        let group = run_admin_command(
+            &Command::Group(GroupCommand::Describe { name: name.clone() }),
+            transport,
+        )?;
+        let common =
+            json!({"name": name, "state": group["state"], "protocol_type": group["protocol_type"]});
         let mut partitions = with_common_fields(&group["partitions"], &common);
         // `end` would have to be quoted in SQL.
         partitions.iter_mut().for_each(|row| row["high_watermark"] = row["end"].take());
@@ -164,16 +182,27 @@ fn fetch_event_rows(sources: &mut SystemTableSources<'_>) -> Result<Vec<Value>, 
     (sources.events)(cluster.id.as_deref())
 }
 
-fn fetch_config_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn fetch_config_rows(
+    transport: &mut dyn Transport,
+    filter: Option<&str>,
+) -> Result<Vec<Value>, String> {
     let describe = |entity| Command::Config(ConfigCommand::Describe { entity, all: true });
     let mut rows = Vec::new();
     let brokers = kafkarium_admin::topic_copy::fetch_broker_ids(transport)?;
-    for broker in brokers.into_iter().filter(|broker| filter.is_none_or(|filter| filter == broker.to_string())) {
-        let found = run_admin_command(&describe(ConfigResourceArg::Broker(broker.into())), transport)?;
-        rows.extend(with_common_fields(&found, &json!({"kind": "broker", "entity": broker.to_string()})));
+    for broker in brokers
+        .into_iter()
+        .filter(|broker| filter.is_none_or(|filter| filter == broker.to_string()))
+    {
+        let found =
+            run_admin_command(&describe(ConfigResourceArg::Broker(broker.into())), transport)?;
+        rows.extend(with_common_fields(
+            &found,
+            &json!({"kind": "broker", "entity": broker.to_string()}),
+        ));
     }
     for name in matching_names(field_values(&fetch_topic_rows(transport)?, "name"), filter) {
-        let found = run_admin_command(&describe(ConfigResourceArg::Topic(name.clone())), transport)?;
+        let found =
+            run_admin_command(&describe(ConfigResourceArg::Topic(name.clone())), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "topic", "entity": name})));
     }
     Ok(rows)

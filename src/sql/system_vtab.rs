@@ -10,7 +10,8 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use rusqlite::types::{Null, Value as Cell};
 use rusqlite::vtab::{
-    Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor, VTabKind,
+    Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection,
+    VTabCursor, VTabKind,
 };
 use rusqlite::{Connection, Error, Result, ffi};
 use serde_json::Value;
@@ -71,15 +72,21 @@ impl SystemTableCache {
         filter_value: Option<String>,
     ) -> std::result::Result<JsonRows, String> {
         let mut responses = lock_unpoisoned(&self.responses);
-        let has_many_requests = responses.keys().filter(|(name, _)| *name == table.name).count() >= SINGLE_REQUESTS_MAX;
+        let has_many_requests =
+            responses.keys().filter(|(name, _)| *name == table.name).count() >= SINGLE_REQUESTS_MAX;
         let filter_value = filter_value.filter(|_| !has_many_requests);
-        let found = responses.get(&(table.name, None)).or_else(|| responses.get(&(table.name, filter_value.clone())));
+        let found = responses
+            .get(&(table.name, None))
+            .or_else(|| responses.get(&(table.name, filter_value.clone())));
         if let Some(rows) = found {
             return Ok(Arc::clone(rows));
         }
         let mut connection = lock_unpoisoned(&self.connection);
         if connection.is_none() {
-            *connection = Some(TcpTransport::from_config(self.config.clone()).map_err(|error| error.to_string())?);
+            *connection = Some(
+                TcpTransport::from_config(self.config.clone())
+                    .map_err(|error| error.to_string())?,
+            );
         }
         let transport = connection.as_mut().expect("just opened");
         let rows = Arc::new((table.fetch_rows)(
@@ -99,7 +106,9 @@ pub(super) fn register(db: &Connection, cache: &Arc<SystemTableCache>) -> Result
 /// Adds the table of a name; nothing if there is none.
 pub(super) fn add_table(db: &Connection, name: &str) -> Result<()> {
     let table = TABLES.iter().find(|table| table.name.eq_ignore_ascii_case(name));
-    table.map_or(Ok(()), |table| db.execute_batch(&format!("create virtual table temp.{} using told", table.name)))
+    table.map_or(Ok(()), |table| {
+        db.execute_batch(&format!("create virtual table temp.{} using told", table.name))
+    })
 }
 
 /// The virtual table of a system table.
@@ -128,15 +137,28 @@ unsafe impl VTab for SystemVirtualTable {
         _arguments: &[&str],
     ) -> Result<(Cow<'static, CStr>, SystemVirtualTable)> {
         let table = TABLES.iter().find(|table| table.name == name);
-        let table = table.ok_or_else(|| Error::ModuleError(format!("no table has the name {name}")))?;
-        let columns = table.columns.iter().map(|column| format!("\"{column}\"")).collect::<Vec<_>>().join(", ");
-        let declaration = CString::new(format!("create table told ({columns})")).expect("no name has a zero in it");
+        let table =
+            table.ok_or_else(|| Error::ModuleError(format!("no table has the name {name}")))?;
+        let columns = table
+            .columns
+            .iter()
+            .map(|column| format!("\"{column}\""))
+            .collect::<Vec<_>>()
+            .join(", ");
+        let declaration = CString::new(format!("create table told ({columns})"))
+            .expect("no name has a zero in it");
         let cache = Arc::clone(cache.expect("the module is registered with it"));
-        Ok((Cow::Owned(declaration), SystemVirtualTable { base: ffi::sqlite3_vtab::default(), table, cache }))
+        Ok((
+            Cow::Owned(declaration),
+            SystemVirtualTable { base: ffi::sqlite3_vtab::default(), table, cache },
+        ))
     }
 
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
-        let by = self.table.filter_column.and_then(|by| self.table.columns.iter().position(|column| *column == by));
+        let by = self
+            .table
+            .filter_column
+            .and_then(|by| self.table.columns.iter().position(|column| *column == by));
         let is_it = |column: c_int| by.is_some_and(|by| usize::try_from(column) == Ok(by));
         let constraint = info.constraints().position(|condition| {
             let is_equal = condition.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ;
@@ -194,7 +216,12 @@ fn json_to_cell(value: &Value) -> Cell {
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
 unsafe impl VTabCursor for SystemTableCursor {
-    fn filter(&mut self, _number: c_int, _codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
+    fn filter(
+        &mut self,
+        _number: c_int,
+        _codes: Option<&CStr>,
+        values: &Filters<'_>,
+    ) -> Result<()> {
         // What is no text is compared by SQLite, which tries the condition again.
         let filter_value = match values.is_empty() {
             true => None,
@@ -203,7 +230,8 @@ unsafe impl VTabCursor for SystemTableCursor {
                 .ok()
                 .and_then(|value| if let Cell::Text(text) = value { Some(text) } else { None }),
         };
-        self.rows = self.cache.get_or_fetch_rows(self.table, filter_value).map_err(Error::ModuleError)?;
+        self.rows =
+            self.cache.get_or_fetch_rows(self.table, filter_value).map_err(Error::ModuleError)?;
         self.at = 0;
         Ok(())
     }

@@ -13,8 +13,8 @@ use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::vtab::{
-    Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Inserts, UpdateVTab, Updates, VTab, VTabConnection,
-    VTabCursor, VTabKind,
+    Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Inserts, UpdateVTab, Updates, VTab,
+    VTabConnection, VTabCursor, VTabKind,
 };
 use rusqlite::{Error, Result, ffi};
 use std::borrow::Cow;
@@ -67,7 +67,10 @@ unsafe impl VTab for TopicVirtualTable {
         let shared = Arc::clone(shared.expect("the module is registered with it"));
         let base = ffi::sqlite3_vtab::default();
         let is_temporary = database == "temp";
-        Ok((Cow::Borrowed(DECLARATION), TopicVirtualTable { base, topic: table.into(), shared, is_temporary }))
+        Ok((
+            Cow::Borrowed(DECLARATION),
+            TopicVirtualTable { base, topic: table.into(), shared, is_temporary },
+        ))
     }
 
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
@@ -111,7 +114,11 @@ unsafe impl VTab for TopicVirtualTable {
         }
         // With the topic: a plan has other names for it.
         info.set_idx_str(&format!("{codes} {}", self.topic))?;
-        info.set_idx_num(if info.col_used() & (1 << HEADERS_COLUMN) == 0 { 0 } else { NEEDS_HEADERS });
+        info.set_idx_num(if info.col_used() & (1 << HEADERS_COLUMN) == 0 {
+            0
+        } else {
+            NEEDS_HEADERS
+        });
         info.set_estimated_rows((rows as i64).max(1));
         info.set_estimated_cost(cost);
         Ok(true)
@@ -190,7 +197,10 @@ pub(super) struct SqlTopicTableCursor {
 
 impl SqlTopicTableCursor {
     /// The range of the topic that the constraints select, and the key that a join looks up.
-    fn parse_constraints(codes: &str, values: &Filters<'_>) -> Result<(TopicScanRange, Option<Value>)> {
+    fn parse_constraints(
+        codes: &str,
+        values: &Filters<'_>,
+    ) -> Result<(TopicScanRange, Option<Value>)> {
         let mut range = TopicScanRange::default();
         let mut key = None;
         let signs: Vec<char> = codes.split(' ').next().unwrap_or_default().chars().collect();
@@ -230,8 +240,11 @@ impl SqlTopicTableCursor {
         );
         self.shared.count_value_format(&value);
         let DecodedSqlValue::Text(text) = value else { return None };
-        let project = |fields| lock_unpoisoned(&self.shared.json_indexes).get(&text)?.project(fields);
-        Some(self.projected_fields.as_deref().and_then(project).unwrap_or_else(|| text.into_owned()))
+        let project =
+            |fields| lock_unpoisoned(&self.shared.json_indexes).get(&text)?.project(fields);
+        Some(
+            self.projected_fields.as_deref().and_then(project).unwrap_or_else(|| text.into_owned()),
+        )
     }
 
     fn load_next_rows(&mut self) -> std::result::Result<(), String> {
@@ -245,7 +258,9 @@ impl SqlTopicTableCursor {
                     .collect(),
                 None => Vec::new(),
             },
-            SqlTopicRowSource::Spooled(spool, position) => lock_unpoisoned(spool).next_page(position)?,
+            SqlTopicRowSource::Spooled(spool, position) => {
+                lock_unpoisoned(spool).next_page(position)?
+            }
         };
         self.rows.reverse();
         Ok(())
@@ -256,7 +271,8 @@ impl SqlTopicTableCursor {
 unsafe impl VTabCursor for SqlTopicTableCursor {
     fn filter(&mut self, flags: c_int, codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
         let codes = codes.map(CStr::to_str).transpose()?;
-        let (range, key) = SqlTopicTableCursor::parse_constraints(codes.unwrap_or_default(), values)?;
+        let (range, key) =
+            SqlTopicTableCursor::parse_constraints(codes.unwrap_or_default(), values)?;
         self.needs_headers = flags & NEEDS_HEADERS != 0;
         self.scan_count += 1;
         self.rows.clear();

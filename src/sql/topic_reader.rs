@@ -57,12 +57,19 @@ impl Drop for TopicScanReader {
     }
 }
 
-fn plan_scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<TopicPartition, SqlPartitionScan> {
+fn plan_scans(
+    ends: &PartitionOffsetRanges,
+    range: &TopicScanRange,
+) -> BTreeMap<TopicPartition, SqlPartitionScan> {
     let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
         let from = range.offsets.from.max(*first);
         let to = range.offsets.to.min(*end);
         let is_timed = range.since_ms > 0 && from == *first;
-        let start = if is_timed { StartOffset::Timestamp(range.since_ms) } else { StartOffset::Offset(from) };
+        let start = if is_timed {
+            StartOffset::Timestamp(range.since_ms)
+        } else {
+            StartOffset::Offset(from)
+        };
         let is_wanted = range.has_partition(partition.partition) && from < to;
         is_wanted.then(|| (partition.clone(), SqlPartitionScan { start, from, to, position: from }))
     };
@@ -79,10 +86,14 @@ impl TopicScanReader {
         monitor: &Arc<SqlQueryProgressHandle>,
     ) -> TopicScanReader {
         let scans = plan_scans(ends, range);
-        monitor.add_total_offsets(scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum());
+        monitor.add_total_offsets(
+            scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum(),
+        );
         let ends = scans.iter().map(|(partition, scan)| (partition.clone(), scan.to)).collect();
         let (sender, responses) = mpsc::channel(CHANNEL_CAPACITY);
-        let task = runtime.spawn(stream_partitions(config, scans, sender, Arc::clone(monitor))).abort_handle();
+        let task = runtime
+            .spawn(stream_partitions(config, scans, sender, Arc::clone(monitor)))
+            .abort_handle();
         TopicScanReader {
             responses,
             task,
@@ -114,7 +125,8 @@ impl TopicScanReader {
             if self.since_ms > 0 && header.max_timestamp < self.since_ms {
                 continue;
             }
-            let decode_error = |error| format!("{} at {}: {error}", read.partition, header.base_offset);
+            let decode_error =
+                |error| format!("{} at {}: {error}", read.partition, header.base_offset);
             let mut records = records::decode(&read.batch).map_err(decode_error)?;
             let end = self.ends.get(&read.partition).copied().unwrap_or(0);
             records.retain(|record| (read.from..end).contains(&record.offset));
@@ -139,7 +151,9 @@ async fn stream_partitions(
         ..ConsumerOptions::default()
     };
     let mut driver = TcpClientDriver::from_config(Consumer::new_unassigned(options), config);
-    scans.iter().for_each(|(partition, scan)| driver.client.assign(partition.clone(), scan.start, -1));
+    scans
+        .iter()
+        .for_each(|(partition, scan)| driver.client.assign(partition.clone(), scan.start, -1));
     let mut last_received = (0, Instant::now());
     while !scans.is_empty() && !monitor.should_stop() {
         driver.step(POLL_TIMEOUT).await;
@@ -147,7 +161,9 @@ async fn stream_partitions(
         if !batches.is_empty() && sender.send(Ok(batches)).await.is_err() {
             return;
         }
-        if let Some(ConsumerError { message: reason, .. }) = driver.client.take_errors().into_iter().next() {
+        if let Some(ConsumerError { message: reason, .. }) =
+            driver.client.take_errors().into_iter().next()
+        {
             let _ = sender.send(Err(reason)).await;
             return;
         }
@@ -155,13 +171,19 @@ async fn stream_partitions(
             last_received = (driver.received_bytes(), Instant::now());
         } else if last_received.1.elapsed() > IDLE_TIMEOUT {
             let reason = driver.last_error().unwrap_or("no leader answers").to_owned();
-            let _ =
-                sender.send(Err(format!("no broker has answered for {} s: {reason}", IDLE_TIMEOUT.as_secs()))).await;
+            let _ = sender
+                .send(Err(format!(
+                    "no broker has answered for {} s: {reason}",
+                    IDLE_TIMEOUT.as_secs()
+                )))
+                .await;
             return;
         }
         for (partition, scan) in &mut scans {
-            let at =
-                driver.client.position(partition).map_or(scan.position, |(next, _)| next.clamp(scan.position, scan.to));
+            let at = driver
+                .client
+                .position(partition)
+                .map_or(scan.position, |(next, _)| next.clamp(scan.position, scan.to));
             monitor.add_done_offsets((at - scan.position).unsigned_abs());
             scan.position = at;
         }
@@ -183,10 +205,15 @@ mod tests {
     #[test]
     fn only_the_constrained_range_is_read() {
         let at = |partition| TopicPartition::new("orders", partition);
-        let ends: PartitionOffsetRanges = [(at(0), (10, 100)), (at(1), (0, 50)), (at(2), (7, 7))].into();
+        let ends: PartitionOffsetRanges =
+            [(at(0), (10, 100)), (at(1), (0, 50)), (at(2), (7, 7))].into();
         let mut range = TopicScanRange::default();
         let all = plan_scans(&ends, &range);
-        assert_eq!(all.keys().cloned().collect::<Vec<_>>(), [at(0), at(1)], "an empty one is not fetched");
+        assert_eq!(
+            all.keys().cloned().collect::<Vec<_>>(),
+            [at(0), at(1)],
+            "an empty one is not fetched"
+        );
         assert_eq!((all[&at(0)].start, all[&at(0)].to), (StartOffset::Offset(10), 100));
         range.apply_constraint(['t', '>'], ValueRef::Integer(5_000)).expect("a number");
         assert_eq!(plan_scans(&ends, &range)[&at(1)].start, StartOffset::Timestamp(5_001));

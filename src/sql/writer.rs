@@ -6,7 +6,9 @@
 use bytes::Bytes;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer};
+use kafkarium_client::transaction::{
+    TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer,
+};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_tasks::transfer::{
@@ -36,8 +38,11 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A header's value as [`decoding`](super::decoding) writes it; other JSON unchanged.
 fn parse_header_value(value: &RawValue) -> Option<Bytes> {
-    let hex = || match serde_json::from_str::<OrderedJsonFields<'_>>(value.get()).ok()?.0.as_slice() {
-        [(name, digits)] if name == "hex" => decode_hex(&serde_json::from_str::<String>(digits.get()).ok()?),
+    let hex = || match serde_json::from_str::<OrderedJsonFields<'_>>(value.get()).ok()?.0.as_slice()
+    {
+        [(name, digits)] if name == "hex" => {
+            decode_hex(&serde_json::from_str::<String>(digits.get()).ok()?)
+        }
         _ => None,
     };
     match value.get() {
@@ -76,15 +81,18 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
     let headers = match cell_to_bytes(*headers) {
         None => Vec::new(),
         Some(text) => {
-            let OrderedJsonFields(fields) = serde_json::from_slice(&text)
-                .map_err(|_| "the column headers takes a JSON object: json_object('name', 'value')".to_owned())?;
+            let OrderedJsonFields(fields) = serde_json::from_slice(&text).map_err(|_| {
+                "the column headers takes a JSON object: json_object('name', 'value')".to_owned()
+            })?;
             fields.into_iter().map(|(name, value)| (name, parse_header_value(value))).collect()
         }
     };
     Ok(ProducerRecord {
         topic: topic.to_owned(),
         partition: partition
-            .map(|number| i32::try_from(number).map_err(|_| format!("{topic} has no partition {number}")))
+            .map(|number| {
+                i32::try_from(number).map_err(|_| format!("{topic} has no partition {number}"))
+            })
             .transpose()?,
         key: cell_to_bytes(*key),
         value: cell_to_bytes(*value),
@@ -97,8 +105,14 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
 ///
 /// # Errors
 /// If it names a partition that does not exist.
-pub(super) fn assign_partition(record: &mut ProducerRecord, partitions: i32, sequence: u64) -> Result<(), String> {
-    if let Some(partition) = record.partition.filter(|partition| !(0..partitions).contains(partition)) {
+pub(super) fn assign_partition(
+    record: &mut ProducerRecord,
+    partitions: i32,
+    sequence: u64,
+) -> Result<(), String> {
+    if let Some(partition) =
+        record.partition.filter(|partition| !(0..partitions).contains(partition))
+    {
         return Err(format!(
             "{} has {partitions} partitions, and no {partition}: leave the column partition out, and the key decides",
             record.topic
@@ -106,7 +120,8 @@ pub(super) fn assign_partition(record: &mut ProducerRecord, partitions: i32, seq
     }
     let count = u64::try_from(partitions.max(1)).expect("a positive count");
     let round_robin = || i32::try_from(sequence % count).expect("below the count");
-    let by_key = || record.key.as_ref().map_or_else(round_robin, |key| partition_for_key(key, partitions));
+    let by_key =
+        || record.key.as_ref().map_or_else(round_robin, |key| partition_for_key(key, partitions));
     record.partition = Some(record.partition.unwrap_or_else(by_key));
     Ok(())
 }
@@ -124,7 +139,8 @@ impl InsertTransactionBuffer {
         let at = TopicPartition::new(&record.topic, record.partition.unwrap_or(0));
         let size = record.estimated_size();
         let before = self.bytes.get(&at).copied().unwrap_or(0);
-        let is_full = before + size > PARTITION_BYTES || self.bytes.values().sum::<usize>() + size > TRANSACTION_BYTES;
+        let is_full = before + size > PARTITION_BYTES
+            || self.bytes.values().sum::<usize>() + size > TRANSACTION_BYTES;
         let full = (is_full && !self.records.is_empty()).then(|| self.take());
         *self.bytes.entry(at).or_default() += size;
         self.records.push(record);
@@ -179,8 +195,10 @@ async fn run_writer(
     config: ConnectionConfig,
     mut commands: mpsc::Receiver<InsertWriterMessage>,
 ) -> Result<u64, String> {
-    let mut driver =
-        TcpClientDriver::from_config(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
+    let mut driver = TcpClientDriver::from_config(
+        new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())),
+        config,
+    );
     let mut buffer = InsertTransactionBuffer::default();
     let mut written = 0_u64;
     while let Some(command) = commands.recv().await {
@@ -210,7 +228,11 @@ async fn write_transaction(
     let mut attempts = 0;
     loop {
         let started_at = Instant::now();
-        driver.client.begin(TransactionRecordsAndOffsets { records: records.clone(), offsets: None, commits: true });
+        driver.client.begin(TransactionRecordsAndOffsets {
+            records: records.clone(),
+            offsets: None,
+            commits: true,
+        });
         let outcome = loop {
             driver.step(POLL_TIMEOUT).await;
             if let Some(outcome) = driver.client.take_outcome() {
@@ -220,7 +242,10 @@ async fn write_transaction(
         match outcome {
             TransactionOutcome::Committed(_) => return Ok(()),
             TransactionOutcome::Unknown(error) => {
-                return Err(format!("{error}: the last {} records may or may not be written", records.len()));
+                return Err(format!(
+                    "{error}: the last {} records may or may not be written",
+                    records.len()
+                ));
             }
             TransactionOutcome::Aborted => {
                 match detailed_outcome_after_abort(
@@ -229,8 +254,14 @@ async fn write_transaction(
                     &find_largest_record(&records),
                 ) {
                     CopyOrResendOutcome::Aborted(_) if attempts < ATTEMPTS_MAX => attempts += 1,
-                    CopyOrResendOutcome::Aborted(reason) | CopyOrResendOutcome::Failed(reason) => return Err(reason),
-                    _ => return Err("another producer or an operator ended the transaction".to_owned()),
+                    CopyOrResendOutcome::Aborted(reason) | CopyOrResendOutcome::Failed(reason) => {
+                        return Err(reason);
+                    }
+                    _ => {
+                        return Err(
+                            "another producer or an operator ended the transaction".to_owned()
+                        );
+                    }
                 }
             }
         }
@@ -253,13 +284,28 @@ mod tests {
         let text = |text: &'static str| ValueRef::Text(text.as_bytes());
         let number = ValueRef::Integer;
         let headers = text(r#"{"b":"1","a":null,"b":{"hex":"ff"},"n":7}"#);
-        let record = row([number(2), number(99), number(5), text("k"), number(12), headers, text("other")]);
+        let record =
+            row([number(2), number(99), number(5), text("k"), number(12), headers, text("other")]);
         let record = record.expect("a record");
-        assert_eq!((record.topic.as_str(), record.partition, record.timestamp_ms), ("orders", Some(2), 5));
-        assert_eq!((record.key.as_deref(), record.value.as_deref()), (Some(&b"k"[..]), Some(&b"12"[..])));
+        assert_eq!(
+            (record.topic.as_str(), record.partition, record.timestamp_ms),
+            ("orders", Some(2), 5)
+        );
+        assert_eq!(
+            (record.key.as_deref(), record.value.as_deref()),
+            (Some(&b"k"[..]), Some(&b"12"[..]))
+        );
         let headers: Vec<(&str, Option<&[u8]>)> =
             record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())).collect();
-        assert_eq!(headers, [("b", Some(&b"1"[..])), ("a", None), ("b", Some(&b"\xff"[..])), ("n", Some(&b"7"[..]))]);
+        assert_eq!(
+            headers,
+            [
+                ("b", Some(&b"1"[..])),
+                ("a", None),
+                ("b", Some(&b"\xff"[..])),
+                ("n", Some(&b"7"[..]))
+            ]
+        );
         let refused = row([NULL, NULL, text("now"), NULL, NULL, NULL, NULL]).expect_err("no time");
         assert_eq!(refused, "the column timestamp takes a whole number");
         assert!(row([NULL, NULL, NULL, NULL, NULL, text("x"), NULL]).is_err());
@@ -268,7 +314,11 @@ mod tests {
     #[test]
     fn the_key_or_the_column_selects_the_partition() {
         let placed = |key: Option<&'static str>, partition, sequence| {
-            let mut record = ProducerRecord { key: key.map(Bytes::from), partition, ..ProducerRecord::default() };
+            let mut record = ProducerRecord {
+                key: key.map(Bytes::from),
+                partition,
+                ..ProducerRecord::default()
+            };
             assign_partition(&mut record, 3, sequence).map(|()| record.partition)
         };
         assert_eq!(placed(None, None, 4), Ok(Some(1)));

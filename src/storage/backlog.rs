@@ -15,7 +15,9 @@
 
 use crate::faults::DiskStoreShared;
 use crate::files::DataFile;
-use crate::full_segment::{JournalFlushBatch, JournalSegmentOpsSource, SealedJournalSegment, op_batch_size};
+use crate::full_segment::{
+    JournalFlushBatch, JournalSegmentOpsSource, SealedJournalSegment, op_batch_size,
+};
 use crate::journal::{GROWTH_BYTES, JournalEncoder, JournalSegment, JournalSegmentFile};
 use crate::load_meter::{ClientLoadLevel, LOAD_WINDOW, StorageLoadMeter};
 use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
@@ -132,7 +134,10 @@ impl WriteAheadJournal {
             bytes: 0,
             first_write_at: None,
             full_bytes: full_segments.iter().map(|waiting| waiting.bytes).sum(),
-            synced_count: full_segments.iter().take_while(|waiting| waiting.segment.is_synced()).count(),
+            synced_count: full_segments
+                .iter()
+                .take_while(|waiting| waiting.segment.is_synced())
+                .count(),
             full_segments,
             is_draining: false,
             last_flush: (now, Duration::ZERO),
@@ -252,7 +257,9 @@ impl WriteAheadJournal {
         shared: &DiskStoreShared,
         now: Instant,
     ) -> Option<(Instant, FlushThreadTaskKind)> {
-        let removal = self.next_removal(options, shared, now).map(|(at, _)| (at, FlushThreadTaskKind::Remove));
+        let removal = self
+            .next_removal(options, shared, now)
+            .map(|(at, _)| (at, FlushThreadTaskKind::Remove));
         let writes = self.next_flush_or_sync(options, shared, now);
         // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
         let (ended, elapsed) = self.last_flush;
@@ -264,7 +271,12 @@ impl WriteAheadJournal {
     }
 
     /// When spare files are removed next, and how many stay.
-    fn next_removal(&self, options: &StoreOptions, shared: &DiskStoreShared, now: Instant) -> Option<(Instant, usize)> {
+    fn next_removal(
+        &self,
+        options: &StoreOptions,
+        shared: &DiskStoreShared,
+        now: Instant,
+    ) -> Option<(Instant, usize)> {
         let after_load = self.filled_at + options.busy_interval;
         match self.spare_files.len() {
             0 => None,
@@ -281,7 +293,11 @@ impl WriteAheadJournal {
         shared: &DiskStoreShared,
         now: Instant,
     ) -> Option<(Instant, FlushThreadTaskKind)> {
-        let since = self.full_segments.front().map(|waiting| waiting.first_write_at).or(self.first_write_at)?;
+        let since = self
+            .full_segments
+            .front()
+            .map(|waiting| waiting.first_write_at)
+            .or(self.first_write_at)?;
         self.load_meter.record_bytes(now, shared.hot_read_bytes.swap(0, Ordering::Relaxed));
         self.load_meter.record_cold_reads(now, options.cold_read_bytes.load(Ordering::Relaxed));
         let load = self.load_meter.level(options.peak_load_bytes);
@@ -290,7 +306,8 @@ impl WriteAheadJournal {
         // Half the interval, so that the task ends within it.
         let half = options.busy_interval / 2;
         let is_old = load != ClientLoadLevel::Idle && now >= since + half;
-        self.is_draining |= flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
+        self.is_draining |=
+            flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
         if flush_requested || self.is_segment_mostly_deleted(0, shared) {
             return Some((now, FlushThreadTaskKind::Flush));
         }
@@ -303,9 +320,13 @@ impl WriteAheadJournal {
         let sync = match load {
             ClientLoadLevel::Idle => {
                 // The space of deleted records is free only after their flush.
-                let can_wait = flush.is_none() && self.is_synced() && !shared.start_offsets.has_deletions();
+                let can_wait =
+                    flush.is_none() && self.is_synced() && !shared.start_offsets.has_deletions();
                 let factor = if can_wait { SYNCED_FLUSH_FACTOR } else { 1 };
-                return flush.or(Some((since + options.flush_interval * factor, FlushThreadTaskKind::Flush)));
+                return flush.or(Some((
+                    since + options.flush_interval * factor,
+                    FlushThreadTaskKind::Flush,
+                )));
             }
             // A flush usually comes first, and makes the sync unnecessary.
             ClientLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
@@ -321,7 +342,9 @@ impl WriteAheadJournal {
 
     /// Whether most batches of a waiting segment are deleted. The oldest segment is at 0.
     fn is_segment_mostly_deleted(&mut self, at: usize, shared: &DiskStoreShared) -> bool {
-        self.full_segments.get_mut(at).is_some_and(|waiting| waiting.sparse_flush_cost(&shared.start_offsets).is_some())
+        self.full_segments
+            .get_mut(at)
+            .is_some_and(|waiting| waiting.sparse_flush_cost(&shared.start_offsets).is_some())
     }
 
     /// The next task, if one is due.
@@ -334,24 +357,34 @@ impl WriteAheadJournal {
         shared: &DiskStoreShared,
         now: Instant,
     ) -> io::Result<Option<FlushThreadTask>> {
-        match self.earliest_task(options, shared, now).filter(|(at, _)| *at <= now).map(|(_, due)| due) {
-            Some(FlushThreadTaskKind::Flush) => Ok(self.take_next_flush(options, shared)?.map(FlushThreadTask::Flush)),
+        match self
+            .earliest_task(options, shared, now)
+            .filter(|(at, _)| *at <= now)
+            .map(|(_, due)| due)
+        {
+            Some(FlushThreadTaskKind::Flush) => {
+                Ok(self.take_next_flush(options, shared)?.map(FlushThreadTask::Flush))
+            }
             Some(FlushThreadTaskKind::Sync) => {
                 if self.first_unsynced_segment().is_none() {
                     // Clients read much and write little.
                     self.rotate(options, shared)?;
                 }
                 let evicts = self.full_bytes > options.cached_bytes;
-                Ok(self.first_unsynced_segment().map(|SealedJournalSegment { segment, .. }| FlushThreadTask::Sync {
-                    first_op: segment.first_op_number(),
-                    file: Arc::clone(segment.file()),
-                    evicts,
+                Ok(self.first_unsynced_segment().map(|SealedJournalSegment { segment, .. }| {
+                    FlushThreadTask::Sync {
+                        first_op: segment.first_op_number(),
+                        file: Arc::clone(segment.file()),
+                        evicts,
+                    }
                 }))
             }
-            Some(FlushThreadTaskKind::Remove) => Ok(self.next_removal(options, shared, now).map(|(_, kept)| {
-                self.has_large_spare &= kept > 0;
-                FlushThreadTask::Remove(self.spare_files.split_off(kept))
-            })),
+            Some(FlushThreadTaskKind::Remove) => {
+                Ok(self.next_removal(options, shared, now).map(|(_, kept)| {
+                    self.has_large_spare &= kept > 0;
+                    FlushThreadTask::Remove(self.spare_files.split_off(kept))
+                }))
+            }
             Some(FlushThreadTaskKind::Nothing) | None => Ok(None),
         }
     }
@@ -369,7 +402,8 @@ impl WriteAheadJournal {
 
     /// Counts further synced segments, from the oldest on.
     fn advance_synced_segments(&mut self, shared: &DiskStoreShared) {
-        while let Some(next) = self.first_unsynced_segment().filter(|next| next.segment.is_synced()) {
+        while let Some(next) = self.first_unsynced_segment().filter(|next| next.segment.is_synced())
+        {
             self.deduct_unsynced_bytes(next, shared);
             self.synced_count += 1;
         }
@@ -384,7 +418,9 @@ impl WriteAheadJournal {
 
     /// The full segment that begins with a write is synced, and so is everything before it.
     pub(crate) fn mark_synced_through(&mut self, first_op: WriteSeq, shared: &DiskStoreShared) {
-        let Ok(at) = self.full_segments.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op_number())
+        let Ok(at) = self
+            .full_segments
+            .binary_search_by_key(&first_op, |waiting| waiting.segment.first_op_number())
         else {
             return;
         };
@@ -408,8 +444,11 @@ impl WriteAheadJournal {
         options: &StoreOptions,
         shared: &DiskStoreShared,
     ) -> io::Result<Option<JournalFlushBatch>> {
-        let first_unsynced_start = || shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
-        if first_unsynced_start().is_some_and(|op| op <= self.last_op) && self.full_bytes > options.flush_bytes * 2 {
+        let first_unsynced_start =
+            || shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
+        if first_unsynced_start().is_some_and(|op| op <= self.last_op)
+            && self.full_bytes > options.flush_bytes * 2
+        {
             // One sync costs less than flushing the deleted batches.
             self.sync(FsyncScope::Votes, shared)?;
             first_unsynced_start();
@@ -450,11 +489,20 @@ impl WriteAheadJournal {
             // The load is over, and an idle broker would keep this file for ever.
             DataFile::open(path)?.set_len(GROWTH_BYTES)?;
         }
-        let next = JournalSegment::create(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
+        let next = JournalSegment::create(
+            &self.directory,
+            self.generation,
+            self.last_op + 1,
+            reuse.as_deref(),
+        )?;
         let ops = std::mem::take(&mut self.ops);
         let since = self.first_write_at.take().unwrap_or_else(Instant::now);
-        let mut waiting =
-            SealedJournalSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
+        let mut waiting = SealedJournalSegment::new(
+            std::mem::replace(&mut self.current, next),
+            &ops,
+            self.last_op,
+            since,
+        );
         // The next to be flushed is kept in memory; others would wait there for too long.
         if self.full_segments.is_empty() {
             waiting.writes = JournalSegmentOpsSource::InMemory(ops);
@@ -485,15 +533,20 @@ impl WriteAheadJournal {
             }
         }
         if self.spare_files.len() > SPARE_SEGMENTS {
-            let capacity = shared.disk_space.measure() / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);
-            let count = usize::try_from(capacity.min(options.spare_bytes) / options.flush_bytes).unwrap_or(usize::MAX);
+            let capacity =
+                shared.disk_space.measure() / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);
+            let count = usize::try_from(capacity.min(options.spare_bytes) / options.flush_bytes)
+                .unwrap_or(usize::MAX);
             self.spare_max = count.max(SPARE_SEGMENTS);
         }
     }
 
     /// The segments, oldest first.
     pub(crate) fn segments_mut(&mut self) -> impl Iterator<Item = &mut JournalSegment> {
-        self.full_segments.iter_mut().map(|waiting| &mut waiting.segment).chain(std::iter::once(&mut self.current))
+        self.full_segments
+            .iter_mut()
+            .map(|waiting| &mut waiting.segment)
+            .chain(std::iter::once(&mut self.current))
     }
 
     /// Removes the files that have no waiting writes, at a stop.
@@ -526,14 +579,25 @@ mod tests {
     fn synced_segments_leave_the_page_cache_only_in_a_long_load() {
         let directory = tempfile::tempdir().expect("a folder");
         let first = JournalSegment::create(directory.path(), 1, 1, None).expect("a segment");
-        let mut journal =
-            WriteAheadJournal::new(directory.path().to_owned(), first, 1, VecDeque::new(), 0, HashMap::new());
-        let limits =
-            StoreOptions { flush_bytes: 1, unsynced_bytes: 0, cached_bytes: 25_000, ..StoreOptions::default() };
+        let mut journal = WriteAheadJournal::new(
+            directory.path().to_owned(),
+            first,
+            1,
+            VecDeque::new(),
+            0,
+            HashMap::new(),
+        );
+        let limits = StoreOptions {
+            flush_bytes: 1,
+            unsynced_bytes: 0,
+            cached_bytes: 25_000,
+            ..StoreOptions::default()
+        };
         let shared = DiskStoreShared::default();
         let mut evicted = Vec::new();
         for _ in 0..5 {
-            let batch = BatchBuilder::new().with_keyless_record(1, &[7; 10_000]).build().expect("a batch");
+            let batch =
+                BatchBuilder::new().with_keyless_record(1, &[7; 10_000]).build().expect("a batch");
             let ops = vec![StorageOp::Append { log: LogId(0), batch }];
             journal.append(ops, FsyncScope::Nothing, &limits, &shared).expect("written");
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");

@@ -150,7 +150,9 @@ impl BlockChecksums {
             let (values, own) = page.split_at(SUMS_PER_PAGE * 4);
             let is_intact = crc32c::crc32c(values).to_le_bytes() == own;
             let value = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
-            sums.by_block.extend(values.chunks_exact(4).map(|bytes| if is_intact { value(bytes) } else { 0 }));
+            sums.by_block.extend(
+                values.chunks_exact(4).map(|bytes| if is_intact { value(bytes) } else { 0 }),
+            );
         }
         let is_stale = ChecksumState::of(database)? == ChecksumState::Stale;
         let header = if is_stale { sums.first_block.clone() } else { Vec::new() };
@@ -160,7 +162,10 @@ impl BlockChecksums {
     /// Whether the whole blocks that begin at an offset match their checksums, as far as those are known.
     pub(crate) fn matches(&self, offset: u64, blocks: &[u8]) -> bool {
         let known = self.by_block.get(block_index(offset)..).unwrap_or_default();
-        blocks.chunks_exact(BLOCK_BYTES).zip(known).all(|(block, known)| *known == 0 || block_checksum(block) == *known)
+        blocks
+            .chunks_exact(BLOCK_BYTES)
+            .zip(known)
+            .all(|(block, known)| *known == 0 || block_checksum(block) == *known)
     }
 
     fn update_for_write(&mut self, offset: u64, data: &[u8]) {
@@ -171,7 +176,8 @@ impl BlockChecksums {
         let is_aligned = offset.is_multiple_of(BLOCK_BYTES as u64);
         for (n, block) in data.chunks(BLOCK_BYTES).enumerate() {
             // Only the first block is ever written in part.
-            self.by_block[first + n] = if is_aligned && block.len() == BLOCK_BYTES { block_checksum(block) } else { 0 };
+            self.by_block[first + n] =
+                if is_aligned && block.len() == BLOCK_BYTES { block_checksum(block) } else { 0 };
             self.dirty_pages.insert((first + n) / SUMS_PER_PAGE);
         }
     }
@@ -181,7 +187,12 @@ impl BlockChecksums {
         for page in std::mem::take(&mut self.dirty_pages) {
             let values = &self.by_block[(page * SUMS_PER_PAGE).min(self.by_block.len())..];
             let mut bytes = Vec::with_capacity(BLOCK_BYTES);
-            bytes.extend(values.iter().take(SUMS_PER_PAGE).flat_map(|block_checksum| block_checksum.to_le_bytes()));
+            bytes.extend(
+                values
+                    .iter()
+                    .take(SUMS_PER_PAGE)
+                    .flat_map(|block_checksum| block_checksum.to_le_bytes()),
+            );
             bytes.resize(SUMS_PER_PAGE * 4, 0);
             bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
             to.write_all_at(&bytes, ((page + COPIES) * BLOCK_BYTES) as u64)?;
@@ -191,7 +202,12 @@ impl BlockChecksums {
     }
 
     /// Writes a copy of the first block, in the place of the older one.
-    fn write_first_block_copy(&mut self, offset: usize, data: &[u8], to: &DataFile) -> io::Result<()> {
+    fn write_first_block_copy(
+        &mut self,
+        offset: usize,
+        data: &[u8],
+        to: &DataFile,
+    ) -> io::Result<()> {
         let end = offset + data.len();
         if end > COPY_MAX {
             return Ok(());
@@ -204,8 +220,11 @@ impl BlockChecksums {
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
         bytes.extend(MAGIC);
         bytes.extend(self.copy_number.to_le_bytes());
-        bytes.extend(u32::try_from(self.first_block.len()).expect("a part of a block").to_le_bytes());
-        bytes.extend(crc32c::crc32c_append(crc32c::crc32c(&bytes), &self.first_block).to_le_bytes());
+        bytes.extend(
+            u32::try_from(self.first_block.len()).expect("a part of a block").to_le_bytes(),
+        );
+        bytes
+            .extend(crc32c::crc32c_append(crc32c::crc32c(&bytes), &self.first_block).to_le_bytes());
         bytes.extend(&self.first_block);
         let slot = usize::try_from(self.copy_number % COPIES as u64).expect("one of two");
         self.is_unsynced = true;
@@ -221,9 +240,11 @@ fn first_block_copies(sums_file: &[u8]) -> Vec<(u64, &[u8])> {
 /// Number and content of a copy of the first block, if it is valid.
 fn parse_first_block_copy(page: &[u8]) -> Option<(u64, &[u8])> {
     let (head, rest) = page.split_at_checked(COPY_HEAD)?;
-    let field = |from: usize| u32::from_le_bytes(head[from..from + 4].try_into().expect("four bytes"));
+    let field =
+        |from: usize| u32::from_le_bytes(head[from..from + 4].try_into().expect("four bytes"));
     let block = rest.get(..usize::try_from(field(16)).ok()?)?;
-    let is_intact = head.starts_with(MAGIC) && crc32c::crc32c_append(crc32c::crc32c(&head[..20]), block) == field(20);
+    let is_intact = head.starts_with(MAGIC)
+        && crc32c::crc32c_append(crc32c::crc32c(&head[..20]), block) == field(20);
     is_intact.then(|| (u64::from_le_bytes(head[8..16].try_into().expect("eight bytes")), block))
 }
 
@@ -252,7 +273,9 @@ impl StorageBackend for ChecksummedFile {
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         self.file.read(offset, out)?;
-        if offset.is_multiple_of(BLOCK_BYTES as u64) && !lock_unpoisoned(&self.sums).matches(offset, out) {
+        if offset.is_multiple_of(BLOCK_BYTES as u64)
+            && !lock_unpoisoned(&self.sums).matches(offset, out)
+        {
             out.fill(0);
         }
         Ok(())
@@ -266,7 +289,8 @@ impl StorageBackend for ChecksummedFile {
         if blocks < before {
             // Later blocks there are new.
             sums.dirty_pages.insert(blocks / SUMS_PER_PAGE);
-            self.sums_file.set_len(((blocks.div_ceil(SUMS_PER_PAGE) + COPIES) * BLOCK_BYTES) as u64)?;
+            self.sums_file
+                .set_len(((blocks.div_ceil(SUMS_PER_PAGE) + COPIES) * BLOCK_BYTES) as u64)?;
         }
         drop(sums);
         files::run_observed_change(&self.path, || self.file.set_len(len))
@@ -304,7 +328,11 @@ impl StorageBackend for ChecksummedFile {
         self.file.try_lock_range(start, end)
     }
 
-    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+    fn try_lock_shared_range(
+        &self,
+        start: Bound<u64>,
+        end: Bound<u64>,
+    ) -> Result<bool, BackendError> {
         self.file.try_lock_shared_range(start, end)
     }
 

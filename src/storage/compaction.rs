@@ -19,15 +19,26 @@ pub fn used_log_dirs(broker_directory: &Path) -> Vec<PathBuf> {
 /// # Errors
 /// If the store is in use, the disk fails or is full, or a page of the database is damaged.
 pub fn compact_log_dir(directory: &Path, options: &StoreOptions) -> Result<(), StoreError> {
-    let RecoveredStore { tables, mut rows, mut flushed_op, waiting, last_op, current, was_clean, .. } =
-        recovery::recover(directory, options)?;
+    let RecoveredStore {
+        tables,
+        mut rows,
+        mut flushed_op,
+        waiting,
+        last_op,
+        current,
+        was_clean,
+        ..
+    } = recovery::recover(directory, options)?;
     let in_directory = |error| StoreError::Io { path: directory.to_owned(), error };
     for sealed in waiting {
         // Each file is removed before the next flush, so a nearly full disk is enough.
-        let flushed = recovery::flush_segment(directory, sealed, &tables, &mut rows, &mut flushed_op)?;
+        let flushed =
+            recovery::flush_segment(directory, sealed, &tables, &mut rows, &mut flushed_op)?;
         files::remove_file(&flushed).map_err(in_directory)?;
     }
-    tables.compact().map_err(|error| StoreError::Database { path: directory.join(DATABASE_FILE), error })?;
+    tables
+        .compact()
+        .map_err(|error| StoreError::Database { path: directory.join(DATABASE_FILE), error })?;
     drop(tables);
     if was_clean {
         files::remove_file(current.path()).map_err(in_directory)?;

@@ -8,10 +8,15 @@
 
 use crate::disk::DiskStore;
 use crate::memory::unknown_log_error;
-use crate::{CrashKind, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, files, lock_unpoisoned};
+use crate::{
+    CrashKind, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, files,
+    lock_unpoisoned,
+};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
-use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, dir_of_meta_key};
+use kafkarium_engine::io::{
+    LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, dir_of_meta_key,
+};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogDirNumber, LogId};
 use std::collections::VecDeque;
@@ -90,10 +95,13 @@ impl MultiDirStore {
         notify: &StoreEventCallback,
     ) -> Result<MultiDirStore, StoreError> {
         let count = usize::from(options.log_dirs);
-        let progress =
-            MultiDirPersistTracker { waiting: vec![VecDeque::new(); count], ..MultiDirPersistTracker::default() };
+        let progress = MultiDirPersistTracker {
+            waiting: vec![VecDeque::new(); count],
+            ..MultiDirPersistTracker::default()
+        };
         let progress = Arc::new(Mutex::new(progress));
-        let mut stores = MultiDirStore { stores: Vec::new(), written: vec![false; count], progress };
+        let mut stores =
+            MultiDirStore { stores: Vec::new(), written: vec![false; count], progress };
         // They may share a disk, and do share the memory.
         let part = u64::from(options.log_dirs);
         let max_unflushed_bytes = options.max_unflushed_bytes / part;
@@ -111,7 +119,11 @@ impl MultiDirStore {
             if is_missing {
                 stores.mark_dir_lost(dir, &folder)?;
             }
-            let mut store = DiskStore::open(&folder, options.clone(), stores.build_event_callback(dir, notify))?;
+            let mut store = DiskStore::open(
+                &folder,
+                options.clone(),
+                stores.build_event_callback(dir, notify),
+            )?;
             if is_new && !is_missing {
                 store.assume_clean_shutdown();
             }
@@ -154,7 +166,11 @@ impl MultiDirStore {
     }
 
     /// The callback for the events of a directory's threads.
-    fn build_event_callback(&self, dir: LogDirNumber, notify: &StoreEventCallback) -> StoreEventCallback {
+    fn build_event_callback(
+        &self,
+        dir: LogDirNumber,
+        notify: &StoreEventCallback,
+    ) -> StoreEventCallback {
         let progress = Arc::clone(&self.progress);
         let notify = Arc::clone(notify);
         Arc::new(move |event| match event {
@@ -166,16 +182,17 @@ impl MultiDirStore {
                 }
             }
             StorageThreadEvent::HasCapacity | StorageThreadEvent::DiskSpaceChanged => notify(event),
-            StorageThreadEvent::Failed { reason } => {
-                notify(StorageThreadEvent::Failed { reason: format!("log directory {}: {reason}", dir.0) })
-            }
+            StorageThreadEvent::Failed { reason } => notify(StorageThreadEvent::Failed {
+                reason: format!("log directory {}: {reason}", dir.0),
+            }),
         })
     }
 
     /// As `BrokerStore::persist`.
     pub(crate) fn persist(&mut self, seq: u64, sync: bool) -> bool {
-        let written: Vec<usize> =
-            (0..self.stores.len()).filter(|index| std::mem::take(&mut self.written[*index])).collect();
+        let written: Vec<usize> = (0..self.stores.len())
+            .filter(|index| std::mem::take(&mut self.written[*index]))
+            .collect();
         {
             let mut progress = lock_unpoisoned(&self.progress);
             progress.last = seq;
@@ -195,7 +212,8 @@ impl MultiDirStore {
     /// # Errors
     /// If a disk has failed.
     pub(crate) fn close(self) -> Result<(), StoreError> {
-        let closed: Vec<Result<(), StoreError>> = self.stores.into_iter().map(DiskStore::close).collect();
+        let closed: Vec<Result<(), StoreError>> =
+            self.stores.into_iter().map(DiskStore::close).collect();
         closed.into_iter().collect()
     }
 
@@ -244,7 +262,8 @@ impl LogReader for MultiDirStore {
     }
 
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
-        let mut keys: Vec<String> = self.stores.iter().flat_map(|store| store.meta_keys(prefix)).collect();
+        let mut keys: Vec<String> =
+            self.stores.iter().flat_map(|store| store.meta_keys(prefix)).collect();
         keys.sort_unstable();
         keys.dedup();
         keys
@@ -283,7 +302,8 @@ mod tests {
     fn open(directory: &Path) -> (MultiDirStore, Receiver<StorageThreadEvent>) {
         let (sender, events) = channel();
         let sender = Mutex::new(sender);
-        let notify: StoreEventCallback = Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
+        let notify: StoreEventCallback =
+            Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
         let options = StoreOptions { log_dirs: 3, ..StoreOptions::default() };
         (MultiDirStore::open(directory, &options, &notify).expect("opens"), events)
     }
@@ -303,18 +323,30 @@ mod tests {
             let log = log_in(dir);
             let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), i32::from(dir));
             store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
-            let batch = BatchBuilder::new().with_keyless_record(1, &[dir]).build().expect("a batch");
+            let batch =
+                BatchBuilder::new().with_keyless_record(1, &[dir]).build().expect("a batch");
             store.write(StorageOp::Append { log, batch });
-            store.write(StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::from(vec![dir]) });
+            store.write(StorageOp::PutMeta {
+                key: format!("log/{}/epochs", log.0),
+                value: Bytes::from(vec![dir]),
+            });
         }
     }
 
     #[test]
     fn a_step_is_persisted_when_every_directory_has_it() {
-        let mut progress = MultiDirPersistTracker { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
+        let mut progress = MultiDirPersistTracker {
+            waiting: vec![[1, 2].into(), [2, 3].into()],
+            last: 3,
+            reported: 0,
+        };
         assert_eq!((progress.mark_persisted(1, 2), progress.mark_persisted(0, 1)), (None, Some(1)));
         assert_eq!(
-            (progress.mark_persisted(0, 2), progress.mark_persisted(1, 3), progress.mark_persisted(1, 3)),
+            (
+                progress.mark_persisted(0, 2),
+                progress.mark_persisted(1, 3),
+                progress.mark_persisted(1, 3)
+            ),
             (Some(2), Some(3), None)
         );
     }
@@ -335,7 +367,10 @@ mod tests {
         );
         for (index, dir) in (1..=3).enumerate() {
             assert_eq!(store.read(log_in(dir), 0, 1).expect("readable").len(), 1);
-            assert_eq!(store.meta_value(&format!("log/{}/epochs", log_in(dir).0)), Some(Bytes::from(vec![dir])));
+            assert_eq!(
+                store.meta_value(&format!("log/{}/epochs", log_in(dir).0)),
+                Some(Bytes::from(vec![dir]))
+            );
             assert_eq!(store.stores[index].log_summaries().len(), 1, "the others do not have it");
         }
         assert_eq!(StoreDataLoss::read(&store), StoreDataLoss::default());

@@ -16,10 +16,12 @@ use crate::overlay::LogReadSource;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{JournalJob, JournalThread, JournalThreadProgress};
-use crate::tail::{InMemoryLogTail, JournalOnlyBatch, LogStoreCache, collect_within_max_bytes, visit_headers};
+use crate::tail::{
+    InMemoryLogTail, JournalOnlyBatch, LogStoreCache, collect_within_max_bytes, visit_headers,
+};
 use crate::{
-    CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_size,
-    lock_unpoisoned, panic_message,
+    CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions,
+    WriteSeq, batch_size, lock_unpoisoned, panic_message,
 };
 use bytes::Bytes;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
@@ -71,10 +73,19 @@ impl DiskStore {
         notify: StoreEventCallback,
     ) -> Result<DiskStore, StoreError> {
         let recovered = recovery::recover(directory, &options)?;
-        let RecoveredStore { tables: database, rows, flushed_op, cache, waiting, last_op_by_log, locations, .. } =
-            recovered;
+        let RecoveredStore {
+            tables: database,
+            rows,
+            flushed_op,
+            cache,
+            waiting,
+            last_op_by_log,
+            locations,
+            ..
+        } = recovered;
         let RecoveredStore { last_op, current, generation, was_clean, .. } = recovered;
-        let shared = Arc::new(DiskStoreShared::new(locations, DiskSpaceMonitor::new(directory, &options)));
+        let shared =
+            Arc::new(DiskStoreShared::new(locations, DiskSpaceMonitor::new(directory, &options)));
         shared.flushed_op.store(flushed_op, Ordering::Release);
         // Recovery has synced what may have been acknowledged.
         shared.synced_op.store(last_op, Ordering::Release);
@@ -82,8 +93,14 @@ impl DiskStore {
         let database = Arc::new(database);
         let written_bytes = waiting.iter().map(|waiting| waiting.bytes).sum();
         shared.journaled_bytes.store(written_bytes, Ordering::Release);
-        let journal =
-            WriteAheadJournal::new(directory.to_owned(), current, generation, waiting, last_op, last_op_by_log);
+        let journal = WriteAheadJournal::new(
+            directory.to_owned(),
+            current,
+            generation,
+            waiting,
+            last_op,
+            last_op_by_log,
+        );
         let journal = Arc::new(Mutex::new(journal));
         let (jobs, jobs_receiver) = channel();
         let (tasks, tasks_receiver) = channel();
@@ -111,7 +128,10 @@ impl DiskStore {
             let jobs = jobs.clone();
             let guarded = move || {
                 if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
-                    shared.mark_failed(&format!("{name}: {}", panic_message(panic.as_ref())), &notify);
+                    shared.mark_failed(
+                        &format!("{name}: {}", panic_message(panic.as_ref())),
+                        &notify,
+                    );
                     // This ends the wait for a flush.
                     drop(jobs.send(JournalJob::Flushed(Vec::new())));
                 }
@@ -119,8 +139,10 @@ impl DiskStore {
             let thread = std::thread::Builder::new().name(name.to_owned()).spawn(guarded);
             thread.map_err(|error| StoreError::Io { path: directory.to_owned(), error })
         };
-        let threads =
-            vec![start("journal", Box::new(move || storage.run()))?, start("flush", Box::new(move || flusher.run()))?];
+        let threads = vec![
+            start("journal", Box::new(move || storage.run()))?,
+            start("flush", Box::new(move || flusher.run()))?,
+        ];
         Ok(DiskStore {
             directory: directory.to_owned(),
             options,
@@ -143,7 +165,11 @@ impl DiskStore {
     pub(crate) fn persist(&mut self, seq: u64, sync: bool) -> bool {
         let ops = std::mem::take(&mut self.unpersisted);
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
-        self.cache.evict(self.options.hot_bytes, flushed, self.shared.journaled_op.load(Ordering::Acquire));
+        self.cache.evict(
+            self.options.hot_bytes,
+            flushed,
+            self.shared.journaled_op.load(Ordering::Acquire),
+        );
         if self.cache.needs_flush() {
             self.shared.flush_requested.store(true, Ordering::Release);
         }
@@ -159,7 +185,8 @@ impl DiskStore {
 
     /// Writes to the journal on this thread if that cannot take long; returns the writes if it could.
     fn try_persist_inline(&self, ops: Vec<StorageOp>, sync: bool) -> Result<bool, Vec<StorageOp>> {
-        let must_wait = sync || self.options.durability == Durability::Sync || self.shared.has_injected_delay();
+        let must_wait =
+            sync || self.options.durability == Durability::Sync || self.shared.has_injected_delay();
         if must_wait
             || self.shared.has_failed()
             || self.shared.pending_groups.load(Ordering::Acquire) > 0
@@ -195,7 +222,12 @@ impl DiskStore {
     /// The disk's error.
     pub(crate) fn sync_at_start(&mut self) -> Result<(), StoreError> {
         let ops = std::mem::take(&mut self.unpersisted);
-        let written = lock_unpoisoned(&self.journal).append(ops, FsyncScope::Votes, &self.options, &self.shared);
+        let written = lock_unpoisoned(&self.journal).append(
+            ops,
+            FsyncScope::Votes,
+            &self.options,
+            &self.shared,
+        );
         drop(self.jobs.send(JournalJob::Wake));
         written.map_err(|error| StoreError::Io { path: self.directory.clone(), error })
     }
@@ -238,7 +270,8 @@ impl DiskStore {
                 let synced = self.shared.synced_op.load(Ordering::Acquire);
                 // Writes before synced votes count as written by the operating system in time.
                 let segments = flushing.iter_mut().chain(journal.segments_mut());
-                let unsynced: Vec<_> = segments.filter(|segment| segment.next_op_number() > synced + 1).collect();
+                let unsynced: Vec<_> =
+                    segments.filter(|segment| segment.next_op_number() > synced + 1).collect();
                 // The newest first, so that a kill meanwhile leaves no gap.
                 for segment in unsynced.into_iter().rev() {
                     segment.simulate_power_loss().map_err(failed)?;
@@ -281,12 +314,15 @@ impl DiskStore {
     }
 
     fn has_disk_space(&self) -> bool {
-        let queued = || self.written_bytes.saturating_sub(self.shared.journaled_bytes.load(Ordering::SeqCst));
+        let queued = || {
+            self.written_bytes.saturating_sub(self.shared.journaled_bytes.load(Ordering::SeqCst))
+        };
         self.shared.disk_space.fits_batches(queued)
     }
 
     fn are_syncs_keeping_up(&self) -> bool {
-        let keep_up = || self.shared.unsynced_bytes.load(Ordering::SeqCst) < self.options.unsynced_bytes;
+        let keep_up =
+            || self.shared.unsynced_bytes.load(Ordering::SeqCst) < self.options.unsynced_bytes;
         if keep_up() {
             return true;
         }
@@ -335,10 +371,20 @@ impl DiskStore {
             if taken > max_bytes && !into.is_empty() {
                 return Ok(false);
             }
-            match self.shared.locations.read_payload(spilled.op, size).map_err(io_to_database_error)? {
+            match self
+                .shared
+                .locations
+                .read_payload(spilled.op, size)
+                .map_err(io_to_database_error)?
+            {
                 Some(bytes) => into.push(parse_evicted_batch(spilled, &bytes)?),
                 // It was flushed meanwhile.
-                None => drop(self.database.read(log, evicted_batch_offsets(spilled), usize::MAX, into)?),
+                None => drop(self.database.read(
+                    log,
+                    evicted_batch_offsets(spilled),
+                    usize::MAX,
+                    into,
+                )?),
             }
         }
         Ok(true)
@@ -357,17 +403,24 @@ impl DiskStore {
             return Ok(ControlFlow::Break(()));
         }
         for spilled in cached.evicted_batches_in(range) {
-            let broke =
-                match self.shared.locations.read_payload(spilled.op, HEADER_SIZE).map_err(io_to_database_error)? {
-                    Some(bytes) => {
-                        let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
-                        if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
-                            return Err(DatabaseError::Hole(evicted_batch_offsets(spilled)));
-                        }
-                        visit(&header)
+            let broke = match self
+                .shared
+                .locations
+                .read_payload(spilled.op, HEADER_SIZE)
+                .map_err(io_to_database_error)?
+            {
+                Some(bytes) => {
+                    let header =
+                        BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
+                    if header.base_offset != spilled.base_offset
+                        || header.next_offset() != spilled.next_offset
+                    {
+                        return Err(DatabaseError::Hole(evicted_batch_offsets(spilled)));
                     }
-                    None => self.database.scan_headers(log, evicted_batch_offsets(spilled), visit)?,
-                };
+                    visit(&header)
+                }
+                None => self.database.scan_headers(log, evicted_batch_offsets(spilled), visit)?,
+            };
             if broke.is_break() {
                 return Ok(broke);
             }
@@ -388,16 +441,27 @@ impl Drop for DiskStore {
 }
 
 impl DiskStore {
-    fn read_batches(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
+    fn read_batches(
+        &self,
+        log: LogId,
+        from: i64,
+        max_bytes: usize,
+    ) -> Result<Vec<Batch>, LogReadError> {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let from = from.max(found.bounds.start);
         let mut batches = Vec::new();
         if found.has_uncached_from(from) {
-            self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
+            self.shared
+                .check_read_fault()
+                .map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
             for piece in found.overlay.read_sources_within(from..found.hot_start) {
                 let complete = match piece {
-                    LogReadSource::Cold(range) => self.read_uncached(log, found, &range, max_bytes, &mut batches),
-                    LogReadSource::Overlay(run) => Ok(collect_within_max_bytes(run.iter(), max_bytes, &mut batches)),
+                    LogReadSource::Cold(range) => {
+                        self.read_uncached(log, found, &range, max_bytes, &mut batches)
+                    }
+                    LogReadSource::Overlay(run) => {
+                        Ok(collect_within_max_bytes(run.iter(), max_bytes, &mut batches))
+                    }
                 };
                 if !complete.map_err(|error| to_log_read_error(log, &error))? {
                     return Ok(batches);
@@ -417,7 +481,8 @@ impl LogReader for DiskStore {
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         let batches = self.read_batches(log, from, max_bytes)?;
         let is_cold = self.cache.log(log).is_some_and(|found| found.has_uncached_from(from));
-        let counter = if is_cold { &self.options.cold_read_bytes } else { &self.shared.hot_read_bytes };
+        let counter =
+            if is_cold { &self.options.cold_read_bytes } else { &self.shared.hot_read_bytes };
         counter.fetch_add(batches.iter().map(batch_size).sum(), Ordering::Relaxed);
         Ok(batches)
     }
@@ -431,10 +496,14 @@ impl LogReader for DiskStore {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let from = from.max(found.bounds.start);
         if found.has_uncached_from(from) {
-            self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
+            self.shared
+                .check_read_fault()
+                .map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
             for piece in found.overlay.read_sources_within(from..found.hot_start) {
                 let broke = match piece {
-                    LogReadSource::Cold(range) => self.scan_uncached_headers(log, found, &range, visit),
+                    LogReadSource::Cold(range) => {
+                        self.scan_uncached_headers(log, found, &range, visit)
+                    }
                     LogReadSource::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
                 };
                 if broke.map_err(|error| to_log_read_error(log, &error))?.is_break() {
@@ -486,7 +555,9 @@ fn evicted_batch_offsets(spilled: &JournalOnlyBatch) -> Range<i64> {
 /// The batch at a place in the journal, if it is the expected one.
 fn parse_evicted_batch(spilled: &JournalOnlyBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
     let batch = Batch::parse(bytes, 0).ok().filter(|batch| {
-        batch.header.base_offset == spilled.base_offset && batch.size() == bytes.len() && batch.crc_is_valid()
+        batch.header.base_offset == spilled.base_offset
+            && batch.size() == bytes.len()
+            && batch.crc_is_valid()
     });
     batch.ok_or_else(|| DatabaseError::Hole(evicted_batch_offsets(spilled)))
 }
@@ -534,7 +605,8 @@ mod tests {
         let partition = PartitionId::new(TopicId::METADATA, 0);
         store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
         for seq in 1..=3 {
-            let mut batch = BatchBuilder::new().with_keyless_record(1, &[7; 1_000]).build().expect("a batch");
+            let mut batch =
+                BatchBuilder::new().with_keyless_record(1, &[7; 1_000]).build().expect("a batch");
             batch.header.base_offset = i64::try_from(seq).expect("small") - 1;
             store.write(StorageOp::Append { log, batch });
             if !store.persist(seq, false) {
@@ -552,7 +624,10 @@ mod tests {
         let (mut store, events) = open(directory.path());
         for (seq, sync) in [(1, false), (2, true)] {
             if !store.persist(seq, sync) {
-                assert_eq!(events.recv_timeout(Duration::from_secs(30)), Ok(StorageThreadEvent::Persisted { seq }));
+                assert_eq!(
+                    events.recv_timeout(Duration::from_secs(30)),
+                    Ok(StorageThreadEvent::Persisted { seq })
+                );
             }
             assert!(
                 lock_unpoisoned(&store.journal).is_empty(),

@@ -67,8 +67,12 @@ impl DiskSpaceMonitor {
         let brokers = u64::from(options.brokers_on_disk.max(1));
         let most = files::disk_space(directory).total_bytes / RESERVE_DISK_DIVISOR;
         let reserve_bytes = (RESERVE_BYTES_PER_BROKER * brokers.max(2)).min(most);
-        let monitor =
-            DiskSpaceMonitor { directory: directory.to_owned(), brokers, reserve_bytes, ..DiskSpaceMonitor::default() };
+        let monitor = DiskSpaceMonitor {
+            directory: directory.to_owned(),
+            brokers,
+            reserve_bytes,
+            ..DiskSpaceMonitor::default()
+        };
         monitor.measure();
         monitor
     }
@@ -115,7 +119,10 @@ impl DiskSpaceMonitor {
 
     /// How much is missing, if the disk is full.
     pub(crate) fn shortage(&self) -> Option<DiskShortage> {
-        self.is_full().then(|| DiskShortage { free_bytes: self.free_bytes(), needed_bytes: self.resume_bytes() })
+        self.is_full().then(|| DiskShortage {
+            free_bytes: self.free_bytes(),
+            needed_bytes: self.resume_bytes(),
+        })
     }
 
     /// Whether the disk is nearly full after so many more bytes.
@@ -131,7 +138,10 @@ impl DiskSpaceMonitor {
     /// Whether batches may be added, while `queued_bytes` wait for the journal. Every other broker may write those too.
     /// If not, [`DiskSpaceMonitor::take_awaited`] becomes true.
     pub(crate) fn fits_batches(&self, queued_bytes: impl Fn() -> u64) -> bool {
-        let fits = || self.free_bytes().saturating_sub(queued_bytes() * self.brokers) >= self.reserve_bytes / 8 * 3;
+        let fits = || {
+            self.free_bytes().saturating_sub(queued_bytes() * self.brokers)
+                >= self.reserve_bytes / 8 * 3
+        };
         if fits() {
             return true;
         }

@@ -52,7 +52,10 @@ pub fn matches_backup(path: &Path) -> bool {
 pub fn write_json_with_backup<T: Serialize>(path: &Path, value: &T) -> io::Result<()> {
     let text = serde_json::to_string_pretty(value)?;
     let rest = text.strip_prefix('{').expect("a value with fields");
-    let text = format!("{CHECKSUM_PREFIX}{:08x}{CHECKSUM_SUFFIX}{rest}\n", crc32c::crc32c(rest.as_bytes()));
+    let text = format!(
+        "{CHECKSUM_PREFIX}{:08x}{CHECKSUM_SUFFIX}{rest}\n",
+        crc32c::crc32c(rest.as_bytes())
+    );
     write_atomic(path, text.as_bytes())?;
     write_atomic(&backup_path(path), text.as_bytes())
 }
@@ -70,7 +73,10 @@ pub fn read_json_or_backup<T: DeserializeOwned>(path: &Path) -> io::Result<Optio
         | (_, ChecksummedFileReadOutcome::Valid(value))
         | (ChecksummedFileReadOutcome::Unchecked(value), _) => Ok(Some(value)),
         _ if !exists => Ok(None),
-        _ => Err(io::Error::new(io::ErrorKind::InvalidData, "the file is damaged, and so is its copy")),
+        _ => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the file is damaged, and so is its copy",
+        )),
     }
 }
 
@@ -87,14 +93,21 @@ impl<T: DeserializeOwned> ChecksummedFileReadOutcome<T> {
     fn read(path: &Path) -> io::Result<ChecksummedFileReadOutcome<T>> {
         let bytes = match std::fs::read(path) {
             Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(ChecksummedFileReadOutcome::Missing),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Ok(ChecksummedFileReadOutcome::Missing);
+            }
             Err(error) => return Err(error),
         };
         let text = String::from_utf8_lossy(&bytes);
-        let Ok(value) = serde_json::from_str(&text) else { return Ok(ChecksummedFileReadOutcome::Damaged) };
-        let checked = text.strip_prefix(CHECKSUM_PREFIX).and_then(|rest| rest.split_once(CHECKSUM_SUFFIX));
+        let Ok(value) = serde_json::from_str(&text) else {
+            return Ok(ChecksummedFileReadOutcome::Damaged);
+        };
+        let checked =
+            text.strip_prefix(CHECKSUM_PREFIX).and_then(|rest| rest.split_once(CHECKSUM_SUFFIX));
         Ok(match checked {
-            Some((sum, rest)) if format!("{:08x}", crc32c::crc32c(rest.trim_end().as_bytes())) == sum => {
+            Some((sum, rest))
+                if format!("{:08x}", crc32c::crc32c(rest.trim_end().as_bytes())) == sum =>
+            {
                 ChecksummedFileReadOutcome::Valid(value)
             }
             Some(_) => ChecksummedFileReadOutcome::Damaged,
@@ -138,7 +151,11 @@ mod tests {
                 );
             }
             std::fs::write(&damaged, "").expect("written");
-            assert_eq!(read_json_or_backup(&path).expect("readable").as_ref(), Some(&card), "{damaged:?} is empty");
+            assert_eq!(
+                read_json_or_backup(&path).expect("readable").as_ref(),
+                Some(&card),
+                "{damaged:?} is empty"
+            );
             std::fs::write(&damaged, &intact).expect("written");
         }
         std::fs::write(&path, "").expect("written");
@@ -154,6 +171,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("card.json");
         std::fs::write(&path, r#"{"number":7,"name":"orders"}"#).expect("written");
-        assert_eq!(read_json_or_backup::<TestValue>(&path).expect("readable").expect("there").number, 7);
+        assert_eq!(
+            read_json_or_backup::<TestValue>(&path).expect("readable").expect("there").number,
+            7
+        );
     }
 }

@@ -13,7 +13,10 @@ use crate::journal::{JournalIndex, JournalSegment, JournalSegmentHeader, ParsedJ
 use crate::recovery::{DATABASE_FILE, segment_paths};
 use crate::redb::LogDatabase;
 use crate::start_offsets::UnflushedLogStartOffsets;
-use crate::{StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, WriteSeq, dirs, lock_unpoisoned};
+use crate::{
+    StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, WriteSeq, dirs,
+    lock_unpoisoned,
+};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::io;
 use std::path::Path;
@@ -123,7 +126,8 @@ impl DiskStoreShared {
         const POLL_MS: u64 = 50;
         let mut slept_ms = 0;
         loop {
-            let step_ms = self.delay_ms.load(Ordering::Relaxed).saturating_sub(slept_ms).min(POLL_MS);
+            let step_ms =
+                self.delay_ms.load(Ordering::Relaxed).saturating_sub(slept_ms).min(POLL_MS);
             if step_ms == 0 || slept_ms > 0 && self.is_stopping() {
                 return;
             }
@@ -141,13 +145,21 @@ impl DiskStoreShared {
     /// If the disk is full or fails (faults).
     pub(crate) fn check_write_fault(&self) -> io::Result<()> {
         self.check_read_fault()?;
-        if self.is_full.load(Ordering::Relaxed) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+        if self.is_full.load(Ordering::Relaxed) {
+            Err(io::ErrorKind::StorageFull.into())
+        } else {
+            Ok(())
+        }
     }
 
     /// # Errors
     /// If the disk fails (a fault).
     pub(crate) fn check_read_fault(&self) -> io::Result<()> {
-        if self.is_failing.load(Ordering::Relaxed) { Err(io::Error::other("the disk fails")) } else { Ok(()) }
+        if self.is_failing.load(Ordering::Relaxed) {
+            Err(io::Error::other("the disk fails"))
+        } else {
+            Ok(())
+        }
     }
 
     /// A flush is done.
@@ -169,7 +181,8 @@ impl DiskStoreShared {
 
     /// Delays every write from now on; zero ends it.
     pub(crate) fn set_disk_delay(&self, delay: Duration) {
-        self.delay_ms.store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.delay_ms
+            .store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
     /// Makes the disk refuse writes, or accept them again.
@@ -253,10 +266,15 @@ fn corrupt_batch_in_dir(
         Some(partition) => row.partition == partition,
         None => row.partition.topic != TopicId::METADATA,
     };
-    let target = rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
+    let target =
+        rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
     let Some((log, row)) = target else { return Ok(None) };
     let damaged = tables.corrupt_batch(log, offset).map_err(failed)?;
-    Ok(damaged.map(|base_offset| CorruptedBatch { topic: row.topic, partition: row.partition.partition, base_offset }))
+    Ok(damaged.map(|base_offset| CorruptedBatch {
+        topic: row.topic,
+        partition: row.partition.partition,
+        base_offset,
+    }))
 }
 
 /// Changes the last byte of the last record of a segment.

@@ -57,12 +57,18 @@ static TEST_HOOKS: RwLock<Vec<(PathBuf, TestHook)>> = RwLock::new(Vec::new());
 pub struct DirectoryWatchGuard(PathBuf);
 
 /// Calls `observer` after each change below a folder. No other change begins there until it returns.
-pub fn observe_changes(folder: &Path, observer: impl FnMut() + Send + 'static) -> DirectoryWatchGuard {
+pub fn observe_changes(
+    folder: &Path,
+    observer: impl FnMut() + Send + 'static,
+) -> DirectoryWatchGuard {
     add_hook(folder, TestHook::Observer(Arc::new(Mutex::new(observer))))
 }
 
 /// Puts a folder on a disk whose space `measure` reports, before each change too. Without a free byte only removals succeed.
-pub fn simulate_disk(folder: &Path, measure: impl Fn() -> DiskSpace + Send + Sync + 'static) -> DirectoryWatchGuard {
+pub fn simulate_disk(
+    folder: &Path,
+    measure: impl Fn() -> DiskSpace + Send + Sync + 'static,
+) -> DirectoryWatchGuard {
     add_hook(folder, TestHook::Disk(Arc::new(measure)))
 }
 
@@ -78,14 +84,22 @@ fn hook_of(path: &Path) -> Option<TestHook> {
 
 impl Drop for DirectoryWatchGuard {
     fn drop(&mut self) {
-        TEST_HOOKS.write().unwrap_or_else(PoisonError::into_inner).retain(|(folder, _)| *folder != self.0);
+        TEST_HOOKS
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .retain(|(folder, _)| *folder != self.0);
     }
 }
 
 /// Runs one call that changes the file or folder at `path`. If the disk is full, runs it again without the reserve file.
-pub(super) fn run_observed_change<T>(path: &Path, mut call: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+pub(super) fn run_observed_change<T>(
+    path: &Path,
+    mut call: impl FnMut() -> io::Result<T>,
+) -> io::Result<T> {
     let mut attempt = || match hook_of(path) {
-        Some(TestHook::Disk(measure)) if measure().free_bytes == 0 => Err(io::ErrorKind::StorageFull.into()),
+        Some(TestHook::Disk(measure)) if measure().free_bytes == 0 => {
+            Err(io::ErrorKind::StorageFull.into())
+        }
         hook => run_with_hook(hook, &mut call),
     };
     match attempt() {
@@ -141,7 +155,9 @@ pub(super) fn create_reserve_file(data_folder: &Path, bytes: u64) -> io::Result<
     if path.exists() {
         return Ok(());
     }
-    let allocate = |file: &File| Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, bytes)?);
+    let allocate = |file: &File| {
+        Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, bytes)?)
+    };
     DataFile::open_or_create(&path)?.run_observed_change(allocate)
 }
 
@@ -151,7 +167,8 @@ pub(super) fn release_reserve_file(path: &Path) {
     // A removal frees the name before the space, so other threads wait for its end.
     static REMOVAL: Mutex<()> = Mutex::new(());
     let _removal = lock_unpoisoned(&REMOVAL);
-    let mut candidates = path.ancestors().take(DEPTH_MAX + 1).map(|folder| folder.join(RESERVE_FILE));
+    let mut candidates =
+        path.ancestors().take(DEPTH_MAX + 1).map(|folder| folder.join(RESERVE_FILE));
     if let Some(file) = candidates.find(|file| file.exists()) {
         // The caller measures the disk or repeats its write, and finds out.
         let _ = remove_file(&file);
@@ -190,7 +207,10 @@ impl DataFile {
     }
 
     /// Runs one call that changes the file. It has to be repeatable.
-    pub(crate) fn run_observed_change<T>(&self, mut call: impl FnMut(&File) -> io::Result<T>) -> io::Result<T> {
+    pub(crate) fn run_observed_change<T>(
+        &self,
+        mut call: impl FnMut(&File) -> io::Result<T>,
+    ) -> io::Result<T> {
         run_observed_change(&self.path, || call(&self.file))
     }
 
@@ -262,7 +282,11 @@ pub fn allocated_bytes(file: &fs::Metadata) -> u64 {
 pub fn sync_folder(path: &Path) -> io::Result<()> {
     match File::open(path)?.sync_all() {
         // Some file systems cannot sync a folder.
-        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => Ok(()),
+        Err(error)
+            if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) =>
+        {
+            Ok(())
+        }
         synced => synced,
     }
 }
@@ -274,8 +298,9 @@ pub fn restrict_to_owner(path: &Path) {
     let mode = found.permissions().mode();
     if mode & GROUP_AND_OTHERS != 0 {
         // Some file systems have no permissions, and the files of a shared volume may have another owner.
-        let _ =
-            run_observed_change(path, || fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)));
+        let _ = run_observed_change(path, || {
+            fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS))
+        });
     }
     if found.is_dir() {
         let paths = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());

@@ -48,9 +48,17 @@ impl StoredLogMetadata {
         let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
         from.advance(16);
         let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
-        let bounds = LogOffsetBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
+        let bounds = LogOffsetBounds {
+            start: from.try_get_i64_le().ok()?,
+            end: from.try_get_i64_le().ok()?,
+        };
         let end_position = from.try_get_u64_le().ok()?;
-        Some(StoredLogMetadata { partition, topic: String::from_utf8(from.to_vec()).ok()?, bounds, end_position })
+        Some(StoredLogMetadata {
+            partition,
+            topic: String::from_utf8(from.to_vec()).ok()?,
+            bounds,
+            end_position,
+        })
     }
 }
 
@@ -116,7 +124,10 @@ impl StorageFlushChanges {
             StorageOp::CreateLog { log, partition, topic } => {
                 self.logs.insert(
                     log,
-                    UnflushedLogChanges::new(Some((partition, topic)), LogOffsetBounds { start: 0, end: 0 }),
+                    UnflushedLogChanges::new(
+                        Some((partition, topic)),
+                        LogOffsetBounds { start: 0, end: 0 },
+                    ),
                 );
             }
             StorageOp::DeleteLog { log } => {
@@ -166,7 +177,8 @@ impl StorageFlushChanges {
     pub(crate) fn needed_disk_bytes(&self) -> u64 {
         let of_log = |change: &UnflushedLogChanges| {
             let appended: u64 = change.appends.iter().map(batch_size).sum();
-            let rewritten: u64 = change.rewrites.iter().flat_map(|rewrite| &rewrite.batches).map(batch_size).sum();
+            let rewritten: u64 =
+                change.rewrites.iter().flat_map(|rewrite| &rewrite.batches).map(batch_size).sum();
             // A page has up to twice the size of its value, unless that is a full one of the stream.
             appended + appended.min(VALUE_SIZE as u64) + rewritten * 2 + LOG_PAGE_BYTES
         };
@@ -183,35 +195,52 @@ impl StorageFlushChanges {
         match self.logs.entry(log) {
             Entry::Occupied(entry) => Some(entry.into_mut()),
             Entry::Vacant(_) if self.deleted.contains(&log) => None,
-            Entry::Vacant(entry) => Some(entry.insert(UnflushedLogChanges::new(None, rows.get(&log)?.bounds))),
+            Entry::Vacant(entry) => {
+                Some(entry.insert(UnflushedLogChanges::new(None, rows.get(&log)?.bounds)))
+            }
         }
     }
 }
 
 impl UnflushedLogChanges {
     /// No changes yet, for a log with these bounds.
-    pub(crate) fn new(created: Option<(PartitionId, String)>, bounds: LogOffsetBounds) -> UnflushedLogChanges {
+    pub(crate) fn new(
+        created: Option<(PartitionId, String)>,
+        bounds: LogOffsetBounds,
+    ) -> UnflushedLogChanges {
         let rewrites = Vec::new();
         let appends = Vec::new();
-        UnflushedLogChanges { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, bounds }
+        UnflushedLogChanges {
+            created,
+            cleared: false,
+            truncate_to: None,
+            rewrites,
+            appends,
+            trimmed: false,
+            bounds,
+        }
     }
 
     /// Replaces batches here if they were appended since the last flush, and others in the database.
     fn replace_batches(&mut self, range: Range<i64>, mut batches: Vec<Batch>) {
         let boundary = self.appends.first().map_or(i64::MAX, |first| first.header.base_offset);
-        let index_of = |list: &[Batch], offset| list.partition_point(|batch| batch.header.base_offset < offset);
+        let index_of = |list: &[Batch], offset| {
+            list.partition_point(|batch| batch.header.base_offset < offset)
+        };
         let appended = batches.split_off(index_of(&batches, boundary));
         let indexes = index_of(&self.appends, range.start)..index_of(&self.appends, range.end);
         self.appends.splice(indexes, appended);
         if range.start < boundary {
-            self.rewrites.push(CompactedRange { range: range.start..range.end.min(boundary), batches });
+            self.rewrites
+                .push(CompactedRange { range: range.start..range.end.min(boundary), batches });
         }
     }
 
     /// Applies a newer log start offset: batches before it need not be written.
     pub(crate) fn advance_start_offset(&mut self, start_offset: i64) {
         self.trimmed |= self.bounds.advance_start_offset(start_offset);
-        let trimmed_count = self.appends.partition_point(|batch| batch.header.last_offset() < self.bounds.start);
+        let trimmed_count =
+            self.appends.partition_point(|batch| batch.header.last_offset() < self.bounds.start);
         self.appends.drain(..trimmed_count);
     }
 
@@ -220,7 +249,8 @@ impl UnflushedLogChanges {
             LogTruncationExtent::Nothing => {}
             LogTruncationExtent::All(_) => self.mark_log_cleared(),
             LogTruncationExtent::To(end) => {
-                let retained = self.appends.partition_point(|batch| batch.header.last_offset() < end);
+                let retained =
+                    self.appends.partition_point(|batch| batch.header.last_offset() < end);
                 self.appends.truncate(retained);
                 if self.appends.is_empty() {
                     for rewrite in &mut self.rewrites {

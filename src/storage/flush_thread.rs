@@ -147,7 +147,8 @@ impl FlushThread {
         if !deletions.logs.is_empty() && self.shared.disk_space.fits_flush(0) {
             self.database.commit_flush(&deletions, &mut self.rows)?;
         }
-        if self.shared.disk_space.is_full() && reclaim::is_worthwhile(&self.database, &self.shared) {
+        if self.shared.disk_space.is_full() && reclaim::is_worthwhile(&self.database, &self.shared)
+        {
             reclaim::reclaim_space(&self.database, &self.shared)?;
         }
         Ok(())

@@ -31,7 +31,11 @@ impl JournalSegmentOpsSource {
     ///
     /// # Errors
     /// If the file cannot be read, or is damaged.
-    pub(crate) fn read_unflushed_ops(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
+    pub(crate) fn read_unflushed_ops(
+        self,
+        flushed: WriteSeq,
+        starts: &SyncedLogStarts,
+    ) -> io::Result<Vec<StorageOp>> {
         let (sparse, path) = match self {
             JournalSegmentOpsSource::InMemory(ops) => return Ok(ops),
             JournalSegmentOpsSource::InFile(path) => (None, path),
@@ -48,7 +52,8 @@ impl JournalSegmentOpsSource {
                 .map_err(io::Error::other)?
                 .filter(|replay| replay.damage.is_empty()),
         };
-        let damaged = || io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged", path.display()));
+        let damaged =
+            || io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged", path.display()));
         let records = replay.ok_or_else(damaged)?.records.into_iter();
         Ok(records.filter(|record| record.number > flushed).map(|record| record.op).collect())
     }
@@ -113,7 +118,9 @@ impl JournalFlushBatch {
     /// Adds the next segment. `is_sparse`: see [`SealedJournalSegment::sparse_flush_cost`].
     pub(crate) fn add_segment(&mut self, next: SealedJournalSegment, is_sparse: bool) {
         self.writes.push(match next.writes {
-            JournalSegmentOpsSource::InFile(path) if is_sparse => JournalSegmentOpsSource::Sparse(path),
+            JournalSegmentOpsSource::InFile(path) if is_sparse => {
+                JournalSegmentOpsSource::Sparse(path)
+            }
             writes => writes,
         });
         self.segments.push(next.segment);

@@ -38,7 +38,8 @@ fn copy_folder(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> {
             files::create_folder(&target)?;
             copy_folder(&entry.path(), &target, bytes_left)?;
         } else {
-            *bytes_left = bytes_left.checked_sub(metadata.len()).ok_or(io::ErrorKind::FileTooLarge)?;
+            *bytes_left =
+                bytes_left.checked_sub(metadata.len()).ok_or(io::ErrorKind::FileTooLarge)?;
             files::copy_file(&entry.path(), &target)?;
         }
     }

@@ -248,9 +248,15 @@ impl BrokerStore {
     }
 
     /// A store without files, with the state that the host has kept.
-    pub fn in_memory(store: MemoryStore, options: &StoreOptions, notify: StoreEventCallback) -> BrokerStore {
-        let control =
-            StoreFaultControl { memory_bytes: Arc::new(AtomicU64::new(store.size_bytes())), disks: Vec::new() };
+    pub fn in_memory(
+        store: MemoryStore,
+        options: &StoreOptions,
+        notify: StoreEventCallback,
+    ) -> BrokerStore {
+        let control = StoreFaultControl {
+            memory_bytes: Arc::new(AtomicU64::new(store.size_bytes())),
+            disks: Vec::new(),
+        };
         let memory = MemoryStorageBackend {
             store,
             notify,
@@ -295,7 +301,10 @@ impl BrokerStore {
     ///
     /// # Errors
     /// If the files cannot be brought into the state that the crash would have left.
-    pub fn crash(self, kind: CrashKind) -> Result<(Vec<StoreLogSummary>, Option<MemoryStore>), StoreError> {
+    pub fn crash(
+        self,
+        kind: CrashKind,
+    ) -> Result<(Vec<StoreLogSummary>, Option<MemoryStore>), StoreError> {
         match self.inner {
             StoreBackend::Disk(disk) => Ok((disk.crash(kind)?, None)),
             StoreBackend::Dirs(dirs) => Ok((dirs.crash(kind)?, None)),
@@ -314,7 +323,9 @@ impl BrokerStore {
     pub fn synced_end_offset(&self, log: LogId) -> Option<i64> {
         match &self.inner {
             StoreBackend::Disk(disk) => disk.synced_end_offset(log),
-            StoreBackend::Dirs(dirs) => dirs.stores().get(log.dir().index())?.synced_end_offset(log),
+            StoreBackend::Dirs(dirs) => {
+                dirs.stores().get(log.dir().index())?.synced_end_offset(log)
+            }
             StoreBackend::Memory(memory) => memory.store.synced_end_offset(log),
         }
     }
@@ -324,7 +335,9 @@ impl BrokerStore {
     pub fn has_client_write_capacity(&self) -> bool {
         match &self.inner {
             StoreBackend::Disk(disk) => disk.has_client_write_capacity(),
-            StoreBackend::Dirs(dirs) => dirs.stores().iter().all(DiskStore::has_client_write_capacity),
+            StoreBackend::Dirs(dirs) => {
+                dirs.stores().iter().all(DiskStore::has_client_write_capacity)
+            }
             StoreBackend::Memory(_) => self.has_write_capacity(),
         }
     }
@@ -466,7 +479,11 @@ impl StoreFaultControl {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn corrupt_flushed_batch(&self, log: LogId, offset: Option<i64>) -> std::io::Result<Option<i64>> {
+    pub fn corrupt_flushed_batch(
+        &self,
+        log: LogId,
+        offset: Option<i64>,
+    ) -> std::io::Result<Option<i64>> {
         let Some(disk) = self.disks.get(log.dir().index()) else { return Ok(None) };
         disk.tables.corrupt_batch(log, offset).map_err(std::io::Error::other)
     }

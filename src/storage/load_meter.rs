@@ -28,7 +28,9 @@ impl ClientLoadLevel {
     pub(crate) fn pause_after_flush(self, flush: Duration) -> Option<Duration> {
         match self {
             ClientLoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),
-            ClientLoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
+            ClientLoadLevel::Busy(part) => {
+                Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok()
+            }
             ClientLoadLevel::Peak => None,
         }
     }
@@ -69,7 +71,9 @@ impl StorageLoadMeter {
     pub(crate) fn level(&self, peak_load_bytes: u64) -> ClientLoadLevel {
         match self.bytes.max(self.previous_bytes) {
             bytes if bytes > peak_load_bytes => ClientLoadLevel::Peak,
-            bytes if bytes > BUSY_BYTES => ClientLoadLevel::Busy(bytes as f64 / peak_load_bytes as f64),
+            bytes if bytes > BUSY_BYTES => {
+                ClientLoadLevel::Busy(bytes as f64 / peak_load_bytes as f64)
+            }
             _ => ClientLoadLevel::Idle,
         }
     }
@@ -90,7 +94,10 @@ mod tests {
             meter.record_bytes(now, mib * MIB);
             meter.level(20 * MIB).pause_after_flush(flush).map(|rest| rest.as_millis())
         };
-        assert_eq!([0, 5, 10, 15, 20, 21].map(rest_ms), [Some(60), Some(10), Some(30), Some(90), None, None]);
+        assert_eq!(
+            [0, 5, 10, 15, 20, 21].map(rest_ms),
+            [Some(60), Some(10), Some(30), Some(90), None, None]
+        );
     }
 
     #[test]

@@ -10,7 +10,8 @@
 
 use crate::WriteSeq;
 use crate::tail::{
-    CachedLogBatch, InMemoryLogTail, LogStoreCache, collect_within_max_bytes, meta_key_prefix, visit_headers,
+    CachedLogBatch, InMemoryLogTail, LogStoreCache, collect_within_max_bytes, meta_key_prefix,
+    visit_headers,
 };
 use bytes::Bytes;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
@@ -60,8 +61,12 @@ impl MemoryStore {
         while let Some(undo) = self.undo.pop() {
             match undo {
                 // The tail truncates the log, whose start was not above this end.
-                StorageUndoOp::End(log, end_offset) => self.cache.apply(&StorageOp::Truncate { log, end_offset }, 0),
-                StorageUndoOp::Rewrite(log, range, batches) => self.cache.undo_batch_replacement(log, range, batches),
+                StorageUndoOp::End(log, end_offset) => {
+                    self.cache.apply(&StorageOp::Truncate { log, end_offset }, 0)
+                }
+                StorageUndoOp::Rewrite(log, range, batches) => {
+                    self.cache.undo_batch_replacement(log, range, batches)
+                }
                 StorageUndoOp::Log(log, Some(state)) => self.cache.put_log(log, *state),
                 StorageUndoOp::Log(log, None) => drop(self.cache.take_log(log)),
                 StorageUndoOp::Meta(key, value) => self.cache.set_meta(key, value),
@@ -92,7 +97,8 @@ impl MemoryStore {
     }
 
     fn undo_op_for(&self, op: &StorageOp) -> StorageUndoOp {
-        let restore_log = |log: &LogId| StorageUndoOp::Log(*log, self.cache.log(*log).cloned().map(Box::new));
+        let restore_log =
+            |log: &LogId| StorageUndoOp::Log(*log, self.cache.log(*log).cloned().map(Box::new));
         match op {
             StorageOp::Append { log, .. } => match self.cache.log(*log) {
                 Some(found) => StorageUndoOp::End(*log, found.bounds.end),
@@ -100,7 +106,10 @@ impl MemoryStore {
             },
             StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
                 let range = *first_offset..*end_offset;
-                let batches = self.cache.log(*log).map(|found| found.cached_batches_in(&range).cloned().collect());
+                let batches = self
+                    .cache
+                    .log(*log)
+                    .map(|found| found.cached_batches_in(&range).cloned().collect());
                 StorageUndoOp::Rewrite(*log, range, batches.unwrap_or_default())
             }
             StorageOp::CreateLog { log, .. }
@@ -123,7 +132,11 @@ impl LogReader for MemoryStore {
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let mut batches = Vec::new();
-        collect_within_max_bytes(found.cached_batches_from(from.max(found.bounds.start)), max_bytes, &mut batches);
+        collect_within_max_bytes(
+            found.cached_batches_from(from.max(found.bounds.start)),
+            max_bytes,
+            &mut batches,
+        );
         Ok(batches)
     }
 

@@ -45,14 +45,22 @@ impl UnflushedCompactedRanges {
 
     /// Replaces a range.
     pub(crate) fn replace_range(&mut self, range: Range<i64>, batches: Vec<Batch>, op: WriteSeq) {
-        let touched = self.runs.range(..range.end).filter(|(_, run)| run.end > range.start).map(|(first, _)| *first);
+        let touched = self
+            .runs
+            .range(..range.end)
+            .filter(|(_, run)| run.end > range.start)
+            .map(|(first, _)| *first);
         for first in touched.collect::<Vec<_>>() {
             let mut run = self.runs.remove(&first).expect("just found");
-            let before = run.batches.partition_point(|batch| batch.header.base_offset < range.start);
+            let before =
+                run.batches.partition_point(|batch| batch.header.base_offset < range.start);
             let after = run.batches.partition_point(|batch| batch.header.base_offset < range.end);
             if run.end > range.end {
                 let batches = run.batches.split_off(after);
-                self.runs.insert(range.end, UnflushedCompactedRange { end: run.end, op: run.op, batches });
+                self.runs.insert(
+                    range.end,
+                    UnflushedCompactedRange { end: run.end, op: run.op, batches },
+                );
             }
             if first < range.start {
                 run.batches.truncate(before);
@@ -91,11 +99,13 @@ impl UnflushedCompactedRanges {
     pub(crate) fn read_sources_within(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
         let mut pieces = Vec::new();
         let mut at = within.start;
-        for (&first, run) in self.runs.range(..within.end).filter(|(_, run)| run.end > within.start) {
+        for (&first, run) in self.runs.range(..within.end).filter(|(_, run)| run.end > within.start)
+        {
             if at < first {
                 pieces.push(LogReadSource::Cold(at..first));
             }
-            let from = run.batches.partition_point(|batch| batch.header.last_offset() < within.start);
+            let from =
+                run.batches.partition_point(|batch| batch.header.last_offset() < within.start);
             let to = run.batches.partition_point(|batch| batch.header.last_offset() < within.end);
             pieces.push(LogReadSource::Overlay(&run.batches[from.min(to)..to]));
             at = run.end;
@@ -113,14 +123,21 @@ mod tests {
     use kafkarium_protocol::records::BatchBuilder;
 
     fn batch(offset: i64) -> Batch {
-        BatchBuilder::new().with_base_offset(offset).with_keyless_record(1, b"v").build().expect("a batch")
+        BatchBuilder::new()
+            .with_base_offset(offset)
+            .with_keyless_record(1, b"v")
+            .build()
+            .expect("a batch")
     }
 
     fn describe(overlay: &UnflushedCompactedRanges, within: Range<i64>) -> Vec<String> {
         let format = |piece: &LogReadSource<'_>| match piece {
             LogReadSource::Cold(range) => format!("{}..{}", range.start, range.end),
             LogReadSource::Overlay(run) => {
-                format!("{:?}", run.iter().map(|batch| batch.header.base_offset).collect::<Vec<_>>())
+                format!(
+                    "{:?}",
+                    run.iter().map(|batch| batch.header.base_offset).collect::<Vec<_>>()
+                )
             }
         };
         overlay.read_sources_within(within).iter().map(format).collect()

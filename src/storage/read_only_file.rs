@@ -34,11 +34,20 @@ impl ReadOnlyFile {
     ///
     /// # Errors
     /// The disk's error.
-    pub(crate) fn open(path: &Path, sums: BlockChecksums, header: &[u8]) -> io::Result<ReadOnlyFile> {
+    pub(crate) fn open(
+        path: &Path,
+        sums: BlockChecksums,
+        header: &[u8],
+    ) -> io::Result<ReadOnlyFile> {
         let file = DataFile::open(path)?.as_file().try_clone()?;
         let length = file.metadata()?.len();
-        let changes = UnwrittenChanges { length, file_length: length, writes: vec![(0, header.to_vec())] };
-        Ok(ReadOnlyFile { file: FileBackend::new(file).map_err(io::Error::other)?, sums, changes: Mutex::new(changes) })
+        let changes =
+            UnwrittenChanges { length, file_length: length, writes: vec![(0, header.to_vec())] };
+        Ok(ReadOnlyFile {
+            file: FileBackend::new(file).map_err(io::Error::other)?,
+            sums,
+            changes: Mutex::new(changes),
+        })
     }
 }
 
@@ -57,7 +66,8 @@ impl StorageBackend for ReadOnlyFile {
         if out.len() > distance(offset, changes.length) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let (stored, extended) = out.split_at_mut(out.len().min(distance(offset, changes.file_length)));
+        let (stored, extended) =
+            out.split_at_mut(out.len().min(distance(offset, changes.file_length)));
         self.file.read(offset, stored)?;
         extended.fill(0);
         if offset.is_multiple_of(BLOCK_BYTES as u64) && !self.sums.matches(offset, stored) {
@@ -76,7 +86,10 @@ impl StorageBackend for ReadOnlyFile {
         let mut changes = lock_unpoisoned(&self.changes);
         changes.length = length;
         changes.file_length = changes.file_length.min(length);
-        changes.writes.iter_mut().for_each(|(position, bytes)| bytes.truncate(distance(*position, length)));
+        changes
+            .writes
+            .iter_mut()
+            .for_each(|(position, bytes)| bytes.truncate(distance(*position, length)));
         Ok(())
     }
 

@@ -31,7 +31,10 @@ pub(crate) fn is_worthwhile(database: &LogDatabase, shared: &DiskStoreShared) ->
 ///
 /// # Errors
 /// The disk's error; the database refuses further writes then.
-pub(crate) fn reclaim_space(database: &LogDatabase, shared: &DiskStoreShared) -> Result<(), DatabaseError> {
+pub(crate) fn reclaim_space(
+    database: &LogDatabase,
+    shared: &DiskStoreShared,
+) -> Result<(), DatabaseError> {
     let Some(_large_write) = try_lock_large_write() else { return Ok(()) };
     let space = &shared.disk_space;
     let usage = database.space_usage();

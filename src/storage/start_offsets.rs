@@ -33,13 +33,24 @@ pub(crate) struct SyncedLogStarts(HashMap<LogId, (WriteSeq, i64)>);
 
 impl UnflushedLogStartOffsets {
     /// Notes a write; `cached` is its log after it.
-    pub(crate) fn record_write(&self, op: &StorageOp, number: WriteSeq, cached: Option<&InMemoryLogTail>) {
+    pub(crate) fn record_write(
+        &self,
+        op: &StorageOp,
+        number: WriteSeq,
+        cached: Option<&InMemoryLogTail>,
+    ) {
         match op {
             StorageOp::Trim { log, .. } => {
-                lock_unpoisoned(&self.0).unsynced.extend(cached.map(|cached| (number, *log, cached.bounds.start)));
+                lock_unpoisoned(&self.0)
+                    .unsynced
+                    .extend(cached.map(|cached| (number, *log, cached.bounds.start)));
             }
-            StorageOp::DeleteLog { log } => lock_unpoisoned(&self.0).unsynced.push((number, *log, i64::MAX)),
-            StorageOp::Truncate { log, .. } | StorageOp::Reset { log, .. } | StorageOp::CreateLog { log, .. } => {
+            StorageOp::DeleteLog { log } => {
+                lock_unpoisoned(&self.0).unsynced.push((number, *log, i64::MAX))
+            }
+            StorageOp::Truncate { log, .. }
+            | StorageOp::Reset { log, .. }
+            | StorageOp::CreateLog { log, .. } => {
                 let mut state = lock_unpoisoned(&self.0);
                 state.unsynced.retain(|(_, moved, _)| moved != log);
                 state.synced_starts.0.remove(log);
@@ -50,10 +61,13 @@ impl UnflushedLogStartOffsets {
 
     /// Counts the starts whose writes are synced. Returns the first write of another one.
     pub(crate) fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
-        let LogStartFsyncState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
+        let LogStartFsyncState { unsynced, synced_starts, version } =
+            &mut *lock_unpoisoned(&self.0);
         let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
-            synced_starts.0.extend(unsynced.drain(..count).map(|(number, log, start)| (log, (number, start))));
+            synced_starts
+                .0
+                .extend(unsynced.drain(..count).map(|(number, log, start)| (log, (number, start))));
             *version += 1;
         }
         unsynced.first().map(|(number, ..)| *number)
@@ -77,7 +91,10 @@ impl UnflushedLogStartOffsets {
     pub(crate) fn deleted_bytes(&self, appended: &mut JournalBytesByLog) -> u64 {
         let state = lock_unpoisoned(&self.0);
         if appended.version != state.version {
-            let deleted = appended.logs.iter().filter(|(log, end, _)| state.synced_starts.start_offset(*log) >= *end);
+            let deleted = appended
+                .logs
+                .iter()
+                .filter(|(log, end, _)| state.synced_starts.start_offset(*log) >= *end);
             appended.deleted_bytes = deleted.map(|(.., bytes)| bytes).sum();
             appended.version = state.version;
         }
@@ -103,7 +120,8 @@ impl SyncedLogStarts {
         rows: &BTreeMap<LogId, StoredLogMetadata>,
     ) {
         for (log, (_, start)) in &self.0 {
-            let has_deleted = |row: &StoredLogMetadata| row.bounds.start < row.bounds.end.min(*start);
+            let has_deleted =
+                |row: &StoredLogMetadata| row.bounds.start < row.bounds.end.min(*start);
             if (changes.logs.contains_key(log) || rows.get(log).is_some_and(has_deleted))
                 && let Some(change) = changes.get_or_insert_change(*log, rows)
             {

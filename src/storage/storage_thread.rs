@@ -11,7 +11,10 @@ use crate::faults::DiskStoreShared;
 use crate::full_segment::op_batch_size;
 use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
-use crate::{Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, lock_unpoisoned, reclaim};
+use crate::{
+    Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, lock_unpoisoned,
+    reclaim,
+};
 use kafkarium_engine::io::StorageOp;
 use std::io;
 use std::sync::atomic::Ordering;
@@ -103,7 +106,9 @@ impl JournalThread {
     /// Runs until [`JournalJob::Stop`].
     pub(crate) fn run(mut self) {
         loop {
-            let job = self.jobs.recv_timeout(self.next_deadline().saturating_duration_since(Instant::now()));
+            let job = self
+                .jobs
+                .recv_timeout(self.next_deadline().saturating_duration_since(Instant::now()));
             let continues = match job {
                 Ok(JournalJob::Group { ops, seq, sync }) => self.append_queued_ops(ops, seq, sync),
                 Ok(job) => self.handle_job(job),
@@ -132,14 +137,18 @@ impl JournalThread {
         if now >= self.progress.check_disk_at {
             self.progress.check_disk_at = now + DISK_CHECK_INTERVAL;
             self.shared.disk_space.measure();
-            self.options.data_folder.iter().for_each(|folder| self.shared.disk_space.keep_reserve_file(folder));
+            self.options
+                .data_folder
+                .iter()
+                .for_each(|folder| self.shared.disk_space.keep_reserve_file(folder));
             if self.shared.is_flush_blocked.load(Ordering::Acquire) {
                 self.sync_everything();
             }
             self.start_due_reclaim(now);
         }
         let is_full = self.shared.disk_space.is_full();
-        let has_changed = std::mem::replace(&mut self.progress.is_reported_full, is_full) != is_full;
+        let has_changed =
+            std::mem::replace(&mut self.progress.is_reported_full, is_full) != is_full;
         if has_changed {
             (self.notify)(StorageThreadEvent::DiskSpaceChanged);
         }
@@ -154,7 +163,11 @@ impl JournalThread {
             return self.progress.unused_since = None;
         }
         // Further deletions may follow, or a load that needs the space.
-        let delay = if self.shared.disk_space.is_full() { Duration::ZERO } else { self.options.busy_interval / 2 };
+        let delay = if self.shared.disk_space.is_full() {
+            Duration::ZERO
+        } else {
+            self.options.busy_interval / 2
+        };
         if now >= *self.progress.unused_since.get_or_insert(now) + delay && self.can_start_task() {
             self.start_task(Ok(Some(FlushThreadTask::Reclaim)));
         }
@@ -237,7 +250,9 @@ impl JournalThread {
                 self.lock_journal().mark_synced_through(first_op, &self.shared);
                 self.shared.notify_capacity_available(&self.notify);
             }
-            JournalJob::FlushAbandoned => (self.progress.busy_since, self.progress.is_flush_abandoned) = (None, true),
+            JournalJob::FlushAbandoned => {
+                (self.progress.busy_since, self.progress.is_flush_abandoned) = (None, true)
+            }
             JournalJob::SpaceFreed => self.progress.busy_since = None,
             JournalJob::CorruptTail => {
                 let path = self.lock_journal().newest_record_path();
@@ -254,7 +269,9 @@ impl JournalThread {
     }
 
     fn can_start_task(&self) -> bool {
-        self.progress.busy_since.is_none() && !self.shared.has_failed() && !self.shared.is_stopping()
+        self.progress.busy_since.is_none()
+            && !self.shared.has_failed()
+            && !self.shared.is_stopping()
     }
 
     fn start_due_task(&mut self) {

@@ -53,7 +53,12 @@ impl LogOffsetBounds {
     /// # Panics
     /// If the batch begins below the log's end: the engine has assigned wrong offsets.
     pub(crate) fn append(&mut self, header: &BatchHeader) {
-        assert!(header.base_offset >= self.end, "batch at {} below the log end {}", header.base_offset, self.end);
+        assert!(
+            header.base_offset >= self.end,
+            "batch at {} below the log end {}",
+            header.base_offset,
+            self.end
+        );
         self.end = header.next_offset();
     }
 
@@ -134,7 +139,11 @@ pub(crate) struct InMemoryLogTail {
 
 impl InMemoryLogTail {
     /// A log of which nothing is in memory.
-    pub(crate) fn new_uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> InMemoryLogTail {
+    pub(crate) fn new_uncached(
+        partition: PartitionId,
+        topic: &str,
+        bounds: LogOffsetBounds,
+    ) -> InMemoryLogTail {
         InMemoryLogTail {
             partition,
             topic: Arc::from(topic),
@@ -158,12 +167,16 @@ impl InMemoryLogTail {
     }
 
     /// The hot batches that begin within an offset range.
-    pub(crate) fn cached_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedLogBatch> {
+    pub(crate) fn cached_batches_in(
+        &self,
+        range: &Range<i64>,
+    ) -> impl Iterator<Item = &CachedLogBatch> {
         self.hot.range(self.cached_indexes(range))
     }
 
     fn cached_indexes(&self, range: &Range<i64>) -> Range<usize> {
-        let index_of = |offset| self.hot.partition_point(|hot| hot.batch.header.base_offset < offset);
+        let index_of =
+            |offset| self.hot.partition_point(|hot| hot.batch.header.base_offset < offset);
         index_of(range.start)..index_of(range.end)
     }
 
@@ -182,7 +195,10 @@ impl InMemoryLogTail {
     }
 
     /// The batches that only the journal holds and that end within an offset range.
-    pub(crate) fn evicted_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &JournalOnlyBatch> {
+    pub(crate) fn evicted_batches_in(
+        &self,
+        range: &Range<i64>,
+    ) -> impl Iterator<Item = &JournalOnlyBatch> {
         let from = self.evicted.partition_point(|spilled| spilled.next_offset <= range.start);
         let to = self.evicted.partition_point(|spilled| spilled.next_offset <= range.end);
         self.evicted.range(from.min(to)..to)
@@ -205,7 +221,9 @@ impl InMemoryLogTail {
 
     /// The first hot batch leaves the memory.
     fn evict_first(&mut self, flushed: WriteSeq) {
-        let Some(CachedLogBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
+        let Some(CachedLogBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else {
+            return;
+        };
         self.hot_start = batch.header.next_offset();
         let until = op.max(rewritten);
         if until <= flushed && self.evicted.is_empty() {
@@ -252,8 +270,16 @@ pub(crate) struct LogStoreCache {
 }
 
 impl LogStoreCache {
-    pub(crate) fn new_evicting(logs: BTreeMap<LogId, InMemoryLogTail>, meta: BTreeMap<String, Bytes>) -> LogStoreCache {
-        LogStoreCache { logs, meta, eviction_order: Some(VecDeque::new()), ..LogStoreCache::default() }
+    pub(crate) fn new_evicting(
+        logs: BTreeMap<LogId, InMemoryLogTail>,
+        meta: BTreeMap<String, Bytes>,
+    ) -> LogStoreCache {
+        LogStoreCache {
+            logs,
+            meta,
+            eviction_order: Some(VecDeque::new()),
+            ..LogStoreCache::default()
+        }
     }
 
     /// Bytes of batches in memory.
@@ -293,7 +319,12 @@ impl LogStoreCache {
     /// The names that begin with a prefix.
     pub(crate) fn meta_keys_with_prefix(&self, prefix: &str) -> Vec<String> {
         let from: (Bound<&str>, Bound<&str>) = (Bound::Included(prefix), Bound::Unbounded);
-        self.meta.range::<str, _>(from).map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
+        self.meta
+            .range::<str, _>(from)
+            .map(|(key, _)| key)
+            .take_while(|key| key.starts_with(prefix))
+            .cloned()
+            .collect()
     }
 
     /// Applies a write. Operations on logs that do not exist are without effect: their log was deleted before.
@@ -303,7 +334,11 @@ impl LogStoreCache {
     pub(crate) fn apply(&mut self, op: &StorageOp, number: WriteSeq) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let made = InMemoryLogTail::new_uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
+                let made = InMemoryLogTail::new_uncached(
+                    *partition,
+                    topic,
+                    LogOffsetBounds { start: 0, end: 0 },
+                );
                 assert!(self.logs.insert(*log, made).is_none(), "log {} made twice", log.0);
             }
             StorageOp::DeleteLog { log } => self.delete_log(*log),
@@ -342,7 +377,12 @@ impl LogStoreCache {
     fn append(&mut self, log: LogId, batch: &Batch, number: WriteSeq) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         found.bounds.append(&batch.header);
-        found.hot.push_back(CachedLogBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
+        found.hot.push_back(CachedLogBatch {
+            batch: batch.clone(),
+            op: number,
+            rewritten: 0,
+            is_compacted: false,
+        });
         self.hot_bytes += batch_size(batch);
         if let Some(order) = &mut self.eviction_order {
             order.push_back((number, log));
@@ -358,8 +398,10 @@ impl LogStoreCache {
                 self.hot_bytes -= clear_log(found);
             }
             LogTruncationExtent::To(end) => {
-                let retained = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
-                self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_size(&hot.batch)).sum::<u64>();
+                let retained =
+                    found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
+                self.hot_bytes -=
+                    found.hot.drain(retained..).map(|hot| batch_size(&hot.batch)).sum::<u64>();
                 let retained = found.evicted.partition_point(|spilled| spilled.next_offset <= end);
                 self.evicted_count -= found.evicted.drain(retained..).count();
                 found.cold_end = found.cold_end.min(end);
@@ -374,13 +416,20 @@ impl LogStoreCache {
         if found.bounds.advance_start_offset(start_offset) {
             let start = found.bounds.start;
             let removed = found.first_cached_index(start);
-            self.hot_bytes -= found.hot.drain(..removed).map(|hot| batch_size(&hot.batch)).sum::<u64>();
+            self.hot_bytes -=
+                found.hot.drain(..removed).map(|hot| batch_size(&hot.batch)).sum::<u64>();
             let removed = found.evicted.partition_point(|spilled| spilled.next_offset <= start);
             self.evicted_count -= found.evicted.drain(..removed).count();
         }
     }
 
-    fn replace_batches(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: WriteSeq) {
+    fn replace_batches(
+        &mut self,
+        log: LogId,
+        range: &Range<i64>,
+        batches: &[Batch],
+        number: WriteSeq,
+    ) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
         // Replacements of hot batches get the number of the last one, so that the numbers keep rising.
@@ -389,8 +438,12 @@ impl LogStoreCache {
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
             let hot = batches[cold.len()..].iter();
-            let made =
-                |batch: &Batch| CachedLogBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
+            let made = |batch: &Batch| CachedLogBatch {
+                batch: batch.clone(),
+                op,
+                rewritten: number,
+                is_compacted: true,
+            };
             let hot = hot.map(made).collect();
             found.replace_cached(range, hot);
         }
@@ -406,7 +459,12 @@ impl LogStoreCache {
     }
 
     /// Undoes a rewriting of hot batches.
-    pub(crate) fn undo_batch_replacement(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedLogBatch>) {
+    pub(crate) fn undo_batch_replacement(
+        &mut self,
+        log: LogId,
+        range: Range<i64>,
+        batches: Vec<CachedLogBatch>,
+    ) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
         found.replace_cached(&range, batches);
@@ -441,7 +499,8 @@ impl LogStoreCache {
             if let Some(found) = self.logs.get_mut(&log) {
                 while let Some(first) = found.hot.front().filter(|hot| hot.op <= op) {
                     // A compacted batch is nowhere else until its flush, and cannot follow batches that are only in the journal.
-                    let must_stay = first.is_compacted && (first.rewritten > flushed || !found.evicted.is_empty());
+                    let must_stay = first.is_compacted
+                        && (first.rewritten > flushed || !found.evicted.is_empty());
                     if must_stay || self.evicted_count >= EVICTED_MAX && first.op > flushed {
                         return;
                     }
@@ -553,7 +612,10 @@ mod tests {
         let partition = PartitionId::new(TopicId::METADATA, 0);
         for number in 1..=EVICTION_ORDER_MAX as u64 + 100 {
             let log = LogId(number);
-            cache.apply(&StorageOp::CreateLog { log, partition, topic: "orders".to_owned() }, 3 * number);
+            cache.apply(
+                &StorageOp::CreateLog { log, partition, topic: "orders".to_owned() },
+                3 * number,
+            );
             cache.apply(&StorageOp::Append { log, batch: batch.clone() }, 3 * number + 1);
             cache.apply(&StorageOp::DeleteLog { log }, 3 * number + 2);
         }

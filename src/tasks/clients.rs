@@ -8,7 +8,9 @@ use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::ConsumerOptions;
 use kafkarium_command::values::RecordRate;
-use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, LoadControlAction, ProduceRecordsCommandArgs, Reply};
+use kafkarium_command::{
+    BackgroundConsumerSpec, ConsumeOptions, LoadControlAction, ProduceRecordsCommandArgs, Reply,
+};
 use kafkarium_schemas::KeyOrValue;
 use kafkarium_view::OwnClient;
 use kafkarium_view::inventory::WorkloadInventory;
@@ -31,10 +33,15 @@ impl WorkloadTasks {
     /// The clients that run now. The first call starts the audit of their records.
     pub fn inventory(&self) -> WorkloadInventory {
         let loads = lock_ignoring_poison(&self.loads);
-        let producers = loads.values().filter(|load| load.is_running()).filter_map(LoadProducerTask::command_and_acked);
+        let producers = loads
+            .values()
+            .filter(|load| load.is_running())
+            .filter_map(LoadProducerTask::command_and_acked);
         let readers = lock_ignoring_poison(&self.shared.consumers);
-        let consumers =
-            readers.values().filter(|reader| reader.is_running()).filter_map(|reader| reader.command.clone());
+        let consumers = readers
+            .values()
+            .filter(|reader| reader.is_running())
+            .filter_map(|reader| reader.command.clone());
         let audit = lock_ignoring_poison(&self.shared.ledger).audit.get_or_insert_default().clone();
         WorkloadInventory { producers: producers.collect(), consumers: consumers.collect(), audit }
     }
@@ -42,10 +49,15 @@ impl WorkloadTasks {
     /// The loads and consumers that run.
     pub fn own_clients(&self) -> Vec<OwnClient> {
         let loads = lock_ignoring_poison(&self.loads);
-        let loads = loads.iter().filter(|(_, load)| load.is_running()).map(|(name, load)| load.to_own_client(name));
+        let loads = loads
+            .iter()
+            .filter(|(_, load)| load.is_running())
+            .map(|(name, load)| load.to_own_client(name));
         let consumers = lock_ignoring_poison(&self.shared.consumers);
         let consumers = consumers.iter().filter(|(_, consumer)| consumer.is_running());
-        loads.chain(consumers.map(|(name, consumer)| OwnClient::consumer(name, consumer.group()))).collect()
+        loads
+            .chain(consumers.map(|(name, consumer)| OwnClient::consumer(name, consumer.group())))
+            .collect()
     }
 
     /// Pauses or resumes a background consumer, if it runs. Without `rate`, it reads as fast as at its start.
@@ -63,7 +75,10 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool {
-        self.spawn_load(produce.workload_name(), LoadRecordSource::Command(Box::new(produce.clone())))
+        self.spawn_load(
+            produce.workload_name(),
+            LoadRecordSource::Command(Box::new(produce.clone())),
+        )
     }
 
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String> {
@@ -113,20 +128,26 @@ impl WorkloadLauncher for &WorkloadTasks {
             return false;
         }
         let ConsumeOptions { read_committed, rack, .. } = &join.consume;
-        let options =
-            ConsumerOptions { read_committed: *read_committed, rack: rack.clone(), ..ConsumerOptions::default() };
+        let options = ConsumerOptions {
+            read_committed: *read_committed,
+            rack: rack.clone(),
+            ..ConsumerOptions::default()
+        };
         let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
         let reader = RateLimitedConsumer::from_command(join, consumer, Instant::ZERO);
         super::drop_ended_if_full(&mut readers, BackgroundConsumerTask::is_running);
-        readers
-            .insert(join.name.clone(), BackgroundConsumerTask::spawn(&self.runtime, &self.shared, reader, join.rate));
+        readers.insert(
+            join.name.clone(),
+            BackgroundConsumerTask::spawn(&self.runtime, &self.shared, reader, join.rate),
+        );
         true
     }
 
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
         let readers = lock_ignoring_poison(&self.shared.consumers);
-        let selected =
-            readers.iter().filter(|(known, reader)| reader.is_running() && name.is_none_or(|name| name == *known));
+        let selected = readers.iter().filter(|(known, reader)| {
+            reader.is_running() && name.is_none_or(|name| name == *known)
+        });
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
         names.iter().for_each(|name| readers[name].leave());
         names
@@ -134,12 +155,17 @@ impl WorkloadLauncher for &WorkloadTasks {
 
     fn consumer_group(&self, name: &str) -> Option<String> {
         let readers = lock_ignoring_poison(&self.shared.consumers);
-        readers.get(name).filter(|reader| reader.is_running()).map(|reader| reader.group().to_owned())
+        readers
+            .get(name)
+            .filter(|reader| reader.is_running())
+            .map(|reader| reader.group().to_owned())
     }
 
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
         let mut readers = lock_ignoring_poison(&self.shared.consumers);
-        let Some(reader) = readers.get_mut(name).filter(|reader| reader.is_running()) else { return false };
+        let Some(reader) = readers.get_mut(name).filter(|reader| reader.is_running()) else {
+            return false;
+        };
         match action {
             ConsumerControlAction::RemoveRateLimit => reader.remove_rate_limit(),
             ConsumerControlAction::Kill => drop(readers.remove(name)),
@@ -161,7 +187,11 @@ impl WorkloadLauncher for &WorkloadTasks {
         // The reader has its own timeout, counted from the last record.
         match outcome.recv() {
             Ok(Ok(records)) => {
-                audit_printed_records(&mut lock_ignoring_poison(&self.shared.ledger), consume, &records);
+                audit_printed_records(
+                    &mut lock_ignoring_poison(&self.shared.ledger),
+                    consume,
+                    &records,
+                );
                 records_reply(&consume.topic, &records)
             }
             Ok(Err(error)) => error.to_reply(&consume.topic),

@@ -10,7 +10,8 @@ use crate::WorkloadTasks;
 use crate::save_records::RecordSaver;
 use kafkarium_command::{Command, ConsoleCommandOutcome, ProduceFormInput, Reply, execute_line};
 use kafkarium_view::{
-    ConsoleCommandReply, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId, TopicTailRequest,
+    ConsoleCommandReply, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
+    TopicTailRequest,
 };
 use serde_json::Value;
 use std::sync::Arc;
@@ -19,14 +20,23 @@ use std::thread::Builder;
 use std::time::Duration;
 
 /// Commands that only a simulated cluster can execute. A console of brokers on sockets does not offer them.
-pub const SIM_ONLY_COMMANDS: [&str; 8] =
-    ["step", "rewind", "branch", "url", "message deliver", "message drop", "message delay", "break"];
+pub const SIM_ONLY_COMMANDS: [&str; 8] = [
+    "step",
+    "rewind",
+    "branch",
+    "url",
+    "message deliver",
+    "message drop",
+    "message delay",
+    "break",
+];
 
 /// Returns the events of the cluster with this id, an object each; or why not.
 pub type EventRowsFn = Arc<dyn Fn(Option<&str>) -> Result<Vec<Value>, String> + Send + Sync>;
 
 /// Starts a query that repeats at an interval. The crate `sql` has the implementation, so that hosts build without it.
-pub type StartSqlQuery = fn(&WorkloadTasks, &str, Duration, EventRowsFn) -> Box<dyn RunningSqlQuery>;
+pub type StartSqlQuery =
+    fn(&WorkloadTasks, &str, Duration, EventRowsFn) -> Box<dyn RunningSqlQuery>;
 
 /// A query that repeats until it is dropped.
 pub trait RunningSqlQuery: std::fmt::Debug + Send {
@@ -89,7 +99,8 @@ impl ConsoleClientTasks {
             drop(sender.send(ConsoleCommandReply { id, line: owned_line, outcome }));
         });
         if let Err(error) = thread {
-            let outcome = ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
+            let outcome =
+                ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
             drop(self.replies.0.send(ConsoleCommandReply { id, line: line.to_owned(), outcome }));
         }
         id
@@ -104,7 +115,8 @@ impl ConsoleClientTasks {
     ) -> SubmittedCommandId {
         let line = format!("produce {}", draft.topic);
         if let Some(reason) = error {
-            return self.reply_now(&line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });
+            return self
+                .reply_now(&line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });
         }
         let id = self.next_id();
         let sender = self.replies.0.clone();
@@ -119,7 +131,11 @@ impl ConsoleClientTasks {
     }
 
     /// Writes records to a new file.
-    pub fn save_records(&mut self, workload: &WorkloadTasks, request: &SaveRecordsRequest) -> SubmittedCommandId {
+    pub fn save_records(
+        &mut self,
+        workload: &WorkloadTasks,
+        request: &SaveRecordsRequest,
+    ) -> SubmittedCommandId {
         let saver = RecordSaver::new(workload, request);
         self.spawn_command(&request.progress_text(), move || match saver.run() {
             Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
@@ -158,7 +174,11 @@ impl ConsoleClientTasks {
     }
 
     /// Runs a line that the user has not typed. [`ConsoleClientTasks::take_background_reply`] returns its reply.
-    pub fn run_in_background(&self, line: &str, execute: impl FnOnce(Command) -> Reply + Send + 'static) {
+    pub fn run_in_background(
+        &self,
+        line: &str,
+        execute: impl FnOnce(Command) -> Reply + Send + 'static,
+    ) {
         let sender = self.background_replies.0.clone();
         let owned_line = line.to_owned();
         let work = move || {
@@ -166,7 +186,9 @@ impl ConsoleClientTasks {
             drop(sender.send((owned_line, reply)));
         };
         if let Err(error) = Builder::new().name("question".to_owned()).spawn(work) {
-            drop(self.background_replies.0.send((line.to_owned(), Reply::failed(error.to_string()))));
+            drop(
+                self.background_replies.0.send((line.to_owned(), Reply::failed(error.to_string()))),
+            );
         }
     }
 
@@ -183,7 +205,9 @@ impl ConsoleClientTasks {
         interval: Duration,
         event_source: EventRowsFn,
     ) {
-        self.sql_query = query.zip(self.start_sql).map(|(query, start)| start(workload, query, interval, event_source));
+        self.sql_query = query
+            .zip(self.start_sql)
+            .map(|(query, start)| start(workload, query, interval, event_source));
     }
 
     /// The state of that query.

@@ -66,7 +66,12 @@ impl BackgroundConsumerTask {
         let is_share_member = reader.is_share_member();
         BackgroundConsumerTask {
             command: reader.command.clone(),
-            task: runtime.spawn(run_consumer(Arc::clone(shared), reader, control_receiver, generation_sender)),
+            task: runtime.spawn(run_consumer(
+                Arc::clone(shared),
+                reader,
+                control_receiver,
+                generation_sender,
+            )),
             control,
             group,
             is_share_member,
@@ -86,7 +91,8 @@ impl BackgroundConsumerTask {
     }
 
     pub(crate) fn leave(&self) {
-        self.control.send_modify(|control| (control.should_leave, control.is_paused) = (true, false));
+        self.control
+            .send_modify(|control| (control.should_leave, control.is_paused) = (true, false));
     }
 
     pub(super) fn group(&self) -> &str {
@@ -95,7 +101,9 @@ impl BackgroundConsumerTask {
 
     /// Without `rate`, it reads as fast as at its start.
     pub(super) fn set_faults(&self, is_paused: bool, rate: Option<RecordRate>) {
-        self.control.send_modify(|control| (control.is_paused, control.rate) = (is_paused, rate.or(self.initial_rate)));
+        self.control.send_modify(|control| {
+            (control.is_paused, control.rate) = (is_paused, rate.or(self.initial_rate))
+        });
     }
 
     pub(super) fn remove_rate_limit(&mut self) {
@@ -144,7 +152,11 @@ async fn run_consumer(
             changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
         }
         let now = Instant::from_millis(driver.now_ms());
-        driver.client.process_due_records(now, &mut lock_ignoring_poison(&shared.ledger), &mut |_| {});
+        driver.client.process_due_records(
+            now,
+            &mut lock_ignoring_poison(&shared.ledger),
+            &mut |_| {},
+        );
         generation.send_replace(driver.client.generation());
     }
 }

@@ -41,7 +41,10 @@ pub(super) async fn read_existing_records(
         ..ConsumerOptions::default()
     };
     let config = config.with_current_broker_first(&request.topic).await;
-    let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(&request.topic), options), config);
+    let mut driver = TcpClientDriver::from_config(
+        Consumer::new(std::slice::from_ref(&request.topic), options),
+        config,
+    );
     let mut records = Vec::new();
     let mut last_received = Instant::now();
     while records.len() < max && !driver.client.is_at_end() {
@@ -56,7 +59,9 @@ pub(super) async fn read_existing_records(
         }
         if last_received.elapsed() > IDLE_TIMEOUT {
             if records.is_empty() {
-                return Err(driver.last_error().map_or_else(|| "no leader answers".to_owned(), str::to_owned));
+                return Err(driver
+                    .last_error()
+                    .map_or_else(|| "no leader answers".to_owned(), str::to_owned));
             }
             break;
         }

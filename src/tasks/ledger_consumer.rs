@@ -28,7 +28,11 @@ pub(super) async fn run_ledger_consumer(
     loop {
         driver.step(POLL_TIMEOUT).await;
         let clock_ms = *lock_ignoring_poison(&shared.clock_ms);
-        driver.client.report_records(clock_ms, &mut lock_ignoring_poison(&shared.ledger), &mut |_| {});
+        driver.client.report_records(
+            clock_ms,
+            &mut lock_ignoring_poison(&shared.ledger),
+            &mut |_| {},
+        );
         if !*ready.borrow() && driver.client.has_all_positions() {
             ready.send_replace(true);
         }

@@ -74,7 +74,10 @@ struct WorkloadShared {
 impl WorkloadShared {
     /// How a client of this name reaches the cluster.
     fn connection_config(&self, client_id: &str) -> ConnectionConfig {
-        ConnectionConfig { client_id: client_id.to_owned(), ..lock_ignoring_poison(&self.connection_config).clone() }
+        ConnectionConfig {
+            client_id: client_id.to_owned(),
+            ..lock_ignoring_poison(&self.connection_config).clone()
+        }
     }
 
     fn schemas(&self) -> Option<Arc<TopicSchemas>> {
@@ -102,8 +105,16 @@ pub struct WorkloadTasks {
 impl WorkloadTasks {
     /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that uses plain text, such as our own.
     /// Otherwise as [`WorkloadTasks::with_config`].
-    pub fn new(runtime: Handle, bootstrap_servers: &str, min_session_timeout_ms: u64) -> WorkloadTasks {
-        WorkloadTasks::with_config(runtime, plaintext_config(bootstrap_servers), min_session_timeout_ms)
+    pub fn new(
+        runtime: Handle,
+        bootstrap_servers: &str,
+        min_session_timeout_ms: u64,
+    ) -> WorkloadTasks {
+        WorkloadTasks::with_config(
+            runtime,
+            plaintext_config(bootstrap_servers),
+            min_session_timeout_ms,
+        )
     }
 
     /// How a client of this name reaches the cluster.
@@ -118,7 +129,11 @@ impl WorkloadTasks {
 
     /// Clients on a runtime, for a cluster with this access and this `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
     /// yet.
-    pub fn with_config(runtime: Handle, config: ConnectionConfig, min_session_timeout_ms: u64) -> WorkloadTasks {
+    pub fn with_config(
+        runtime: Handle,
+        config: ConnectionConfig,
+        min_session_timeout_ms: u64,
+    ) -> WorkloadTasks {
         let min_timeout_ms = u32::try_from(min_session_timeout_ms).unwrap_or(u32::MAX);
         WorkloadTasks {
             runtime,
@@ -162,7 +177,8 @@ impl WorkloadTasks {
     /// # Errors
     /// If it does not answer.
     pub fn set_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
-        lock_ignoring_poison(&self.shared.schemas).registry = Some(SchemaCache::new(Arc::new(registry))?);
+        lock_ignoring_poison(&self.shared.schemas).registry =
+            Some(SchemaCache::new(Arc::new(registry))?);
         Ok(())
     }
 
@@ -205,7 +221,9 @@ impl WorkloadTasks {
     /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records in flight are still tracked for a moment.
     pub(crate) fn stop_load(&self, name: Option<&str>) -> Vec<String> {
         let loads = lock_ignoring_poison(&self.loads);
-        let selected = loads.iter().filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
+        let selected = loads
+            .iter()
+            .filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
         names.iter().for_each(|name| loads[name].stop());
         if names.iter().any(|name| name == DEMO) {
@@ -279,7 +297,8 @@ impl WorkloadTasks {
         draft: &ProduceFormInput,
         done: impl FnOnce(Result<String, String>) + Send + 'static,
     ) -> WorkloadTaskAbortHandle {
-        let typed = [(KeyOrValue::Key, draft.is_key_typed), (KeyOrValue::Value, draft.is_value_typed)];
+        let typed =
+            [(KeyOrValue::Key, draft.is_key_typed), (KeyOrValue::Value, draft.is_value_typed)];
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),
             OneShotProduceSpec::from_form(draft),
@@ -298,7 +317,11 @@ impl WorkloadTasks {
     ///
     /// # Errors
     /// Why nothing can be read.
-    pub fn read_existing_records(&self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    pub fn read_existing_records(
+        &self,
+        request: &TopicTailRequest,
+        max: usize,
+    ) -> Result<Vec<DisplayRecord>, String> {
         let (done, outcome) = mpsc::channel();
         let read = existing_records::read_existing_records(
             self.shared.connection_config(one_shot::CLIENT_ID),
@@ -328,7 +351,10 @@ impl WorkloadTasks {
 
     /// Records that arrived since the last call, at most `limit`.
     pub fn poll_tail(&self, tail: TailId, limit: usize) -> TailUpdate {
-        lock_ignoring_poison(&self.tails).get(&tail).map(|tail| tail.poll(limit)).unwrap_or_default()
+        lock_ignoring_poison(&self.tails)
+            .get(&tail)
+            .map(|tail| tail.poll(limit))
+            .unwrap_or_default()
     }
 
     /// Ends a tail. Unknown ids are ignored.

@@ -62,8 +62,10 @@ impl LoadProducerTask {
     ) -> LoadProducerTask {
         let (stop, stopped) = watch::channel(false);
         let action = watch::Sender::new(LoadControlAction::Resume);
-        let status =
-            Arc::new(Mutex::new(BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() }));
+        let status = Arc::new(Mutex::new(BackgroundProducerStatus {
+            is_running: true,
+            ..BackgroundProducerStatus::default()
+        }));
         lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let client_id = load.client_id.clone();
@@ -90,7 +92,12 @@ impl LoadProducerTask {
 
     pub(crate) fn to_own_client(&self, name: &str) -> OwnClient {
         let is_paused = *self.action.borrow() == LoadControlAction::Pause;
-        OwnClient::load(name, self.source.topics(), lock_ignoring_poison(&self.status).acked, is_paused)
+        OwnClient::load(
+            name,
+            self.source.topics(),
+            lock_ignoring_poison(&self.status).acked,
+            is_paused,
+        )
     }
 
     pub(crate) fn control(&self, action: LoadControlAction) {
@@ -153,9 +160,13 @@ impl LoadTaskRunner {
     async fn create_topics(&mut self) -> StartOffset {
         let topics = self.source.topics();
         let are_there = loop {
-            match self.send_request(ClientMetadataCache::build_request(Some(&topics), false)).await {
+            match self.send_request(ClientMetadataCache::build_request(Some(&topics), false)).await
+            {
                 Some(Response::Metadata(response)) => {
-                    break response.topics.iter().all(|topic| topic.error_code == 0 && !topic.partitions.is_empty());
+                    break response
+                        .topics
+                        .iter()
+                        .all(|topic| topic.error_code == 0 && !topic.partitions.is_empty());
                 }
                 _ => tokio::time::sleep(RETRY_BACKOFF).await,
             }
@@ -176,16 +187,20 @@ impl LoadTaskRunner {
 
     /// Returns the topics without those that another client has created first; `None` if the cluster is not ready.
     async fn create_demo_topics(&self, topics: &[String]) -> Option<Vec<String>> {
-        let Response::CreateTopics(response) = self.send_request(demo::create_topics_request()).await? else {
+        let Response::CreateTopics(response) =
+            self.send_request(demo::create_topics_request()).await?
+        else {
             return None;
         };
         let mut own = Vec::new();
-        for topic in response.topics.iter().filter(|topic| topics.iter().any(|name| **name == **topic.name)) {
+        for topic in
+            response.topics.iter().filter(|topic| topics.iter().any(|name| **name == **topic.name))
+        {
             let is_own = match ErrorCode::from_code(topic.error_code) {
                 ErrorCode::None => true,
-                ErrorCode::TopicAlreadyExists => {
-                    demo::has_own_config(&self.send_request(demo::describe_configs_request(&topic.name)).await?)?
-                }
+                ErrorCode::TopicAlreadyExists => demo::has_own_config(
+                    &self.send_request(demo::describe_configs_request(&topic.name)).await?,
+                )?,
                 _ => return None,
             };
             own.extend(is_own.then(|| topic.name.to_string()));
@@ -196,7 +211,8 @@ impl LoadTaskRunner {
     async fn send_request(&self, request: Request) -> Option<Response> {
         // If the first broker is down, the next one is tried. This ends with the load.
         let admin = RetryingAdminRequest::new(DestinationBroker::Any, request, u64::MAX);
-        let mut driver = TcpClientDriver::from_config(admin, self.shared.connection_config(&self.client_id));
+        let mut driver =
+            TcpClientDriver::from_config(admin, self.shared.connection_config(&self.client_id));
         while driver.client.outcome.is_none() {
             driver.step(Duration::from_secs(1)).await;
         }
@@ -213,7 +229,14 @@ impl LoadTaskRunner {
         let client_id = format!("{}-reader", self.client_id);
         let topics = self.source.topics();
         let partitions = self.source.target_partitions();
-        let reading = run_ledger_consumer(Arc::clone(&self.shared), topics, partitions, start, client_id, ready_sender);
+        let reading = run_ledger_consumer(
+            Arc::clone(&self.shared),
+            topics,
+            partitions,
+            start,
+            client_id,
+            ready_sender,
+        );
         (AbortOnDrop(tokio::spawn(reading)), ready)
     }
 
@@ -226,15 +249,23 @@ impl LoadTaskRunner {
             return;
         }
         for name in (1..=demo::CONSUMER_COUNT).map(demo::consumer_name) {
-            let consumer = demo::new_consumer(scope, self.shared.session_timeout_ms, start != StartOffset::Latest);
+            let consumer = demo::new_consumer(
+                scope,
+                self.shared.session_timeout_ms,
+                start != StartOffset::Latest,
+            );
             let reader = RateLimitedConsumer::new(&name, scope.group, consumer, Instant::ZERO);
-            readers.insert(name, BackgroundConsumerTask::spawn(&Handle::current(), &self.shared, reader, None));
+            readers.insert(
+                name,
+                BackgroundConsumerTask::spawn(&Handle::current(), &self.shared, reader, None),
+            );
         }
     }
 
     /// Writes until it is stopped or its count is reached, and waits for the records in flight.
     async fn produce_until_done(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
-        let mut driver = TcpClientDriver::from_config(load, self.shared.connection_config(&self.client_id));
+        let mut driver =
+            TcpClientDriver::from_config(load, self.shared.connection_config(&self.client_id));
         loop {
             let now = Instant::from_millis(driver.now_ms());
             driver.client.control(*self.action.borrow());
@@ -242,14 +273,23 @@ impl LoadTaskRunner {
                 driver.client.stop(now);
             }
             let speed = *lock_ignoring_poison(&self.shared.speed);
-            driver.client.send_due_records(now, wall_ms(), speed, usize::from(*has_reader.borrow()));
+            driver.client.send_due_records(
+                now,
+                wall_ms(),
+                speed,
+                usize::from(*has_reader.borrow()),
+            );
             if driver.client.is_done(now) {
                 return;
             }
             let wait = driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT);
             driver.step(wait).await;
             let now = Instant::from_millis(driver.now_ms());
-            driver.client.report_deliveries(now, &mut lock_ignoring_poison(&self.shared.ledger), &mut |_| {});
+            driver.client.report_deliveries(
+                now,
+                &mut lock_ignoring_poison(&self.shared.ledger),
+                &mut |_| {},
+            );
             *lock_ignoring_poison(&self.status) = driver.client.status;
         }
     }

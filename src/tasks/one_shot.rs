@@ -9,8 +9,8 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_schemas::{KeyOrValue, TopicSchemas};
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use kafkarium_workload::one_shot::{
-    OneShotConsumer, OneShotError, OneShotProduceSpec, OneShotProducer, ProduceSummary, copy_record_bytes,
-    to_display_record, to_start_offset,
+    OneShotConsumer, OneShotError, OneShotProduceSpec, OneShotProducer, ProduceSummary,
+    copy_record_bytes, to_display_record, to_start_offset,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,9 +35,13 @@ pub(super) async fn produce_once(
     let is_acks_none = job.acks == Acks::None;
     let mut driver = TcpClientDriver::from_config(OneShotProducer::new(job), config);
     let encode = |mut record: ProducerRecord| {
-        for (part, bytes) in [(KeyOrValue::Key, &mut record.key), (KeyOrValue::Value, &mut record.value)] {
+        for (part, bytes) in
+            [(KeyOrValue::Key, &mut record.key), (KeyOrValue::Value, &mut record.value)]
+        {
             if let Some(schemas) = schemas.as_ref().filter(|_| parts.contains(&part)) {
-                schemas.encode_in_place(&record.topic, part, bytes).map_err(OneShotError::without_code)?;
+                schemas
+                    .encode_in_place(&record.topic, part, bytes)
+                    .map_err(OneShotError::without_code)?;
             }
         }
         Ok(record)
@@ -80,8 +84,10 @@ pub(super) async fn consume_until_done(
     let config = config.with_current_broker_first(&consume.topic).await;
     let filter_schemas = schemas.as_ref().filter(|_| consume.condition.is_some());
     let reader = AnyConsumer::new(&consume, options, new_member_id);
-    let mut driver =
-        TcpClientDriver::from_config(OneShotConsumer::new(reader, consume, Instant::ZERO, wall_ms()), config);
+    let mut driver = TcpClientDriver::from_config(
+        OneShotConsumer::new(reader, consume, Instant::ZERO, wall_ms()),
+        config,
+    );
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
         driver.step(driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT)).await;
@@ -106,7 +112,10 @@ pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&TopicSchemas>) 
     if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {
         return to_display_record(read);
     }
-    DisplayRecord { original: Some(Box::new(copy_record_bytes(read))), ..to_display_record(&decoded) }
+    DisplayRecord {
+        original: Some(Box::new(copy_record_bytes(read))),
+        ..to_display_record(&decoded)
+    }
 }
 
 /// Records as the console shows them, with keys and values decoded by their schemas.
@@ -114,9 +123,12 @@ pub(super) async fn decode_records(
     records: Vec<ConsumerRecord>,
     schemas: Option<&Arc<TopicSchemas>>,
 ) -> Vec<DisplayRecord> {
-    let Some(schemas) = schemas.cloned() else { return records.iter().map(to_display_record).collect() };
+    let Some(schemas) = schemas.cloned() else {
+        return records.iter().map(to_display_record).collect();
+    };
     let translate = move |record: ConsumerRecord| to_decoded_record(&record, Some(&schemas));
     // Decoding may send a request to a registry, which would block other tasks here.
-    let all = tokio::task::spawn_blocking(move || records.into_iter().map(translate).collect()).await;
+    let all =
+        tokio::task::spawn_blocking(move || records.into_iter().map(translate).collect()).await;
     all.unwrap_or_default()
 }

@@ -38,7 +38,12 @@ impl ReassignerTask {
     ) -> ReassignerTask {
         let (stop, stopped) = watch::channel(false);
         let throttles_cleared = Arc::new(AtomicBool::new(false));
-        let task = runtime.spawn(run_reassigner(config, reassigner, stopped, Arc::clone(&throttles_cleared)));
+        let task = runtime.spawn(run_reassigner(
+            config,
+            reassigner,
+            stopped,
+            Arc::clone(&throttles_cleared),
+        ));
         ReassignerTask { task, stop, throttles_cleared }
     }
 
@@ -70,5 +75,6 @@ async fn run_reassigner(
         }
         driver.step(POLL_TIMEOUT).await;
     }
-    throttles_cleared.store(driver.client.reassigner.has_removed_stale_throttles(), Ordering::Relaxed);
+    throttles_cleared
+        .store(driver.client.reassigner.has_removed_stale_throttles(), Ordering::Relaxed);
 }

@@ -64,12 +64,18 @@ impl WorkloadTasks {
     ///
     /// # Errors
     /// If the query is invalid, the result is too large, or the time is over.
-    pub fn consume_records(&self, query: RecordQuery) -> Result<Vec<DisplayRecord>, RecordAccessError> {
+    pub fn consume_records(
+        &self,
+        query: RecordQuery,
+    ) -> Result<Vec<DisplayRecord>, RecordAccessError> {
         if query.count > RECORDS_MAX || query.timeout > TIMEOUT_MAX {
             let longest = format_duration_arg(TIMEOUT_MAX);
-            return Err(Refused(format!("a read waits for up to {RECORDS_MAX} records, for up to {longest}")));
+            return Err(Refused(format!(
+                "a read waits for up to {RECORDS_MAX} records, for up to {longest}"
+            )));
         }
-        let mut records = self.run_to_end(consume(self.connection_config(CLIENT_ID), query, self.schemas()))?;
+        let mut records =
+            self.run_to_end(consume(self.connection_config(CLIENT_ID), query, self.schemas()))?;
         records.sort_by_key(|record| (record.partition, record.offset));
         Ok(records)
     }
@@ -103,7 +109,11 @@ async fn produce(
             partition,
             key: fields.key.map(Bytes::from),
             value: fields.value.map(Bytes::from),
-            headers: fields.headers.into_iter().map(|(name, value)| (name, value.map(Bytes::from))).collect(),
+            headers: fields
+                .headers
+                .into_iter()
+                .map(|(name, value)| (name, value.map(Bytes::from)))
+                .collect(),
             timestamp_ms: timestamp_ms.unwrap_or_else(wall_ms),
         };
         driver.client.send(now_ms, record);
@@ -114,7 +124,11 @@ async fn produce(
         for report in driver.client.take_delivery_reports() {
             let offset = report.outcome.map_err(|error| {
                 let reason = format!("record {} of {count} for {topic}: {error}", report.record);
-                if matches!(error, DeliveryError::TimedOut(_)) { TimedOut(reason) } else { Refused(reason) }
+                if matches!(error, DeliveryError::TimedOut(_)) {
+                    TimedOut(reason)
+                } else {
+                    Refused(reason)
+                }
             })?;
             let partition = report.partition.expect("a written record has a partition").partition;
             positions.insert(report.record, RecordPosition { partition, offset });
@@ -139,7 +153,8 @@ async fn consume(
         ..ConsumerOptions::default()
     };
     let config = config.with_current_broker_first(topic).await;
-    let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
+    let mut driver =
+        TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
     let started_at = Instant::now();
     let mut matching = Vec::new();
     let mut read = 0;
@@ -158,7 +173,9 @@ async fn consume(
         }
         if matching.len() > RECORDS_MAX || bytes > RESULT_BYTES_MAX {
             let limit = format!("{RECORDS_MAX} records or {} MiB", RESULT_BYTES_MAX >> 20);
-            return Err(Refused(format!("more than {limit} of {topic} match: select fewer with a condition")));
+            return Err(Refused(format!(
+                "more than {limit} of {topic} match: select fewer with a condition"
+            )));
         }
         has_reached_end |= driver.client.is_at_end();
         let limit = if has_reached_end { *timeout } else { FIRST_READ_TIMEOUT.max(*timeout) };
@@ -178,11 +195,19 @@ fn text_bytes(record: &DisplayRecord) -> usize {
 }
 
 /// How far a read has come: how many records match, and how many there are or why that is unknown.
-fn describe_timeout(query: &RecordQuery, consumer: &Consumer, matching: usize, read: usize) -> String {
+fn describe_timeout(
+    query: &RecordQuery,
+    consumer: &Consumer,
+    matching: usize,
+    read: usize,
+) -> String {
     let RecordQuery { topic, condition, count, timeout } = query;
-    let unread = consumer.positions().find(|(_, next, end)| *end < 0 || next.is_none_or(|next| next < *end));
+    let unread =
+        consumer.positions().find(|(_, next, end)| *end < 0 || next.is_none_or(|next| next < *end));
     let state = match unread {
-        Some((partition, ..)) => format!("the end of {partition} is not reached; does it have a leader?"),
+        Some((partition, ..)) => {
+            format!("the end of {partition} is not reached; does it have a leader?")
+        }
         None if consumer.is_at_end() => format!("{topic} has {read} in all"),
         None => "no broker answers".to_owned(),
     };
@@ -190,6 +215,8 @@ fn describe_timeout(query: &RecordQuery, consumer: &Consumer, matching: usize, r
     match (count, condition.is_empty()) {
         (0, _) => format!("{topic} is not read after {after}: {state}"),
         (_, true) => format!("{matching} of {count} records are there after {after}: {state}"),
-        (_, false) => format!("{matching} of {count} records match `{condition}` after {after}: {state}"),
+        (_, false) => {
+            format!("{matching} of {count} records match `{condition}` after {after}: {state}")
+        }
     }
 }

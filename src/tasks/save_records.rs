@@ -48,12 +48,16 @@ impl RecordSaver {
     pub(crate) fn run(&self) -> Result<String, String> {
         let path = &self.request.path;
         let file = File::create_new(path).map_err(|error| match error.kind() {
-            io::ErrorKind::AlreadyExists => format!("{} exists: choose another name", path.display()),
+            io::ErrorKind::AlreadyExists => {
+                format!("{} exists: choose another name", path.display())
+            }
             _ => format!("Cannot write {}: {error}", path.display()),
         })?;
 
         match self.write_all(&mut BufWriter::new(file)) {
-            Ok(count) => Ok(format!("Saved {} to {}", format_counted_noun(count, "record"), path.display())),
+            Ok(count) => {
+                Ok(format!("Saved {} to {}", format_counted_noun(count, "record"), path.display()))
+            }
             Err(error) => {
                 drop(std::fs::remove_file(path));
                 Err(format!("{} was not saved: {error}", path.display()))
@@ -76,8 +80,10 @@ impl RecordSaver {
             let has_more = !items.is_empty();
             for item in items {
                 let ScanItem::Record(read, transaction) = item else { continue };
-                if records.matches(&DisplayRecord { transaction, ..to_decoded_record(&read, self.schemas.as_deref()) })
-                {
+                if records.matches(&DisplayRecord {
+                    transaction,
+                    ..to_decoded_record(&read, self.schemas.as_deref())
+                }) {
                     self.write_record(read, out)?;
                     count += 1;
                 }
@@ -92,14 +98,20 @@ impl RecordSaver {
             } else if progress_at.elapsed() > COMMAND_TIMEOUT {
                 return Err(io::Error::other(status.problem));
             }
-            self.runtime.block_on(driver.step(if has_more { Duration::ZERO } else { POLL_TIMEOUT }));
+            self.runtime.block_on(driver.step(if has_more {
+                Duration::ZERO
+            } else {
+                POLL_TIMEOUT
+            }));
         }
     }
 
     fn write_record(&self, mut read: ConsumerRecord, out: &mut impl Write) -> io::Result<()> {
         let schemas = self.schemas.as_deref();
         match self.request.format {
-            RecordFileFormat::Json => serde_json::to_writer(&mut *out, &record_to_json(&read, schemas))?,
+            RecordFileFormat::Json => {
+                serde_json::to_writer(&mut *out, &record_to_json(&read, schemas))?
+            }
             RecordFileFormat::Text => {
                 if let Some(schemas) = schemas {
                     schemas.decode_in_place(&mut read);
@@ -118,14 +130,15 @@ pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -
         "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
         "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
     });
-    for (part, bytes) in [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)] {
+    for (part, bytes) in
+        [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)]
+    {
         let name = part.name();
         let bytes = bytes.as_deref();
         let id_header = wire::id_header(&record.record.headers, part);
-        let text = match schemas
-            .zip(bytes)
-            .and_then(|(schemas, bytes)| schemas.decode(&record.partition.topic, part, bytes, id_header))
-        {
+        let text = match schemas.zip(bytes).and_then(|(schemas, bytes)| {
+            schemas.decode(&record.partition.topic, part, bytes, id_header)
+        }) {
             Some(Ok(text)) => Some(json!(text)),
             Some(Err(reason)) => {
                 object[format!("{name}_error")] = json!(reason);
@@ -139,10 +152,15 @@ pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -
         }
     }
     if !record.record.headers.is_empty() {
-        let pair = |(name, value): &(String, Option<Bytes>)| match value.as_deref().map(std::str::from_utf8) {
+        let pair = |(name, value): &(String, Option<Bytes>)| match value
+            .as_deref()
+            .map(std::str::from_utf8)
+        {
             None => json!([name, null]),
             Some(Ok(text)) => json!([name, text]),
-            Some(Err(_)) => json!([name, {"hex": hex::encode(value.as_deref().unwrap_or_default())}]),
+            Some(Err(_)) => {
+                json!([name, {"hex": hex::encode(value.as_deref().unwrap_or_default())}])
+            }
         };
         object["headers"] = record.record.headers.iter().map(pair).collect();
     }

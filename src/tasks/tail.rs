@@ -115,7 +115,12 @@ impl TailReader {
         let shared = Arc::new(TailReaderShared::default());
         lock_ignoring_poison(&shared.buffer).status.direction = request.direction;
 
-        let task = runtime.spawn(run_tail(config, schemas, Arc::new(request.clone()), Arc::clone(&shared)));
+        let task = runtime.spawn(run_tail(
+            config,
+            schemas,
+            Arc::new(request.clone()),
+            Arc::clone(&shared),
+        ));
         TailReader { shared, task }
     }
 
@@ -149,7 +154,8 @@ async fn run_tail(
     shared: Arc<TailReaderShared>,
 ) {
     let config = config.with_current_broker_first(&request.topic).await;
-    let mut driver = TcpClientDriver::from_config(TopicScanClient::new(TopicScan::new(&request)), config);
+    let mut driver =
+        TcpClientDriver::from_config(TopicScanClient::new(TopicScan::new(&request)), config);
 
     loop {
         let is_full = lock_ignoring_poison(&shared.buffer).is_full();
@@ -157,7 +163,11 @@ async fn run_tail(
         let has_more = !items.is_empty();
         let read = items.iter().filter(|item| matches!(item, ScanItem::Record(..))).count() as u64;
 
-        let matching = if has_more { decode_and_filter(items, schemas.clone(), &request).await } else { Vec::new() };
+        let matching = if has_more {
+            decode_and_filter(items, schemas.clone(), &request).await
+        } else {
+            Vec::new()
+        };
         let status = TailUpdate { read, ..take_scan_status(&mut driver) };
         lock_ignoring_poison(&shared.buffer).push(matching, status);
 
@@ -176,13 +186,15 @@ async fn decode_and_filter(
     let request = Arc::clone(request);
     let convert = move |item| match item {
         ScanItem::Record(read, transaction) => {
-            let record = DisplayRecord { transaction, ..to_decoded_record(&read, schemas.as_deref()) };
+            let record =
+                DisplayRecord { transaction, ..to_decoded_record(&read, schemas.as_deref()) };
             request.matches(&record).then_some(BufferedItem::Record(record))
         }
         ScanItem::Marker(marker) => Some(BufferedItem::Marker(marker)),
     };
 
     // A search, and a request to a schema registry, would delay the loads on this runtime.
-    let matching = tokio::task::spawn_blocking(move || items.into_iter().filter_map(convert).collect()).await;
+    let matching =
+        tokio::task::spawn_blocking(move || items.into_iter().filter_map(convert).collect()).await;
     matching.unwrap_or_default()
 }

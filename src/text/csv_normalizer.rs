@@ -160,8 +160,14 @@ mod tests {
         for chunk in [1, 3, 100] {
             let read = |table| cells_of(table, chunk);
             assert_eq!(read("a , b c ,  \" d \" ,e\r\n"), Ok("a,b c,\" d \",e\n".to_owned()));
-            assert_eq!(read("\"a \"\"b\"\"\",\"\"\rc\r"), Ok("\"a \"\"b\"\"\",\"\"\nc\n".to_owned()));
-            assert_eq!(read("a\r\n\r\n  \n\"b\r\nc\"\n5\" pipe"), Ok("a\n,\n,\n\"b\r\nc\"\n5\" pipe".to_owned()));
+            assert_eq!(
+                read("\"a \"\"b\"\"\",\"\"\rc\r"),
+                Ok("\"a \"\"b\"\"\",\"\"\nc\n".to_owned())
+            );
+            assert_eq!(
+                read("a\r\n\r\n  \n\"b\r\nc\"\n5\" pipe"),
+                Ok("a\n,\n,\n\"b\r\nc\"\n5\" pipe".to_owned())
+            );
         }
     }
 

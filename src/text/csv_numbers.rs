@@ -21,7 +21,8 @@ impl CsvNumberStats {
     pub fn observe(&mut self, cell: &str) {
         self.contradicts_point = self.contradicts_point || !is_json_number(cell);
         self.contradicts_comma = self.contradicts_comma || normalize_decimal_comma(cell).is_none();
-        self.has_decimal_comma |= cell.rsplit_once(',').is_some_and(|(_, digits)| digits.len() != 3);
+        self.has_decimal_comma |=
+            cell.rsplit_once(',').is_some_and(|(_, digits)| digits.len() != 3);
     }
 
     /// Whether all cells are numbers in JSON's notation.
@@ -49,10 +50,13 @@ fn is_json_number(cell: &str) -> bool {
 
 /// `1.234,50` as `1234.50`, if that is a number with a decimal comma or without one.
 pub fn normalize_decimal_comma(cell: &str) -> Option<String> {
-    let (integer, rest) = cell.split_once(',').map_or((cell, None), |(integer, rest)| (integer, Some(rest)));
+    let (integer, rest) =
+        cell.split_once(',').map_or((cell, None), |(integer, rest)| (integer, Some(rest)));
     let mut groups = integer.trim_start_matches('-').split('.');
     let first = groups.next()?;
-    if integer.contains('.') && (!(1..=3).contains(&first.len()) || groups.any(|group| group.len() != 3)) {
+    if integer.contains('.')
+        && (!(1..=3).contains(&first.len()) || groups.any(|group| group.len() != 3))
+    {
         return None;
     }
     let mut plain = integer.replace('.', "");
@@ -66,7 +70,9 @@ mod tests {
 
     #[test]
     fn points_separate_groups_of_three_digits() {
-        for (cell, number) in [("1.200", "1200"), ("-1.234.567,50", "-1234567.50"), ("0,5", "0.5"), ("7", "7")] {
+        for (cell, number) in
+            [("1.200", "1200"), ("-1.234.567,50", "-1234567.50"), ("0,5", "0.5"), ("7", "7")]
+        {
             assert_eq!(normalize_decimal_comma(cell).as_deref(), Some(number));
         }
         for cell in [".200", "0.125", "1.2", "1234.567", "1,2,3", "1,", "007", "1e3", "1,5 ", "-"] {

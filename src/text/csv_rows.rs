@@ -38,7 +38,11 @@ impl<R: Read> CsvRowReader<R> {
     ///
     /// # Errors
     /// If it cannot be read, or its separator is unknown.
-    pub fn open(input: R, separator: Option<u8>, mixed: MixedCsvSeparatorPolicy) -> Result<CsvRowReader<R>, String> {
+    pub fn open(
+        input: R,
+        separator: Option<u8>,
+        mixed: MixedCsvSeparatorPolicy,
+    ) -> Result<CsvRowReader<R>, String> {
         let mut input = BufReader::with_capacity(1 << 16, BomDecodingReader::new(input));
         let mut first = read_line(&mut input)?;
         let mut skipped = 0;
@@ -57,10 +61,19 @@ impl<R: Read> CsvRowReader<R> {
         }
         let separator = match separator {
             Some(separator) => separator,
-            None => detect_separator(&first, mixed).map_err(|reason| format!("line {}: {reason}", 1 + skipped))?,
+            None => detect_separator(&first, mixed)
+                .map_err(|reason| format!("line {}: {reason}", 1 + skipped))?,
         };
-        let cells = CsvNormalizer::new(BufReader::new(Cursor::new(first).chain(input)), separator, 1 + skipped);
-        let rows = csv::ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(cells);
+        let cells = CsvNormalizer::new(
+            BufReader::new(Cursor::new(first).chain(input)),
+            separator,
+            1 + skipped,
+        );
+        let rows = csv::ReaderBuilder::new()
+            .delimiter(separator)
+            .has_headers(false)
+            .flexible(true)
+            .from_reader(cells);
         Ok(CsvRowReader { rows, separator, skipped })
     }
 
@@ -95,7 +108,9 @@ fn detect_separator(line: &[u8], mixed: MixedCsvSeparatorPolicy) -> Result<u8, S
     let mut counts = [0_usize; SEPARATORS.len()];
     for byte in line.iter().take_while(|byte| **byte != b'\r') {
         is_quoted ^= *byte == b'"';
-        if let Some(index) = SEPARATORS.iter().position(|separator| separator == byte).filter(|_| !is_quoted) {
+        if let Some(index) =
+            SEPARATORS.iter().position(|separator| separator == byte).filter(|_| !is_quoted)
+        {
             counts[index] += 1;
         }
     }
@@ -109,7 +124,8 @@ fn detect_separator(line: &[u8], mixed: MixedCsvSeparatorPolicy) -> Result<u8, S
             Ok(if semicolons > commas { b';' } else { b',' })
         }
         MixedCsvSeparatorPolicy::UseMostFrequent => {
-            Err("; and , stand in the header: a line `sep=;` before it names the separator".to_owned())
+            Err("; and , stand in the header: a line `sep=;` before it names the separator"
+                .to_owned())
         }
         MixedCsvSeparatorPolicy::Reject => {
             Err("both ; and , are in the header: name the separator with --separator".to_owned())
@@ -124,7 +140,9 @@ fn detect_separator(line: &[u8], mixed: MixedCsvSeparatorPolicy) -> Result<u8, S
 pub fn column_name(cell: &[u8]) -> Result<&str, String> {
     let name = decode_utf8(cell)?.trim();
     if name.contains('\0') {
-        return Err("zero bytes: if it is UTF-16 without a byte-order mark, save it as UTF-8".to_owned());
+        return Err(
+            "zero bytes: if it is UTF-16 without a byte-order mark, save it as UTF-8".to_owned()
+        );
     }
     Ok(name)
 }

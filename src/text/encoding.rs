@@ -43,7 +43,13 @@ pub struct BomDecodingReader<R> {
 impl<R: Read> BomDecodingReader<R> {
     /// A new input, not read yet.
     pub fn new(input: R) -> BomDecodingReader<R> {
-        BomDecodingReader { input, encoding: None, ready: Vec::new(), consumed: 0, partial: Vec::new() }
+        BomDecodingReader {
+            input,
+            encoding: None,
+            ready: Vec::new(),
+            consumed: 0,
+            partial: Vec::new(),
+        }
     }
 
     /// Its encoding, known after the first read.
@@ -76,16 +82,20 @@ impl<R: Read> BomDecodingReader<R> {
             let mut chunk = [0; CHUNK];
             let count = read_some(&mut self.input, &mut chunk)?;
             self.partial.extend(&chunk[..count]);
-            let mut units: Vec<u16> = self.partial.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
+            let mut units: Vec<u16> =
+                self.partial.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
             if count > 0 && units.last().is_some_and(|last| (0xD800..0xDC00).contains(last)) {
                 units.pop();
             }
             self.partial.drain(..2 * units.len());
             if count == 0 && !self.partial.is_empty() {
                 self.partial.clear();
-                units.push(u16::try_from(u32::from(char::REPLACEMENT_CHARACTER)).expect("it has 16 bits"));
+                units.push(
+                    u16::try_from(u32::from(char::REPLACEMENT_CHARACTER)).expect("it has 16 bits"),
+                );
             }
-            let characters = char::decode_utf16(units).map(|each| each.unwrap_or(char::REPLACEMENT_CHARACTER));
+            let characters =
+                char::decode_utf16(units).map(|each| each.unwrap_or(char::REPLACEMENT_CHARACTER));
             self.ready = characters.collect::<String>().into_bytes();
             if count == 0 {
                 return Ok(());
@@ -166,7 +176,9 @@ mod tests {
             utf16(&format!("\u{FEFF}{text}"), u16::to_be_bytes),
         ] {
             let mut read = String::new();
-            BomDecodingReader::new(ByteByByteReader(&saved, false)).read_to_string(&mut read).expect("text");
+            BomDecodingReader::new(ByteByByteReader(&saved, false))
+                .read_to_string(&mut read)
+                .expect("text");
             assert_eq!(read, text, "{saved:?}");
         }
         let cut = &utf16("\u{FEFF}ab", u16::to_le_bytes)[..5];
@@ -175,7 +187,8 @@ mod tests {
 
     #[test]
     fn bytes_without_a_mark_pass_as_they_are() {
-        for bytes in [&b""[..], b"\xEF", b"\xEF\xBBx", b"\xFF\xFF\x00", b"a\x00b\x00", b"\xE9t\xE9"] {
+        for bytes in [&b""[..], b"\xEF", b"\xEF\xBBx", b"\xFF\xFF\x00", b"a\x00b\x00", b"\xE9t\xE9"]
+        {
             let mut read = Vec::new();
             BomDecodingReader::new(bytes).read_to_end(&mut read).expect("read");
             assert_eq!(read, bytes);

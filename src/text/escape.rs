@@ -44,7 +44,9 @@ impl<W: Write> Write for TerminalSanitizingWriter<W> {
 pub fn is_control(character: char) -> bool {
     match character {
         '\n' | '\t' => false,
-        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => true,
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
+            true
+        }
         _ => character.is_control(),
     }
 }
@@ -57,7 +59,8 @@ pub fn escape_controls(bytes: &[u8]) -> String {
             match character {
                 '\r' => text.push_str("\\r"),
                 _ if is_control(character) => {
-                    write!(text, "\\u{:04x}", u32::from(character)).expect("a string takes everything");
+                    write!(text, "\\u{:04x}", u32::from(character))
+                        .expect("a string takes everything");
                 }
                 _ => text.push(character),
             }
@@ -73,7 +76,8 @@ pub fn escape_controls(bytes: &[u8]) -> String {
 /// letter. Numbers such as `-1e5` and phone numbers are no formulas.
 pub fn is_csv_formula(cell: &[u8]) -> bool {
     // Spreadsheets skip tabs and line breaks before a formula.
-    let start = cell.iter().position(|byte| !matches!(byte, b'\t' | b'\r' | b'\n')).unwrap_or(cell.len());
+    let start =
+        cell.iter().position(|byte| !matches!(byte, b'\t' | b'\r' | b'\n')).unwrap_or(cell.len());
     match cell.get(start) {
         Some(b'=' | b'@') => true,
         Some(b'+' | b'-') => {
@@ -96,7 +100,8 @@ mod tests {
 
     #[test]
     fn a_terminal_gets_controls_as_text_and_a_pipe_gets_the_bytes() {
-        let bytes = ["\x1b]0;title\x07\r\x7f\u{9b}\u{202e}\u{2066}\té👩‍🔬\n".as_bytes(), b"\x9b\xc2"].concat();
+        let bytes = ["\x1b]0;title\x07\r\x7f\u{9b}\u{202e}\u{2066}\té👩‍🔬\n".as_bytes(), b"\x9b\xc2"]
+            .concat();
         let escaped = "\\u001b]0;title\\u0007\\r\\u007f\\u009b\\u202e\\u2066\té👩‍🔬\n\\x9b\\xc2";
         assert_eq!(written(true, &bytes), escaped.as_bytes());
         assert_eq!(written(false, &bytes), bytes);
@@ -112,7 +117,9 @@ mod tests {
 
     #[test]
     fn formulas_differ_from_numbers_and_phone_numbers() {
-        for cell in ["=1+1", "@SUM(A1)", "+A1", "-2+cmd|' /C calc'!A0", "\t=1", "\r@x", "-inf", "+é"] {
+        for cell in
+            ["=1+1", "@SUM(A1)", "+A1", "-2+cmd|' /C calc'!A0", "\t=1", "\r@x", "-inf", "+é"]
+        {
             assert!(is_csv_formula(cell.as_bytes()), "{cell}");
         }
         for cell in ["", "\t", "-", "-5", "-1.5E-7", "+49 (30) 123-456", "a=b", "me@example.org"] {

@@ -11,14 +11,19 @@ use std::fmt;
 pub struct OrderedJsonFields<'a>(pub Vec<(String, &'a RawValue)>);
 
 impl<'de> Deserialize<'de> for OrderedJsonFields<'de> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<OrderedJsonFields<'de>, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<OrderedJsonFields<'de>, D::Error> {
         struct FieldsVisitor;
         impl<'de> Visitor<'de> for FieldsVisitor {
             type Value = OrderedJsonFields<'de>;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object: {\"key\":…,\"value\":…}")
             }
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<OrderedJsonFields<'de>, A::Error> {
+            fn visit_map<A: MapAccess<'de>>(
+                self,
+                mut map: A,
+            ) -> Result<OrderedJsonFields<'de>, A::Error> {
                 let mut fields = Vec::new();
                 while let Some(field) = map.next_entry()? {
                     fields.push(field);

@@ -28,7 +28,9 @@ pub fn replace_file(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Re
         return stream.write_all(content).map(|()| stream);
     };
     let old = match File::options().write(true).open(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return write_and_rename(&path, content, None),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return write_and_rename(&path, content, None);
+        }
         opened => opened?,
     };
 
@@ -62,16 +64,22 @@ pub fn regular_file_path(path: &Path) -> Option<PathBuf> {
 
 /// Whether the folder is not writable, a new file cannot get the access rights of the old one, or a container has mounted the file alone.
 fn is_rename_impossible(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::ResourceBusy)
+    matches!(
+        error.kind(),
+        ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::ResourceBusy
+    )
 }
 
 fn write_and_rename(path: &Path, content: &[u8], old: Option<&File>) -> io::Result<File> {
     let folder = path.parent().unwrap_or(Path::new("."));
     // A new file gets the usual permissions, and not those of a temporary one.
-    let mut new = tempfile::Builder::new().prefix(".kafkarium").make_in(folder, |path| File::create_new(path))?;
+    let mut new = tempfile::Builder::new()
+        .prefix(".kafkarium")
+        .make_in(folder, |path| File::create_new(path))?;
     if let Some(old) = old {
         // Systems refuse this with various errors, such as EINVAL for an ACL with an unmapped user.
-        copy_access_rights(old, new.as_file()).map_err(|error| io::Error::new(ErrorKind::PermissionDenied, error))?;
+        copy_access_rights(old, new.as_file())
+            .map_err(|error| io::Error::new(ErrorKind::PermissionDenied, error))?;
     }
     new.as_file_mut().write_all(content)?;
     if old.is_some() {
@@ -104,7 +112,8 @@ fn copy_extended_attributes(old: &File, new: &File) -> io::Result<()> {
     for name in inherited.keys().filter(|name| !wanted.contains_key(*name)) {
         rustix::fs::fremovexattr(new, &name[..])?;
     }
-    for (name, value) in wanted.iter().filter(|(name, value)| inherited.get(*name) != Some(*value)) {
+    for (name, value) in wanted.iter().filter(|(name, value)| inherited.get(*name) != Some(*value))
+    {
         rustix::fs::fsetxattr(new, &name[..], value, rustix::fs::XattrFlags::empty())?;
     }
     Ok(())
@@ -112,7 +121,9 @@ fn copy_extended_attributes(old: &File, new: &File) -> io::Result<()> {
 
 /// The values by their names; empty if the file system has none.
 #[cfg(any(target_os = "linux", target_os = "macos"))]
-fn read_extended_attributes(file: &File) -> io::Result<std::collections::BTreeMap<Vec<u8>, Vec<u8>>> {
+fn read_extended_attributes(
+    file: &File,
+) -> io::Result<std::collections::BTreeMap<Vec<u8>, Vec<u8>>> {
     // The limit of Linux, for the list of names and for a value.
     const BYTES_MAX: usize = 64 << 10;
     let mut names = vec![0_u8; BYTES_MAX];
@@ -132,7 +143,8 @@ fn read_extended_attributes(file: &File) -> io::Result<std::collections::BTreeMa
 /// Writes in place. The part beyond the old end comes first, because only that needs space.
 fn overwrite(mut file: File, content: &[u8]) -> io::Result<File> {
     let old_length = file.seek(SeekFrom::End(0))?;
-    let (head, tail) = content.split_at(content.len().min(usize::try_from(old_length).unwrap_or(usize::MAX)));
+    let (head, tail) =
+        content.split_at(content.len().min(usize::try_from(old_length).unwrap_or(usize::MAX)));
     if let Err(error) = file.write_all(tail) {
         return file.set_len(old_length).and(Err(error));
     }
@@ -181,8 +193,12 @@ mod tests {
             let id = if tag == 0x02 { user } else { u32::MAX };
             acl.extend([&tag.to_le_bytes()[..], &rights.to_le_bytes(), &id.to_le_bytes()].concat());
         }
-        let set_acl = |path: &Path, name: &str| rustix::fs::setxattr(path, name, &acl, rustix::fs::XattrFlags::empty());
-        let attributes = |path: &Path| read_extended_attributes(&File::open(path).expect("opened")).expect("read");
+        let set_acl = |path: &Path, name: &str| {
+            rustix::fs::setxattr(path, name, &acl, rustix::fs::XattrFlags::empty())
+        };
+        let attributes = |path: &Path| {
+            read_extended_attributes(&File::open(path).expect("opened")).expect("read")
+        };
 
         let [shared, private] = ["shared", "private"].map(|name| folder.path().join(name));
         fs::write(&shared, "old").and_then(|()| fs::write(&private, "old")).expect("written");

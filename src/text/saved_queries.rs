@@ -8,15 +8,21 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 /// The tables that describe the cluster.
-pub const CLUSTER_TABLES: [&str; 5] =
-    ["kafkarium_topics", "kafkarium_partitions", "kafkarium_groups", "kafkarium_settings", "kafkarium_facts"];
+pub const CLUSTER_TABLES: [&str; 5] = [
+    "kafkarium_topics",
+    "kafkarium_partitions",
+    "kafkarium_groups",
+    "kafkarium_settings",
+    "kafkarium_facts",
+];
 
 /// The folder in the user's configuration folder.
 const QUERY_DIR: &str = "kafkarium/queries";
 const EXTENSION: &str = "sql";
 
 fn folder() -> Result<PathBuf, String> {
-    let strategy = etcetera::base_strategy::Xdg::new().map_err(|_| "no home folder is known".to_owned())?;
+    let strategy =
+        etcetera::base_strategy::Xdg::new().map_err(|_| "no home folder is known".to_owned())?;
     Ok(strategy.config_dir().join(QUERY_DIR))
 }
 
@@ -24,7 +30,9 @@ fn folder() -> Result<PathBuf, String> {
 fn query_path(name: &str) -> Result<PathBuf, String> {
     let is_plain = |sign: char| sign.is_alphanumeric() || ['_', '-', '.'].contains(&sign);
     if name.is_empty() || name.starts_with('.') || !name.chars().all(is_plain) {
-        return Err(format!("“{name}” is not a valid name for a query: letters, digits, dot, dash and underscore"));
+        return Err(format!(
+            "“{name}” is not a valid name for a query: letters, digits, dot, dash and underscore"
+        ));
     }
     Ok(folder()?.join(format!("{name}.{EXTENSION}")))
 }
@@ -41,7 +49,8 @@ pub fn names() -> Result<Vec<String>, String> {
     };
     let paths = entries.flatten().map(|entry| entry.path());
     let ours = paths.filter(|path| path.extension().is_some_and(|ending| ending == EXTENSION));
-    let mut names: Vec<String> = ours.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())).collect();
+    let mut names: Vec<String> =
+        ours.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())).collect();
     names.sort();
     Ok(names)
 }
@@ -72,7 +81,8 @@ pub fn read(name: &str) -> Result<String, String> {
 /// If the name is invalid, or the file cannot be written.
 pub fn write(name: &str, sql: &str) -> Result<PathBuf, String> {
     let path = query_path(name)?;
-    let written = fs::create_dir_all(folder()?).and_then(|()| replace_file(&path, format!("{}\n", sql.trim_end())));
+    let written = fs::create_dir_all(folder()?)
+        .and_then(|()| replace_file(&path, format!("{}\n", sql.trim_end())));
     written.map_err(|error| format!("{}: {error}", path.display()))?;
     Ok(path)
 }

@@ -29,7 +29,8 @@ impl TextFile {
             Some(rest) if rest.starts_with('\r') && !text.contains('\n') => "\r",
             _ => "\n",
         };
-        let text = if line_ending == "\r" { text.replace('\r', "\n") } else { text.replace("\r\n", "\n") };
+        let text =
+            if line_ending == "\r" { text.replace('\r', "\n") } else { text.replace("\r\n", "\n") };
         Ok(TextFile { text, encoding, line_ending })
     }
 
@@ -40,8 +41,12 @@ impl TextFile {
         match self.encoding {
             UnicodeEncoding::Plain => text.into_bytes(),
             UnicodeEncoding::Utf8Bom => marked().into_bytes(),
-            UnicodeEncoding::Utf16Little => marked().encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            UnicodeEncoding::Utf16Big => marked().encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            UnicodeEncoding::Utf16Little => {
+                marked().encode_utf16().flat_map(u16::to_le_bytes).collect()
+            }
+            UnicodeEncoding::Utf16Big => {
+                marked().encode_utf16().flat_map(u16::to_be_bytes).collect()
+            }
         }
     }
 }

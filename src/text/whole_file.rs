@@ -19,7 +19,8 @@ pub struct FileSizeLimit {
 
 impl FileSizeLimit {
     /// The file of `--init`, a lesson, an incident, a plan of faults, or a page of the manual.
-    pub const COMMANDS: FileSizeLimit = FileSizeLimit { kind: "a lesson, plan or file of commands", size_mib: 64 };
+    pub const COMMANDS: FileSizeLimit =
+        FileSizeLimit { kind: "a lesson, plan or file of commands", size_mib: 64 };
     /// Statements from standard input, or a saved query.
     pub const SQL: FileSizeLimit = FileSizeLimit { kind: "a script of SQL", size_mib: 64 };
     /// The offsets that a group is reset to.
@@ -29,11 +30,14 @@ impl FileSizeLimit {
     /// A schema as text, or a set of Protobuf descriptors.
     pub const SCHEMA: FileSizeLimit = FileSizeLimit { kind: "a schema file", size_mib: 16 };
     /// The values that `check` writes.
-    pub const RECORD_VALUES: FileSizeLimit = FileSizeLimit { kind: "a file of values", size_mib: 16 };
+    pub const RECORD_VALUES: FileSizeLimit =
+        FileSizeLimit { kind: "a file of values", size_mib: 16 };
     /// Settings, certificates, key stores, passwords and tokens.
-    pub const SETTINGS: FileSizeLimit = FileSizeLimit { kind: "a file of settings or credentials", size_mib: 16 };
+    pub const SETTINGS: FileSizeLimit =
+        FileSizeLimit { kind: "a file of settings or credentials", size_mib: 16 };
     /// The console's history of commands, or its list of finished lessons.
-    pub const CONSOLE_STATE: FileSizeLimit = FileSizeLimit { kind: "a file of the console's state", size_mib: 16 };
+    pub const CONSOLE_STATE: FileSizeLimit =
+        FileSizeLimit { kind: "a file of the console's state", size_mib: 16 };
 
     /// The size of the largest input that is accepted.
     pub const fn bytes(self) -> usize {

@@ -16,7 +16,9 @@ use crate::overlays::Dialog;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::screen::Screen;
 use crate::theme::{ColorRole, Theme};
-use kafkarium_view::{AttachedClusterDataKind, AttachedClusterStatus, ClusterView, UnavailableClusterData};
+use kafkarium_view::{
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, UnavailableClusterData,
+};
 use ratatui::layout::Rect;
 
 /// The most cells of a cluster's name in its chip.
@@ -43,16 +45,24 @@ fn insecure_badge(view: &ClusterView, theme: &Theme) -> Option<StyledText<'stati
 
 /// The chip without the name, for little room.
 pub(crate) fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
-    let label = access_mode_label(view).map(|(label, role)| styled(format!(" {label} "), theme.badge_style(role)));
+    let label = access_mode_label(view)
+        .map(|(label, role)| styled(format!(" {label} "), theme.badge_style(role)));
     insecure_badge(view, theme).into_iter().chain(label).collect()
 }
 
 /// ` READ-ONLY prod-eu `; empty for the user's own cluster.
-pub(crate) fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout) -> Vec<StyledText<'static>> {
+pub(crate) fn access_mode_badge(
+    view: &ClusterView,
+    theme: &Theme,
+    frame: ScreenLayout,
+) -> Vec<StyledText<'static>> {
     let Some((label, role)) = access_mode_label(view) else { return Vec::new() };
     let cells = if frame.width == WidthBreakpoint::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
     let named = [
-        styled(format!(" {label} {} ", truncate_middle(&view.host.name, cells)), theme.badge_style(role)),
+        styled(
+            format!(" {label} {} ", truncate_middle(&view.host.name, cells)),
+            theme.badge_style(role),
+        ),
         styled(" ", theme.fg(ColorRole::Dim)),
     ];
     insecure_badge(view, theme).into_iter().chain(named).collect()
@@ -60,11 +70,19 @@ pub(crate) fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: Screen
 
 /// The age of the data, in words.
 pub(crate) fn format_data_age(attached: &AttachedClusterStatus) -> String {
-    attached.last_response_age_ms.map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
+    attached
+        .last_response_age_ms
+        .map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
 }
 
 /// The number of brokers, and the key for a refresh, as much as fits.
-pub(crate) fn draw_refresh_hint(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
+pub(crate) fn draw_refresh_hint(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    from: u16,
+    until: u16,
+    y: u16,
+) {
     let brokers = format!("{}   ", pluralize(view.brokers.len() as u64, "broker"));
     let x = pen.draw_keys_right(from, until.saturating_sub(2), y, &[("r", "asks again")]);
     pen.draw_styled_right(from, x, y, &[styled(brokers, pen.theme.fg(ColorRole::Dim))]);
@@ -89,15 +107,21 @@ fn screen_data_kinds(screen: Screen) -> &'static [AttachedClusterDataKind] {
             AttachedClusterDataKind::Producers,
             AttachedClusterDataKind::Topics,
         ],
-        Screen::Groups => {
-            &[AttachedClusterDataKind::Groups, AttachedClusterDataKind::Offsets, AttachedClusterDataKind::Transactions]
-        }
-        Screen::Topics => {
-            &[AttachedClusterDataKind::Topics, AttachedClusterDataKind::Settings, AttachedClusterDataKind::Sizes]
-        }
-        Screen::Pipelines => {
-            &[AttachedClusterDataKind::Groups, AttachedClusterDataKind::Offsets, AttachedClusterDataKind::Topics]
-        }
+        Screen::Groups => &[
+            AttachedClusterDataKind::Groups,
+            AttachedClusterDataKind::Offsets,
+            AttachedClusterDataKind::Transactions,
+        ],
+        Screen::Topics => &[
+            AttachedClusterDataKind::Topics,
+            AttachedClusterDataKind::Settings,
+            AttachedClusterDataKind::Sizes,
+        ],
+        Screen::Pipelines => &[
+            AttachedClusterDataKind::Groups,
+            AttachedClusterDataKind::Offsets,
+            AttachedClusterDataKind::Topics,
+        ],
         Screen::Quorum => &[AttachedClusterDataKind::Quorum],
         Screen::Wire | Screen::Faults | Screen::Learn | Screen::Access => &[],
     }
@@ -128,7 +152,13 @@ pub(crate) fn has_status_row(attached: &AttachedClusterStatus) -> bool {
 }
 
 /// The row with the progress of a restart, or else with the missing data.
-pub(crate) fn draw_status_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
+pub(crate) fn draw_status_row(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    frame: ScreenLayout,
+    y: u16,
+) {
     let Some(attached) = &view.host.attached else { return };
     let Some(progress) = &attached.restart_progress else {
         return draw_missing_data_row(pen, model, attached, frame, y);
@@ -156,9 +186,14 @@ fn draw_missing_data_row(
     let missing = missing_data(attached, model.screen);
     let Some(first) = missing.first() else { return };
     let theme = pen.theme;
-    let more = if missing.len() > 1 { format!("   and {} more", missing.len() - 1) } else { String::new() };
+    let more = if missing.len() > 1 {
+        format!("   and {} more", missing.len() - 1)
+    } else {
+        String::new()
+    };
     let available = frame.area.width.saturating_sub(2);
-    let remedy = if first.remedy.is_empty() { String::new() } else { format!(". {}", first.remedy) };
+    let remedy =
+        if first.remedy.is_empty() { String::new() } else { format!(". {}", first.remedy) };
     for (remedy, more) in [(remedy.as_str(), more.as_str()), ("", more.as_str()), ("", "")] {
         let pieces = [
             styled(format!("{} not seen: ", glyphs::ATTENTION), theme.fg(ColorRole::Lag)),
@@ -174,7 +209,12 @@ fn draw_missing_data_row(
 }
 
 /// `You are changing a real cluster`, while a dialog that can do so is open.
-pub(crate) fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+pub(crate) fn draw_real_cluster_warning(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    frame: ScreenLayout,
+) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
         Dialog::Form(form) => form.changes_cluster(),
@@ -193,26 +233,34 @@ pub(crate) fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: 
 }
 
 /// The text of a screen for which this cluster has no data.
-fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterStatus) -> Option<(String, Vec<String>)> {
+fn no_data_text(
+    model: &Model,
+    view: &ClusterView,
+    attached: &AttachedClusterStatus,
+) -> Option<(String, Vec<String>)> {
     if attached.last_response_age_ms.is_none() {
         let name = &view.host.name;
-        let tried =
-            attached.connection_errors.iter().map(|(address, reason)| match reason.starts_with(address.as_str()) {
+        let tried = attached.connection_errors.iter().map(|(address, reason)| {
+            match reason.starts_with(address.as_str()) {
                 true => reason.clone(),
                 false => format!("{address}: {reason}"),
-            });
+            }
+        });
         let headline = match attached.is_login_refused {
             true => format!("{name} refuses the login."),
             false => format!("No broker has answered at {name} yet."),
         };
         return Some((headline, tried.chain(["r asks again.".to_owned()]).collect()));
     }
-    let lacks = |part: AttachedClusterDataKind| attached.missing.iter().find(|missing| missing.kind == part);
+    let lacks = |part: AttachedClusterDataKind| {
+        attached.missing.iter().find(|missing| missing.kind == part)
+    };
     let has_groups = view.groups.as_ref().is_some_and(|groups| groups.known > 0);
     let missing = match model.screen {
         Screen::Wire => {
             return Some((
-                "Requests and responses are shown only for a cluster that kafkarium hosts.".to_owned(),
+                "Requests and responses are shown only for a cluster that kafkarium hosts."
+                    .to_owned(),
                 vec!["Kafka does not report them to other clients.".to_owned()],
             ));
         }
@@ -227,7 +275,9 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
         }
         Screen::Groups if !has_groups => lacks(AttachedClusterDataKind::Groups),
         Screen::Quorum => lacks(AttachedClusterDataKind::Quorum),
-        Screen::Topics | Screen::Cluster if view.health.no_topics => lacks(AttachedClusterDataKind::Topics),
+        Screen::Topics | Screen::Cluster if view.health.no_topics => {
+            lacks(AttachedClusterDataKind::Topics)
+        }
         _ => None,
     }?;
     let remedy = Some(format!("{}.", missing.remedy)).filter(|_| !missing.remedy.is_empty());
@@ -236,22 +286,35 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
 }
 
 /// Draws the page that explains why there is no data. False: there is some.
-pub(crate) fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, body: Rect) -> bool {
-    let is_concealed =
-        model.screen == Screen::Faults && view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
+pub(crate) fn draw_no_data_page(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    body: Rect,
+) -> bool {
+    let is_concealed = model.screen == Screen::Faults
+        && view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
     let concealed = || {
         let commands = match view.host.attached {
             Some(_) => ":broker metrics and :broker list show the measurements of the brokers.",
-            None => "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal 1 2.",
+            None => {
+                "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal 1 2."
+            }
         };
-        ("The faults are hidden until the incident is solved.".to_owned(), vec![commands.to_owned()])
+        (
+            "The faults are hidden until the incident is solved.".to_owned(),
+            vec![commands.to_owned()],
+        )
     };
     let of_attached = || no_data_text(model, view, view.host.attached.as_ref()?);
-    let Some((title, lines)) = is_concealed.then(concealed).or_else(of_attached) else { return false };
+    let Some((title, lines)) = is_concealed.then(concealed).or_else(of_attached) else {
+        return false;
+    };
     let theme = pen.theme;
     let cells = PAGE_CELLS.min(body.width.saturating_sub(2));
     let rows: Vec<String> = lines.iter().flat_map(|line| wrap(line, cells)).collect();
-    let widest = rows.iter().map(|row| width(row)).chain([width(&title)]).max().unwrap_or(0).min(cells);
+    let widest =
+        rows.iter().map(|row| width(row)).chain([width(&title)]).max().unwrap_or(0).min(cells);
     let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(2);
     let x = body.x + body.width.saturating_sub(widest) / 2;
     let y = body.y + body.height.saturating_sub(height) / 3;
@@ -263,7 +326,10 @@ pub(crate) fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &Cluster
 }
 
 /// Why an action is impossible on a recording or an attached cluster; `None`: it is possible.
-pub(crate) fn action_unavailable_reason(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
+pub(crate) fn action_unavailable_reason(
+    view: &ClusterView,
+    changes: bool,
+) -> Option<(String, &'static str)> {
     if view.host.is_replay() {
         return Some(("This is a recording.".to_owned(), "It is read-only."));
     }

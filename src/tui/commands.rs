@@ -5,8 +5,8 @@
 
 use super::theme::ThemeName;
 use kafkarium_command::{
-    ClientLibrary, Command, CommandDoc, CompletionCandidate, ConsoleCommand, LineCompletion, OnOff, PartitionSortArg,
-    parse_line, parse_words, split_words,
+    ClientLibrary, Command, CommandDoc, CompletionCandidate, ConsoleCommand, LineCompletion, OnOff,
+    PartitionSortArg, parse_line, parse_words, split_words,
 };
 use kafkarium_lessons::{lesson, lessons_and_incidents};
 use kafkarium_view::lesson_model::Lesson;
@@ -72,10 +72,14 @@ pub(crate) fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyComm
         return None;
     }
     // Names of files and filters are one argument, even with spaces.
-    let is_text = matches!(verb, "screenshot" | "record" | "keep" | "filter" | "sql") && !rest.is_empty();
+    let is_text =
+        matches!(verb, "screenshot" | "record" | "keep" | "filter" | "sql") && !rest.is_empty();
     let is_quoted = split_words(rest).is_ok_and(|args| args.len() == 1);
-    let command =
-        if is_text && !is_quoted { parse_words(&[verb.to_owned(), rest.to_owned()]) } else { parse_line(line) };
+    let command = if is_text && !is_quoted {
+        parse_words(&[verb.to_owned(), rest.to_owned()])
+    } else {
+        parse_line(line)
+    };
     match command {
         Ok(Command::Console(command)) => Some(to_console_only_command(command)),
         Ok(_) => None,
@@ -87,15 +91,19 @@ fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand
     let is_on = |state| state == OnOff::On;
     Ok(match command {
         ConsoleCommand::Theme { name } if name == "16" => ConsoleOnlyCommand::AnsiColors,
-        ConsoleCommand::Theme { name } => ConsoleOnlyCommand::Theme(ThemeName::parse(&name).ok_or_else(|| {
-            let names: Vec<_> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
-            format!("There is no theme “{name}”. There are {} and 16.", names.join(", "))
-        })?),
+        ConsoleCommand::Theme { name } => {
+            ConsoleOnlyCommand::Theme(ThemeName::parse(&name).ok_or_else(|| {
+                let names: Vec<_> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
+                format!("There is no theme “{name}”. There are {} and 16.", names.join(", "))
+            })?)
+        }
         ConsoleCommand::Mouse { state } => ConsoleOnlyCommand::Mouse(is_on(state)),
         ConsoleCommand::Legend { state } => ConsoleOnlyCommand::Legend(is_on(state)),
         ConsoleCommand::Motion { state } => ConsoleOnlyCommand::Motion(is_on(state)),
         ConsoleCommand::Screenshot { file } => ConsoleOnlyCommand::Screenshot(file),
-        ConsoleCommand::Record { file } => ConsoleOnlyCommand::Record((file != Path::new("off")).then_some(file)),
+        ConsoleCommand::Record { file } => {
+            ConsoleOnlyCommand::Record((file != Path::new("off")).then_some(file))
+        }
         ConsoleCommand::Keep { file } => ConsoleOnlyCommand::SaveRecording(file),
         ConsoleCommand::Save { name, force } => parse_save(&name, force)?,
         ConsoleCommand::Filter { text } => ConsoleOnlyCommand::Filter(text.unwrap_or_default()),
@@ -107,7 +115,8 @@ fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand
             PartitionSortArg::Rate => PartitionRowOrder::Rate,
         }),
         ConsoleCommand::Xray { partition, offset } => ConsoleOnlyCommand::PartitionDetail {
-            partition: partition.map(|partition| PartitionName::new(&partition.topic, partition.partition)),
+            partition: partition
+                .map(|partition| PartitionName::new(&partition.topic, partition.partition)),
             offset,
         },
         ConsoleCommand::Sql { query } => ConsoleOnlyCommand::Sql(query.unwrap_or_default()),
@@ -116,7 +125,9 @@ fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand
             let known = lesson(&name);
             ConsoleOnlyCommand::Learn(Some(known.ok_or_else(|| {
                 match kafkarium_lessons::nearest_lesson_name(&name) {
-                    Some(nearest) => format!("There is no lesson “{name}”: did you mean {nearest}?"),
+                    Some(nearest) => {
+                        format!("There is no lesson “{name}”: did you mean {nearest}?")
+                    }
                     None => format!("There is no lesson “{name}”: 9 lists them."),
                 }
             })?))
@@ -137,7 +148,9 @@ fn parse_save(args: &[String], overwrite: bool) -> Result<ConsoleOnlyCommand, St
         _ => return Err("a lesson's name is one word: save lost-leader".to_owned()),
     };
     if let Some(name) = name.as_ref().filter(|name| !is_valid_lesson_name(name)) {
-        return Err(format!("“{name}” is not a valid name for a lesson: letters, digits, dot, dash and underscore"));
+        return Err(format!(
+            "“{name}” is not a valid name for a lesson: letters, digits, dot, dash and underscore"
+        ));
     }
     Ok(ConsoleOnlyCommand::Save { name, overwrite })
 }
@@ -155,7 +168,10 @@ pub(crate) fn complete_arguments(line: &str) -> Option<LineCompletion> {
     let values = values
         .into_iter()
         .filter(|value| value.starts_with(typed.trim()))
-        .map(|value| CompletionCandidate { text: value.to_string(), ..CompletionCandidate::default() })
+        .map(|value| CompletionCandidate {
+            text: value.to_string(),
+            ..CompletionCandidate::default()
+        })
         .collect();
     Some(LineCompletion { from, argument: "VALUE".into(), values, allows_other: false })
 }
@@ -175,8 +191,12 @@ pub fn palette_commands(language: &[CommandDoc]) -> Vec<CommandDoc> {
 
 /// Whether a lesson may have this name: a file name without a path.
 pub(crate) fn is_valid_lesson_name(name: &str) -> bool {
-    let is_allowed = |character: char| character.is_alphanumeric() || matches!(character, '-' | '_' | '.');
-    !name.is_empty() && !name.starts_with(['.', '-']) && name.len() <= 100 && name.chars().all(is_allowed)
+    let is_allowed =
+        |character: char| character.is_alphanumeric() || matches!(character, '-' | '_' | '.');
+    !name.is_empty()
+        && !name.starts_with(['.', '-'])
+        && name.len() <= 100
+        && name.chars().all(is_allowed)
 }
 
 #[cfg(test)]
@@ -187,7 +207,10 @@ mod tests {
     /// The palette shows these examples, so each must be valid.
     #[test]
     fn every_example_works() {
-        for doc in palette_commands(&command_docs()).into_iter().filter(|doc| Command::is_console_verb(&doc.name)) {
+        for doc in palette_commands(&command_docs())
+            .into_iter()
+            .filter(|doc| Command::is_console_verb(&doc.name))
+        {
             assert!(matches!(parse_console_command(&doc.example), Some(Ok(_))), "{}", doc.example);
         }
     }

@@ -31,7 +31,13 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
 /// Draws everything into `area` of `buffer`.
-pub fn draw_console(model: &Model, view: &ClusterView, theme: &Theme, area: Rect, buffer: &mut Buffer) {
+pub fn draw_console(
+    model: &Model,
+    view: &ClusterView,
+    theme: &Theme,
+    area: Rect,
+    buffer: &mut Buffer,
+) {
     let area = area.intersection(buffer.area);
     let mut pen = Pen::new(buffer, theme);
     pen.clear(area, ThemeBackgroundRole::Canvas);
@@ -76,8 +82,8 @@ pub(crate) fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
 
 fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let lesson = view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
-    if let Some(lesson) =
-        lesson.filter(|lesson| learn::presenter::is_presented(model, lesson) && model.overlays.is_empty())
+    if let Some(lesson) = lesson
+        .filter(|lesson| learn::presenter::is_presented(model, lesson) && model.overlays.is_empty())
     {
         // A cluster that takes no faults offers no keys for them.
         let without_keys = model.is_picture_only.then(|| {
@@ -116,7 +122,8 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
         (model.screen_spec().draw)(pen, model, view, frame);
         // A screen may have drawn below its body.
         pen.clear(frame.timeline, ThemeBackgroundRole::Canvas);
-        let is_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
+        let is_focused =
+            model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
         timeline::draw(pen, &frame, view, model.cluster.event, is_focused);
     }
 
@@ -130,7 +137,8 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
 
 /// The dialogs above the screen.
 fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    let form_beside_records = model.visible_records_screen().and_then(|_| records::form_area(frame));
+    let form_beside_records =
+        model.visible_records_screen().and_then(|_| records::form_area(frame));
     for overlay in &model.overlays {
         pen.record(frame.area, || Target::Backdrop);
 
@@ -150,7 +158,8 @@ fn draw_past_view_marker(pen: &mut Pen<'_>, frame: ScreenLayout) {
     let style = pen.theme.bold(ColorRole::Lead);
     for y in frame.body.y..frame.hints {
         // The mark of the selected row stays.
-        if pen.buffer.cell((frame.area.x, y)).is_some_and(|cell| cell.symbol() != glyphs::SELECTED) {
+        if pen.buffer.cell((frame.area.x, y)).is_some_and(|cell| cell.symbol() != glyphs::SELECTED)
+        {
             pen.draw_text(frame.area.x, y, 1, glyphs::BAR, style);
         }
     }
@@ -174,7 +183,13 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
     let x = frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow);
 
     let chip = format!(" {} ", headline.chip);
-    let at = pen.draw_text(x, y, end.saturating_sub(x), &chip, theme.badge_style(headline_color(headline.level))) + 1;
+    let at = pen.draw_text(
+        x,
+        y,
+        end.saturating_sub(x),
+        &chip,
+        theme.badge_style(headline_color(headline.level)),
+    ) + 1;
     // The count of further problems is always shown.
     let more = headline.more_text().map(|more| format!(" {more}")).unwrap_or_default();
     let available = end.saturating_sub(at).saturating_sub(crate::pen::width(&more));
@@ -196,6 +211,7 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
         .collect();
 
     let after = pen.draw_styled(at, y, available, &pieces);
-    let after = pen.draw_text(after, y, end.saturating_sub(after), &more, theme.bold(ColorRole::Focus));
+    let after =
+        pen.draw_text(after, y, end.saturating_sub(after), &more, theme.bold(ColorRole::Focus));
     pen.draw_keys_right(after + 1, end, y, &[("w", "why?")]);
 }

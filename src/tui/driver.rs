@@ -13,8 +13,8 @@ use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
 use crate::update::update;
 use kafkarium_view::{
-    ConsoleBackend, LessonReaderAction, SqlQueryState, TailDirection, TailId, TailUpdate, ViewChangeLevel, ViewRequest,
-    ViewTimeMode,
+    ConsoleBackend, LessonReaderAction, SqlQueryState, TailDirection, TailId, TailUpdate,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -52,7 +52,12 @@ pub struct ConsoleModelDriver {
 
 impl ConsoleModelDriver {
     /// A console for a screen of this size. Its first frame is due.
-    pub fn new(backend: &impl ConsoleBackend, theme: Theme, columns: u16, rows: u16) -> ConsoleModelDriver {
+    pub fn new(
+        backend: &impl ConsoleBackend,
+        theme: Theme,
+        columns: u16,
+        rows: u16,
+    ) -> ConsoleModelDriver {
         let commands = commands::palette_commands(backend.command_docs()).into();
         ConsoleModelDriver {
             model: Model::new(theme, commands, Rect::new(0, 0, columns, rows)),
@@ -132,7 +137,9 @@ impl ConsoleModelDriver {
 
         match execute_on_backend(backend, cmd) {
             CmdDispatchOutcome::Handled(msg) => return msg,
-            CmdDispatchOutcome::Unhandled(cmd) => self.outbox.extend(self.tails.execute(backend, cmd)),
+            CmdDispatchOutcome::Unhandled(cmd) => {
+                self.outbox.extend(self.tails.execute(backend, cmd))
+            }
         }
         None
     }
@@ -175,7 +182,9 @@ impl ConsoleModelDriver {
         }
 
         // Notices expire with a tick.
-        let notices = |model: &Model| (model.toasts.len(), model.pressed_key, model.pending_confirm.is_some());
+        let notices = |model: &Model| {
+            (model.toasts.len(), model.pressed_key, model.pending_confirm.is_some())
+        };
         let before_tick = notices(&self.model);
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
         if notices(&self.model) != before_tick {
@@ -186,9 +195,14 @@ impl ConsoleModelDriver {
     /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
     fn pending_animation(&self, now: Duration) -> ViewChangeLevel {
         let is_live = matches!(self.model.view.clock, ViewTimeMode::Live { .. });
-        let is_flashing = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
+        let is_flashing = self.event_at.is_some_and(|at| now < at + FLASH_TIME)
+            && !self.model.theme.reduced_motion;
         let is_clock_due = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
-        if is_live && (is_flashing || is_clock_due) { ViewChangeLevel::Progress } else { ViewChangeLevel::Nothing }
+        if is_live && (is_flashing || is_clock_due) {
+            ViewChangeLevel::Progress
+        } else {
+            ViewChangeLevel::Nothing
+        }
     }
 
     /// Gets the view for the next frame.
@@ -221,7 +235,9 @@ impl OpenTails {
     /// Runs a command that opens or closes tails. Returns any other one.
     pub fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Cmd> {
         let closed = match cmd {
-            Cmd::Read(request) => Vec::from_iter(self.0.insert(request.direction, backend.open_tail_reader(&request))),
+            Cmd::Read(request) => {
+                Vec::from_iter(self.0.insert(request.direction, backend.open_tail_reader(&request)))
+            }
             Cmd::StopReading(direction) => Vec::from_iter(self.0.remove(&direction)),
             Cmd::CloseTail => std::mem::take(&mut self.0).into_values().collect(),
             other => return Some(other),
@@ -238,7 +254,10 @@ impl OpenTails {
         direction: TailDirection,
     ) -> Option<TailUpdate> {
         let tail = *self.0.get(&direction)?;
-        Some(TailUpdate { direction, ..backend.poll_tail(tail, model.remaining_tail_capacity(direction)) })
+        Some(TailUpdate {
+            direction,
+            ..backend.poll_tail(tail, model.remaining_tail_capacity(direction))
+        })
     }
 }
 
@@ -277,9 +296,12 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             Some(Msg::Completion { line, completion })
         }
         Cmd::Lesson(action) => {
-            let switches_cluster = matches!(action, LessonReaderAction::Open(_) | LessonReaderAction::Leave);
+            let switches_cluster =
+                matches!(action, LessonReaderAction::Open(_) | LessonReaderAction::Leave);
             backend.apply_lesson_action(action);
-            switches_cluster.then(|| Msg::ClusterSwitched(commands::palette_commands(backend.command_docs()).into()))
+            switches_cluster.then(|| {
+                Msg::ClusterSwitched(commands::palette_commands(backend.command_docs()).into())
+            })
         }
         Cmd::Refresh => {
             backend.request_refresh();
@@ -301,11 +323,15 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             Some(_) => None,
             None => Some(notice_from_result(Err("this cluster keeps no passwords".to_owned()))),
         },
-        Cmd::SaveRecords(request) => Some(notice_from_result(match backend.save_records(&request) {
-            Some(_) => Ok(request.progress_text()),
-            None => Err("no client can connect to this cluster".to_owned()),
-        })),
-        Cmd::RequestTopics(containing) => Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX))),
+        Cmd::SaveRecords(request) => {
+            Some(notice_from_result(match backend.save_records(&request) {
+                Some(_) => Ok(request.progress_text()),
+                None => Err("no client can connect to this cluster".to_owned()),
+            }))
+        }
+        Cmd::RequestTopics(containing) => {
+            Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX)))
+        }
         other => return CmdDispatchOutcome::Unhandled(other),
     })
 }

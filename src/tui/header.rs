@@ -28,20 +28,30 @@ struct ScreenTab {
 }
 
 fn clock_badge(model: &Model, view: &ClusterView) -> (String, ColorRole) {
-    if !model.is_unattended && view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
+    if !model.is_unattended
+        && view.host.world.is_some()
+        && view.lesson.as_ref().is_some_and(LessonView::is_waiting)
+    {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
     if let (ViewTimeMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
         // The data of an attached cluster is as old as its last response.
-        return (format!(" {} {} ", glyphs::ALIVE, attached::format_data_age(attached)), ColorRole::Sync);
+        return (
+            format!(" {} {} ", glyphs::ALIVE, attached::format_data_age(attached)),
+            ColorRole::Sync,
+        );
     }
     match view.clock {
-        ViewTimeMode::Live { speed_permille: 1_000 } => (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync),
+        ViewTimeMode::Live { speed_permille: 1_000 } => {
+            (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync)
+        }
         ViewTimeMode::Live { speed_permille } => {
             let speed = f64::from(speed_permille) / 1_000.0;
             (format!(" {} LIVE ×{speed} ", glyphs::ALIVE), ColorRole::Sync)
         }
-        ViewTimeMode::Paused { stale_ms: None } => (format!(" {} PAUSED ", glyphs::HALTED), ColorRole::Lag),
+        ViewTimeMode::Paused { stale_ms: None } => {
+            (format!(" {} PAUSED ", glyphs::HALTED), ColorRole::Lag)
+        }
         ViewTimeMode::Paused { stale_ms: Some(stale) } => {
             (format!(" {} STALE {} s ", glyphs::HALTED, stale / 1_000), ColorRole::Lag)
         }
@@ -80,7 +90,9 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
 
 /// The order in which screens get a tab if not all fit.
 const TAB_PRIORITY: [Screen; 10] = {
-    use Screen::{Access, Cluster, Faults, Groups, Learn, Partition, Pipelines, Quorum, Topics, Wire};
+    use Screen::{
+        Access, Cluster, Faults, Groups, Learn, Partition, Pipelines, Quorum, Topics, Wire,
+    };
     [Cluster, Topics, Groups, Learn, Partition, Faults, Wire, Quorum, Pipelines, Access]
 };
 
@@ -91,26 +103,37 @@ const MORE_TAB: &str = " ? more ";
 fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<ScreenTab> {
     let mut available = frame.area.width;
     if frame.tabs == frame.header {
-        let badges =
-            [faults_badge(view, &model.theme), attached::access_mode_badge(view, &model.theme, frame)].concat();
+        let badges = [
+            faults_badge(view, &model.theme),
+            attached::access_mode_badge(view, &model.theme, frame),
+        ]
+        .concat();
         let time = width(&format_header_time(view, frame)) + width(&clock_badge(model, view).0);
         available = available.saturating_sub(time + styled_width(&badges) + 1);
     }
     let label = |screen: Screen| format!(" {} {} ", screen.tab_key(), screen.name());
-    let cells = |screens: &[Screen]| screens.iter().map(|screen| width(screen.name()) + 4).sum::<u16>();
+    let cells =
+        |screens: &[Screen]| screens.iter().map(|screen| width(screen.name()) + 4).sum::<u16>();
     let mut screens = TAB_PRIORITY;
-    screens.sort_by_key(|screen| view.host.attached.is_some() && !attached::supports_screen(view, *screen));
+    screens.sort_by_key(|screen| {
+        view.host.attached.is_some() && !attached::supports_screen(view, *screen)
+    });
 
     // The last place has room for any of the screens without a tab.
     let fits = |count: &usize| {
-        let last_place = screens[*count..].iter().map(|screen| cells(&[*screen]).max(width(MORE_TAB))).max();
+        let last_place =
+            screens[*count..].iter().map(|screen| cells(&[*screen]).max(width(MORE_TAB))).max();
         cells(&screens[..*count]) + last_place.unwrap_or(0) <= available
     };
     let count = (0..=screens.len()).rev().find(fits).unwrap_or(0);
     let (shown, hidden) = screens.split_at_mut(count);
     shown.sort();
 
-    let tab = |screen: &Screen| ScreenTab { screen: *screen, is_open: *screen == model.screen, text: label(*screen) };
+    let tab = |screen: &Screen| ScreenTab {
+        screen: *screen,
+        is_open: *screen == model.screen,
+        text: label(*screen),
+    };
     let mut tabs: Vec<ScreenTab> = shown.iter().map(tab).collect();
     if let Some(next) = hidden.iter().min_by_key(|screen| (**screen <= model.screen, **screen)) {
         let is_open = hidden.contains(&model.screen);
@@ -144,12 +167,22 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         at = pen.draw_text(brand, y, 5, "rium ", theme.bold(ColorRole::Text));
     }
     let (chip, role) = clock_badge(model, view);
-    let mut right = pen.draw_text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
+    let mut right = pen.draw_text_right(
+        at,
+        end,
+        y,
+        &format_header_time(view, frame),
+        theme.bold(ColorRole::Text),
+    );
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
-    let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header) && model.past.is_none();
+    let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header)
+        && model.past.is_none();
     let badge = faults_badge(view, theme);
     let undo = [("u", "undo")];
-    if !badge.is_empty() && has_key && at + styled_width(&badge) + pen.keys_width(&undo) + 2 <= right {
+    if !badge.is_empty()
+        && has_key
+        && at + styled_width(&badge) + pen.keys_width(&undo) + 2 <= right
+    {
         right = pen.draw_keys_right(at, right - 2, y, &undo);
     }
     if at + styled_width(&badge) <= right {
@@ -160,7 +193,12 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     }
     let chip = attached::access_mode_badge(view, theme, frame);
     let fits = at + styled_width(&chip) <= right;
-    right = pen.draw_styled_right(at, right, y, &if fits { chip } else { attached::short_mode_badge(view, theme) });
+    right = pen.draw_styled_right(
+        at,
+        right,
+        y,
+        &if fits { chip } else { attached::short_mode_badge(view, theme) },
+    );
     at += 1;
     if let Some(notice) = &view.host.notice {
         right = pen.draw_styled_right(
@@ -183,14 +221,26 @@ fn faults_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
         return Vec::new();
     }
     let text = pluralize(view.faults.len() as u64, "fault");
-    vec![styled(format!(" {text} "), theme.badge_style(ColorRole::Lag)), styled(" ", theme.fg(ColorRole::Dim))]
+    vec![
+        styled(format!(" {text} "), theme.badge_style(ColorRole::Lag)),
+        styled(" ", theme.fg(ColorRole::Dim)),
+    ]
 }
 
 /// Details of the simulated cluster, as many as fit.
-fn draw_sim_info(pen: &mut Pen<'_>, view: &ClusterView, world: SimulationInfo, from: u16, until: u16, y: u16) {
+fn draw_sim_info(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    world: SimulationInfo,
+    from: u16,
+    until: u16,
+    y: u16,
+) {
     let theme = pen.theme;
-    let host = format!("{} · {}   ", view.host.name, pluralize(view.brokers.len() as u64, "broker"));
-    let branch = if world.branch > 1 { format!("  branch {}", world.branch) } else { String::new() };
+    let host =
+        format!("{} · {}   ", view.host.name, pluralize(view.brokers.len() as u64, "broker"));
+    let branch =
+        if world.branch > 1 { format!("  branch {}", world.branch) } else { String::new() };
     let seed = format!("seed {}", world.seed);
     let step = format!("  step {}", format_count(world.steps));
     for (host, step) in [(host.as_str(), step.as_str()), ("", &step), (&host, ""), ("", "")] {
@@ -219,7 +269,8 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
     let range = format_port_range(all).unwrap_or_else(|| short.clone());
     let http = view.host.http.as_deref().unwrap_or_default();
     // Most HTTP clients are on this machine and need only the port.
-    let http_port = http.rsplit_once(':').map(|(_, port)| format!("HTTP :{port}")).unwrap_or_default();
+    let http_port =
+        http.rsplit_once(':').map(|(_, port)| format!("HTTP :{port}")).unwrap_or_default();
     let with_http = [
         (host.as_str(), all.as_str(), http),
         (&host, &range, http),
@@ -227,8 +278,14 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
         ("", &range, &http_port),
         ("", first, &http_port),
     ];
-    let forms =
-        [(host.as_str(), all.as_str()), (&host, &range), (&host, &short), ("", &range), ("", &short), ("", first)];
+    let forms = [
+        (host.as_str(), all.as_str()),
+        (&host, &range),
+        (&host, &short),
+        ("", &range),
+        ("", &short),
+        ("", first),
+    ];
     let forms = forms.map(|(host, servers)| (host, servers, ""));
     for (host, servers, http) in with_http.into_iter().filter(|_| !http.is_empty()).chain(forms) {
         let mut pieces: Vec<StyledText<'_>> = Vec::new();
@@ -247,14 +304,20 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
             pen.draw_styled(from, y, until - from, &pieces);
             let x = from + if host.is_empty() { 0 } else { width(host) + 3 };
             pen.record_key(
-                Rect { x, y, width: if servers.is_empty() { 0 } else { width(servers) + 2 }, height: 1 },
+                Rect {
+                    x,
+                    y,
+                    width: if servers.is_empty() { 0 } else { width(servers) + 2 },
+                    height: 1,
+                },
                 "y",
             );
             return;
         }
     }
     let port = first.rfind(':').map_or(first, |colon| &first[colon..]);
-    if let Some(address) = [first, port].into_iter().find(|address| from + width(address) <= until) {
+    if let Some(address) = [first, port].into_iter().find(|address| from + width(address) <= until)
+    {
         pen.draw_text(from, y, until - from, address, theme.fg(ColorRole::Client));
     }
 }

@@ -44,8 +44,13 @@ fn screen_keys(model: &Model) -> Vec<KeyLabel<'static>> {
     }
 
     let mut keys = Vec::new();
-    if let Some(lesson) = model.view.lesson.as_ref().filter(|_| model.screen != Screen::Learn && !model.is_in_page) {
-        keys.push((Screen::Learn.tab_key(), if lesson.incident.is_some() { "incident" } else { "back to lesson" }));
+    if let Some(lesson) =
+        model.view.lesson.as_ref().filter(|_| model.screen != Screen::Learn && !model.is_in_page)
+    {
+        keys.push((
+            Screen::Learn.tab_key(),
+            if lesson.incident.is_some() { "incident" } else { "back to lesson" },
+        ));
     }
     keys.extend(model.screen_spec().keys.hints(model));
     keys

@@ -228,14 +228,19 @@ pub struct ScreenKeymap(pub &'static [KeyBinding]);
 
 impl ScreenKeymap {
     /// The rows of the help: what each needs, its keys, and its text.
-    pub fn help_rows(self) -> impl Iterator<Item = (&'static KeyBindingRequirement, &'static str, &'static str)> {
-        let is_listed = |row: &&KeyBinding| row.group != HelpSection::Unlisted && !row.help.is_empty();
+    pub fn help_rows(
+        self,
+    ) -> impl Iterator<Item = (&'static KeyBindingRequirement, &'static str, &'static str)> {
+        let is_listed =
+            |row: &&KeyBinding| row.group != HelpSection::Unlisted && !row.help.is_empty();
         self.0.iter().filter(is_listed).map(|row| (&row.requirement, row.keys, row.help))
     }
 
     /// The present hint row: keys and their words, in order. A page has buttons for the single keys.
     pub fn hints(self, model: &Model) -> Vec<(&'static str, &'static str)> {
-        self.all_hints(model).filter(|(keys, _)| !model.is_in_page || key_for_name(keys).is_none()).collect()
+        self.all_hints(model)
+            .filter(|(keys, _)| !model.is_in_page || key_for_name(keys).is_none())
+            .collect()
     }
 
     /// The hints that name a single key.
@@ -245,8 +250,12 @@ impl ScreenKeymap {
 
     fn all_hints(self, model: &Model) -> impl Iterator<Item = (&'static str, &'static str)> {
         let host = &model.view.host;
-        let mut hints: Vec<KeyHint> =
-            self.0.iter().filter(|row| row.requirement.is_available(host)).filter_map(|row| row.hint).collect();
+        let mut hints: Vec<KeyHint> = self
+            .0
+            .iter()
+            .filter(|row| row.requirement.is_available(host))
+            .filter_map(|row| row.hint)
+            .collect();
         hints.sort_by_key(|hint| hint.position);
         let labels = hints.into_iter().map(|hint| (hint.keys, (hint.label)(model)));
         labels.filter(|(_, label)| !label.is_empty())

@@ -7,7 +7,9 @@
 //!
 //! Not here: keys in text fields and dialogs (`text_input`, `overlays`).
 
-use super::key_binding::{HelpSection, KeyAction, KeyBinding, KeyBindingRequirement, help_only_binding, key_binding};
+use super::key_binding::{
+    HelpSection, KeyAction, KeyBinding, KeyBindingRequirement, help_only_binding, key_binding,
+};
 use super::list::{SelectionMove, input};
 use super::msg::Cmd;
 use super::screen::Screen;
@@ -35,15 +37,20 @@ const SHARED: &[KeyBinding] = &[
     help_only_binding("↵", "open").in_help_section(HelpSection::Everywhere),
     help_only_binding("Esc", "back").in_help_section(HelpSection::Everywhere),
     global_binding(":", "every command", |model| actions::open_palette(model, "")),
-    help_only_binding("/", "filter this list").in_help_section(HelpSection::Everywhere).with_commands(&["filter"]),
+    help_only_binding("/", "filter this list")
+        .in_help_section(HelpSection::Everywhere)
+        .with_commands(&["filter"]),
     global_binding("? F1", "this help", actions::open_help).with_commands(&["help"]),
     global_binding("w", "explain the headline or row", actions::open_explanation),
     global_binding("x", "all actions", changes::open_actions)
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only(),
-    global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(KeyBindingRequirement::Refresh),
-    global_binding("y", "copy the bootstrap servers", actions::copy_bootstrap_servers).with_commands(&["copy"]),
-    global_binding("Ctrl-S", "save a screenshot (SVG)", actions::take_screenshot).with_commands(&["screenshot"]),
+    global_binding("r", "refresh", |_| vec![Cmd::Refresh])
+        .with_requirement(KeyBindingRequirement::Refresh),
+    global_binding("y", "copy the bootstrap servers", actions::copy_bootstrap_servers)
+        .with_commands(&["copy"]),
+    global_binding("Ctrl-S", "save a screenshot (SVG)", actions::take_screenshot)
+        .with_commands(&["screenshot"]),
     global_binding("P", "presenter mode", actions::toggle_presenter),
     global_binding("q", "quit", actions::quit).with_commands(&["quit"]).ignoring_min_size(),
     global_binding("Ctrl-C", "quit (twice: at once)", actions::quit).ignoring_min_size(),
@@ -56,31 +63,64 @@ const SHARED: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Faults)
         .with_commands(&["undo"])
         .live_only(),
-    key_binding("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_help_section(HelpSection::Unlisted),
+    key_binding("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw])
+        .in_help_section(HelpSection::Unlisted),
     key_binding("Ctrl-P", "every command", |model| actions::open_palette(model, ""))
         .in_help_section(HelpSection::Unlisted),
     clock_binding("Space", "pause, run", KeyBindingRequirement::Pause, time::toggle_pause)
         .with_commands(&["pause", "run"])
         .ignoring_min_size(),
-    clock_binding(".", "a step forward", KeyBindingRequirement::Frames, time::step_forward).with_commands(&["step"]),
+    clock_binding(".", "a step forward", KeyBindingRequirement::Frames, time::step_forward)
+        .with_commands(&["step"]),
     clock_binding(",", "a step back", KeyBindingRequirement::Frames, time::step_back),
-    clock_binding("[", "a second back", KeyBindingRequirement::Past, time::seek_second_back).with_commands(&["rewind"]),
+    clock_binding("[", "a second back", KeyBindingRequirement::Past, time::seek_second_back)
+        .with_commands(&["rewind"]),
     clock_binding("]", "a second forward", KeyBindingRequirement::Past, time::seek_second_forward),
-    clock_binding("B", "start a new history here", KeyBindingRequirement::Rewind, time::start_new_branch)
-        .with_commands(&["branch"]),
+    clock_binding(
+        "B",
+        "start a new history here",
+        KeyBindingRequirement::Rewind,
+        time::start_new_branch,
+    )
+    .with_commands(&["branch"]),
     clock_binding("{", "previous event", KeyBindingRequirement::Nothing, |model| {
         time::go_to_adjacent_event(model, false)
     }),
-    clock_binding("}", "next event", KeyBindingRequirement::Nothing, |model| time::go_to_adjacent_event(model, true)),
-    clock_binding("-", "slower", KeyBindingRequirement::Slow, |model| time::change_speed(model, false)).live_only(),
-    clock_binding("=", "faster", KeyBindingRequirement::Slow, |model| time::change_speed(model, true)).live_only(),
-    clock_binding("+", "faster", KeyBindingRequirement::Slow, |model| time::change_speed(model, true))
-        .live_only()
-        .in_help_section(HelpSection::Unlisted),
-    clock_binding("End", "return to the present", KeyBindingRequirement::Nothing, time::go_to_present_or_list_end),
-    clock_binding("'", "go to the message or mark", KeyBindingRequirement::Nothing, time::go_to_toast_or_bookmark),
+    clock_binding("}", "next event", KeyBindingRequirement::Nothing, |model| {
+        time::go_to_adjacent_event(model, true)
+    }),
+    clock_binding("-", "slower", KeyBindingRequirement::Slow, |model| {
+        time::change_speed(model, false)
+    })
+    .live_only(),
+    clock_binding("=", "faster", KeyBindingRequirement::Slow, |model| {
+        time::change_speed(model, true)
+    })
+    .live_only(),
+    clock_binding("+", "faster", KeyBindingRequirement::Slow, |model| {
+        time::change_speed(model, true)
+    })
+    .live_only()
+    .in_help_section(HelpSection::Unlisted),
+    clock_binding(
+        "End",
+        "return to the present",
+        KeyBindingRequirement::Nothing,
+        time::go_to_present_or_list_end,
+    ),
+    clock_binding(
+        "'",
+        "go to the message or mark",
+        KeyBindingRequirement::Nothing,
+        time::go_to_toast_or_bookmark,
+    ),
     clock_binding("m", "mark this time", KeyBindingRequirement::Past, time::add_bookmark),
-    clock_binding("Z", "length of the timeline", KeyBindingRequirement::Nothing, time::cycle_timeline_span),
+    clock_binding(
+        "Z",
+        "length of the timeline",
+        KeyBindingRequirement::Nothing,
+        time::cycle_timeline_span,
+    ),
 ];
 
 /// All keys that every screen shares; those that open a screen come first.
@@ -110,7 +150,8 @@ const MOVES: [(&str, SelectionMove); 8] = [
 ];
 
 /// Sorts the list that has the focus.
-pub(crate) const SORT: KeyBinding = key_binding("s", "sort by the next column", input::sort_by_next_column);
+pub(crate) const SORT: KeyBinding =
+    key_binding("s", "sort by the next column", input::sort_by_next_column);
 /// Reverses its order.
 pub(crate) const REVERSE: KeyBinding = key_binding("I", "reverse the order", input::reverse_order);
 /// Kills the selected broker.
@@ -119,10 +160,11 @@ pub const KILL: KeyBinding = key_binding("K", "kill −9", changes::kill_selecte
     .with_commands(&["kill"])
     .live_only();
 /// Restarts it, or starts it.
-pub(crate) const RESTART: KeyBinding = key_binding("R", "restart, or start", changes::restart_broker)
-    .with_requirement(KeyBindingRequirement::Faults)
-    .with_commands(&["restart", "start"])
-    .live_only();
+pub(crate) const RESTART: KeyBinding =
+    key_binding("R", "restart, or start", changes::restart_broker)
+        .with_requirement(KeyBindingRequirement::Faults)
+        .with_commands(&["restart", "start"])
+        .live_only();
 /// Suspends or resumes it.
 pub(crate) const SUSPEND: KeyBinding = key_binding("S", "suspend, resume", changes::toggle_suspend)
     .with_requirement(KeyBindingRequirement::Faults)
@@ -134,11 +176,12 @@ pub(crate) const POWER_LOSS: KeyBinding = key_binding("O", "power loss", changes
     .with_commands(&["powerloss"])
     .live_only();
 /// Opens the menu of its links to cut.
-pub(crate) const CUT: KeyBinding = key_binding("X", "cut a link, both ways", changes::open_cut_link_menu)
-    .with_requirement(KeyBindingRequirement::Faults)
-    .with_commands(&["link cut"])
-    .live_only()
-    .in_menu();
+pub(crate) const CUT: KeyBinding =
+    key_binding("X", "cut a link, both ways", changes::open_cut_link_menu)
+        .with_requirement(KeyBindingRequirement::Faults)
+        .with_commands(&["link cut"])
+        .live_only()
+        .in_menu();
 /// Opens the form of a record.
 pub(crate) const PRODUCE: KeyBinding = key_binding("p", "produce", actions::open_produce_form)
     .with_requirement(KeyBindingRequirement::Change)
@@ -152,15 +195,17 @@ pub(crate) const CONSUME: KeyBinding = key_binding("c", "consume", actions::open
     .live_only()
     .in_menu();
 /// Opens the form of a topic.
-pub(crate) const NEW_TOPIC: KeyBinding = key_binding("n", "new topic", actions::open_new_topic_form)
-    .with_requirement(KeyBindingRequirement::Change)
-    .with_commands(&["topic create"])
-    .live_only();
+pub(crate) const NEW_TOPIC: KeyBinding =
+    key_binding("n", "new topic", actions::open_new_topic_form)
+        .with_requirement(KeyBindingRequirement::Change)
+        .with_commands(&["topic create"])
+        .live_only();
 /// Deletes the topic of the selected partition.
-pub(crate) const DELETE_TOPIC: KeyBinding = key_binding("D", "delete the topic", changes::delete_topic)
-    .with_requirement(KeyBindingRequirement::Change)
-    .with_commands(&["topic delete"])
-    .live_only();
+pub(crate) const DELETE_TOPIC: KeyBinding =
+    key_binding("D", "delete the topic", changes::delete_topic)
+        .with_requirement(KeyBindingRequirement::Change)
+        .with_commands(&["topic delete"])
+        .live_only();
 
 /// The keys whose names in the tables are not their characters.
 const NAMED_KEYS: [(KeyCode, &str); 11] = [
@@ -179,14 +224,19 @@ const NAMED_KEYS: [(KeyCode, &str); 11] = [
 
 /// The key without modifiers that has this name in the tables; `None` if the name is not that of one key.
 pub fn key_for_name(name: &str) -> Option<KeyCode> {
-    let named = NAMED_KEYS.into_iter().chain([(KeyCode::Char(' '), "Space")]).find(|(_, known)| *known == name);
+    let named = NAMED_KEYS
+        .into_iter()
+        .chain([(KeyCode::Char(' '), "Space")])
+        .find(|(_, known)| *known == name);
     named.map(|(code, _)| code).or_else(|| name.parse().ok().map(KeyCode::Char))
 }
 
 /// The key press that has this name in the tables, with its modifier.
 pub(crate) fn key_event_for_name(name: &str) -> Option<KeyEvent> {
-    let modifiers = [("Ctrl-", KeyModifiers::CONTROL), ("Alt-", KeyModifiers::ALT), ("⇧", KeyModifiers::SHIFT)];
-    let with_modifier = modifiers.into_iter().find_map(|(prefix, held)| Some((name.strip_prefix(prefix)?, held)));
+    let modifiers =
+        [("Ctrl-", KeyModifiers::CONTROL), ("Alt-", KeyModifiers::ALT), ("⇧", KeyModifiers::SHIFT)];
+    let with_modifier =
+        modifiers.into_iter().find_map(|(prefix, held)| Some((name.strip_prefix(prefix)?, held)));
     let (name, held) = with_modifier.unwrap_or((name, KeyModifiers::NONE));
     Some(KeyEvent::new(key_for_name(name)?, held))
 }
@@ -201,7 +251,9 @@ pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {
     let name = match event.code {
         KeyCode::Char(' ') => "Space".to_owned(),
         // Terminals with the enhanced protocol report Shift and the lower-case letter.
-        KeyCode::Char(letter) if letter.is_ascii_lowercase() && (is_control || has(KeyModifiers::SHIFT)) => {
+        KeyCode::Char(letter)
+            if letter.is_ascii_lowercase() && (is_control || has(KeyModifiers::SHIFT)) =>
+        {
             letter.to_ascii_uppercase().to_string()
         }
         KeyCode::Char(letter) if letter.is_ascii() => letter.to_string(),
@@ -225,7 +277,8 @@ pub(crate) fn list_move_for_key(name: &str) -> Option<SelectionMove> {
 
 /// The name of a key on a screen, and its help text.
 pub(crate) fn key_help(spec: &ScreenSpec, name: &str) -> Option<(&'static str, &'static str)> {
-    let row = spec.keys.0.iter().chain(KEYMAP).find(|row| !row.help.is_empty() && row.has_key(name))?;
+    let row =
+        spec.keys.0.iter().chain(KEYMAP).find(|row| !row.help.is_empty() && row.has_key(name))?;
     Some((row.keys.split(' ').find(|keys| *keys == name)?, row.help))
 }
 
@@ -257,10 +310,15 @@ mod tests {
     #[test]
     fn no_screen_binds_a_key_twice() {
         for spec in tables() {
-            let mut bound: BTreeSet<&str> = MOVES.iter().flat_map(|(keys, _)| key_names(keys)).collect();
+            let mut bound: BTreeSet<&str> =
+                MOVES.iter().flat_map(|(keys, _)| key_names(keys)).collect();
             let own = spec.keys.0.iter().filter(|row| row.action.is_some());
-            let is_replaced = |word: &str| own.clone().any(|row| row.is_override && row.has_key(word));
-            let shared = KEYMAP.iter().filter(|row| row.action.is_some()).flat_map(|row| key_names(row.keys));
+            let is_replaced =
+                |word: &str| own.clone().any(|row| row.is_override && row.has_key(word));
+            let shared = KEYMAP
+                .iter()
+                .filter(|row| row.action.is_some())
+                .flat_map(|row| key_names(row.keys));
             let shared = shared.filter(|word| !is_replaced(word));
             for word in own.clone().flat_map(|row| key_names(row.keys)).chain(shared) {
                 assert!(bound.insert(word), "{}: {word} is bound twice", spec.name);
@@ -283,7 +341,9 @@ mod tests {
             let hints = spec.keys.0.iter().filter_map(|row| Some((row, row.hint?.keys)));
             let described = spec.keys.0.iter().map(|row| (row, row.keys)).chain(hints);
             for (row, keys) in described.filter(|(row, _)| !row.is_screen_handled) {
-                let is_bound = |word: &str| list_move_for_key(word).is_some() || find_binding(spec, word).is_some();
+                let is_bound = |word: &str| {
+                    list_move_for_key(word).is_some() || find_binding(spec, word).is_some()
+                };
                 for word in key_names(keys) {
                     assert!(is_bound(word), "{}: {word} of “{}” does nothing", spec.name, row.help);
                 }
@@ -297,15 +357,22 @@ mod tests {
             can: HostCapabilities { recall: true, ..HostCapabilities::default() },
             ..ClusterHostView::default()
         };
-        let rows = tables().flat_map(|spec| spec.keys.0).chain(KEYMAP).filter(|row| row.is_present_only);
-        let offered: Vec<_> =
-            rows.filter(|row| row.requirement.is_available(&recording)).map(|row| (row.keys, row.help)).collect();
+        let rows =
+            tables().flat_map(|spec| spec.keys.0).chain(KEYMAP).filter(|row| row.is_present_only);
+        let offered: Vec<_> = rows
+            .filter(|row| row.requirement.is_available(&recording))
+            .map(|row| (row.keys, row.help))
+            .collect();
         assert_eq!(offered, []);
         let can = HostCapabilities { pause: true, recall: true, ..HostCapabilities::default() };
-        let read_only =
-            ClusterHostView { can, attached: Some(AttachedClusterStatus::default()), ..ClusterHostView::default() };
+        let read_only = ClusterHostView {
+            can,
+            attached: Some(AttachedClusterStatus::default()),
+            ..ClusterHostView::default()
+        };
         assert_eq!(
-            [PRODUCE, NEW_TOPIC, DELETE_TOPIC, CONSUME].map(|row| row.requirement.is_available(&read_only)),
+            [PRODUCE, NEW_TOPIC, DELETE_TOPIC, CONSUME]
+                .map(|row| row.requirement.is_available(&read_only)),
             [false, false, false, true]
         );
     }
@@ -327,7 +394,8 @@ mod tests {
             KeyCode::PageDown,
         ]);
         let modifiers = [KeyModifiers::NONE, KeyModifiers::CONTROL];
-        let pressed = codes.flat_map(|code| modifiers.map(|held| key_name(&KeyEvent::new(code, held))));
+        let pressed =
+            codes.flat_map(|code| modifiers.map(|held| key_name(&KeyEvent::new(code, held))));
         let pressed: BTreeSet<String> = pressed.flatten().collect();
         let own = tables().flat_map(|spec| spec.keys.0).chain(KEYMAP).map(|row| row.keys);
         for word in own.chain(MOVES.map(|(keys, _)| keys)).flat_map(key_names) {
@@ -342,13 +410,17 @@ mod tests {
         assert_eq!(key_name(KeyCode::Char('k'), KeyModifiers::SHIFT).as_deref(), Some("K"));
         assert_eq!(key_name(KeyCode::Char('k'), KeyModifiers::NONE).as_deref(), Some("k"));
         assert_eq!(key_name(KeyCode::Char('k'), KeyModifiers::ALT), None);
-        assert_eq!(key_name(KeyCode::Tab, KeyModifiers::SHIFT), key_name(KeyCode::BackTab, KeyModifiers::SHIFT));
+        assert_eq!(
+            key_name(KeyCode::Tab, KeyModifiers::SHIFT),
+            key_name(KeyCode::BackTab, KeyModifiers::SHIFT)
+        );
         assert_eq!(key_name(KeyCode::Char('s'), KeyModifiers::CONTROL).as_deref(), Some("Ctrl-S"));
     }
 
     #[test]
     fn a_command_has_the_key_that_runs_it() {
-        let keys = ["kill", "start", "disk slow", "topic alter", "learn", "help"].map(key_for_command);
+        let keys =
+            ["kill", "start", "disk slow", "topic alter", "learn", "help"].map(key_for_command);
         assert_eq!(keys, ["K", "R", "W", "e", "9", "? F1"].map(Some));
         assert_eq!(key_for_command("no such command"), None);
     }

@@ -150,7 +150,12 @@ impl ScreenLayout {
             tabs: area.y + headline - 1,
             headline: area.y + headline,
             ledger: (height != HeightBreakpoint::Short).then_some(area.y + 3),
-            body: Rect { x: area.x, y: body_y, width: area.width, height: timeline.y.saturating_sub(body_y) },
+            body: Rect {
+                x: area.x,
+                y: body_y,
+                width: area.width,
+                height: timeline.y.saturating_sub(body_y),
+            },
             timeline,
             message: Rect { y: hints, height: 0, ..area },
             hints,
@@ -185,7 +190,11 @@ impl ScreenLayout {
                 height: self.timeline.height - from_timeline,
                 ..self.timeline
             },
-            message: Rect { y: self.message.y - rows, height: self.message.height + rows, ..self.area },
+            message: Rect {
+                y: self.message.y - rows,
+                height: self.message.height + rows,
+                ..self.area
+            },
             ..self
         }
     }
@@ -207,7 +216,8 @@ impl ScreenLayout {
         if self.tabs > self.header || self.area.height < EXTRA_ROWS_FROM {
             return self;
         }
-        let body = Rect { y: self.body.y + 1, height: self.body.height.saturating_sub(1), ..self.body };
+        let body =
+            Rect { y: self.body.y + 1, height: self.body.height.saturating_sub(1), ..self.body };
         ScreenLayout { tabs: self.tabs + 1, headline: self.headline + 1, body, ..self }
     }
 
@@ -217,7 +227,8 @@ impl ScreenLayout {
         if self.ledger.is_some() || self.area.height < EXTRA_ROWS_FROM {
             return self;
         }
-        let body = Rect { y: self.body.y + 1, height: self.body.height.saturating_sub(1), ..self.body };
+        let body =
+            Rect { y: self.body.y + 1, height: self.body.height.saturating_sub(1), ..self.body };
         ScreenLayout { ledger: Some(self.body.y), body, ..self }
     }
 }

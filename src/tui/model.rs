@@ -13,13 +13,17 @@ use super::overlays::toast::Toast;
 use super::screens::cluster::WINDOW_MS;
 use super::screens::query::SqlScreen;
 use super::screens::records::RecordsScreen;
-use super::screens::{access, cluster, faults, groups, learn, partition, pipelines, quorum, topics, wire};
+use super::screens::{
+    access, cluster, faults, groups, learn, partition, pipelines, quorum, topics, wire,
+};
 use super::theme::{ColorDepth, Theme};
 use super::update::kill_preview::{self, KillPreview};
 use super::widgets::ledger_row;
 use super::widgets::timeline::{HISTORIES_FROM_ROWS, TimeAxis};
 use kafkarium_command::CommandDoc;
-use kafkarium_view::{ClusterView, ExplanationSubject, LocalTimeZone, PartitionRow, TailDirection, ViewRequest};
+use kafkarium_view::{
+    ClusterView, ExplanationSubject, LocalTimeZone, PartitionRow, TailDirection, ViewRequest,
+};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 
@@ -166,7 +170,15 @@ pub struct PendingKeyConfirm {
 impl Model {
     /// The state at the start.
     pub fn new(theme: Theme, commands: Arc<[CommandDoc]>, area: Rect) -> Model {
-        Model { commands, area, theme, depth: theme.depth, mouse: true, legend: true, ..Model::default() }
+        Model {
+            commands,
+            area,
+            theme,
+            depth: theme.depth,
+            mouse: true,
+            legend: true,
+            ..Model::default()
+        }
     }
 
     /// The frame, or `None` where the terminal is too small.
@@ -179,9 +191,12 @@ impl Model {
         // One row may replace the axis, so that the body does not move while it shows the effect of a key or a command.
         let frame = ScreenLayout::new(area, self.timeline_height())?;
         let rows = notices::height(self, area.width);
-        let has_problem = self.toasts.last().is_some_and(|toast| toast.level != HeadlineSeverity::Good);
+        let has_problem =
+            self.toasts.last().is_some_and(|toast| toast.level != HeadlineSeverity::Good);
         let frame = match frame.height {
-            _ if !kill_preview::is_shown(self) => frame.with_message_rows(rows, rows > 1 || has_problem),
+            _ if !kill_preview::is_shown(self) => {
+                frame.with_message_rows(rows, rows > 1 || has_problem)
+            }
             // A row that is always there takes the timeline only where the body has none to spare.
             HeightBreakpoint::Short => frame.with_message_rows(rows, false),
             _ => frame.with_message_row_from_body().with_message_rows(rows - 1, true),
@@ -189,7 +204,11 @@ impl Model {
         if self.shows_only_lesson_picture() {
             let ledger = frame.ledger.map(|_| area.y);
             let y = area.y + u16::from(ledger.is_some());
-            return Some(ScreenLayout { ledger, body: Rect { y, height: frame.timeline.y - y, ..area }, ..frame });
+            return Some(ScreenLayout {
+                ledger,
+                body: Rect { y, height: frame.timeline.y - y, ..area },
+                ..frame
+            });
         }
 
         let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn && !self.is_in_page;
@@ -214,7 +233,8 @@ impl Model {
     /// Opens the screen that a link names. Returns whether there is one with this name.
     pub fn open_named_screen(&mut self, name: &str) -> bool {
         self.cluster.shows_scene = [SCENE_NAME, START_NAME].contains(&name);
-        let named = Screen::ALL.into_iter().find(|screen| screen.spec().name.eq_ignore_ascii_case(name));
+        let named =
+            Screen::ALL.into_iter().find(|screen| screen.spec().name.eq_ignore_ascii_case(name));
         let screen = named.or(self.cluster.shows_scene.then_some(Screen::Cluster));
         self.screen = screen.unwrap_or(self.screen);
         screen.is_some()
@@ -233,11 +253,15 @@ impl Model {
         let frame = self.layout()?;
         match &self.view.lesson {
             // As wide as the terminal; the height depends on the text.
-            Some(lesson) if self.screen == Screen::Learn && learn::presenter::is_presented(self, lesson) => {
+            Some(lesson)
+                if self.screen == Screen::Learn && learn::presenter::is_presented(self, lesson) =>
+            {
                 Some(ScreenLayout::for_lesson_pane(self.area))
             }
             Some(lesson) if self.screen == Screen::Learn && self.is_in_page => {
-                Some(learn::layout_below_title(learn::layout_for_lesson(self, frame, lesson).cluster_pane))
+                Some(learn::layout_below_title(
+                    learn::layout_for_lesson(self, frame, lesson).cluster_pane,
+                ))
             }
             Some(lesson) if self.screen == Screen::Learn => {
                 Some(learn::cluster_pane_layout(frame, lesson.lesson.scenes.len()))
@@ -279,7 +303,8 @@ impl Model {
     /// the data of the screen. The window has as many rows as the terminal.
     pub fn view_request(&self) -> ViewRequest {
         let list = &self.cluster.list;
-        let shows_histories = self.layout().is_some_and(|frame| frame.timeline.height >= HISTORIES_FROM_ROWS);
+        let shows_histories =
+            self.layout().is_some_and(|frame| frame.timeline.height >= HISTORIES_FROM_ROWS);
         let mut request = ViewRequest {
             first_row: list.first,
             row_count: self.window_rows(),
@@ -296,9 +321,17 @@ impl Model {
             at_ms: self.past.map(|past| past.at_ms),
             end_ms: self.past.map(|past| past.end_ms),
             window_ms: self.timeline_span_ms(),
-            strip_samples: if shows_histories { usize::from(self.area.width.clamp(60, 240)) } else { 0 },
+            strip_samples: if shows_histories {
+                usize::from(self.area.width.clamp(60, 240))
+            } else {
+                0
+            },
             spark_samples: 32,
-            time_zone: if self.view.host.world.is_some() { LocalTimeZone::UTC } else { self.time_zone.clone() },
+            time_zone: if self.view.host.world.is_some() {
+                LocalTimeZone::UTC
+            } else {
+                self.time_zone.clone()
+            },
             placement: self.overlays.iter().rev().find_map(|overlay| match overlay {
                 Dialog::Form(form) => form.placement_preview_request(),
                 _ => None,
@@ -342,21 +375,29 @@ impl Model {
     /// down, the headline also explains the under-replicated partitions.
     pub(crate) fn subject_to_explain(&self) -> ExplanationSubject {
         use kafkarium_view::PartitionSeverity::{Healthy, MissingCopy};
-        if let Some(row) = self.cluster.focused_client_row().filter(|_| self.screen == Screen::Cluster) {
+        if let Some(row) =
+            self.cluster.focused_client_row().filter(|_| self.screen == Screen::Cluster)
+        {
             return row.explanation_subject();
         }
-        let is_down = self.view.health.last_outage.as_ref().is_some_and(|outage| outage.back_at_ms.is_none());
+        let is_down =
+            self.view.health.last_outage.as_ref().is_some_and(|outage| outage.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
-        let has_chosen = self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);
-        let chosen = self.selected_partition_row().filter(|row| has_chosen && !row.name.is_all_of_topic());
+        let has_chosen =
+            self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);
+        let chosen =
+            self.selected_partition_row().filter(|row| has_chosen && !row.name.is_all_of_topic());
         match chosen {
             Some(row)
-                if row.severity != Healthy && !(row.severity == MissingCopy && is_down && !is_partition_screen) =>
+                if row.severity != Healthy
+                    && !(row.severity == MissingCopy && is_down && !is_partition_screen) =>
             {
                 ExplanationSubject::Partition(row.name.clone())
             }
             _ => match headline::cluster_headline(&self.view).subject {
-                ExplanationSubject::Headline => self.explainable_selection().unwrap_or(ExplanationSubject::Headline),
+                ExplanationSubject::Headline => {
+                    self.explainable_selection().unwrap_or(ExplanationSubject::Headline)
+                }
                 about => about,
             },
         }
@@ -366,15 +407,19 @@ impl Model {
     fn explainable_selection(&self) -> Option<ExplanationSubject> {
         match self.screen {
             Screen::Partition => {
-                let partition =
-                    self.view.partition_detail.as_ref().filter(|partition| !partition.follower_readers.is_empty())?;
+                let partition = self
+                    .view
+                    .partition_detail
+                    .as_ref()
+                    .filter(|partition| !partition.follower_readers.is_empty())?;
                 Some(ExplanationSubject::Partition(partition.name.clone()))
             }
             Screen::Groups => {
                 let detail = self.view.groups.as_ref()?.detail.as_ref()?;
                 let has_near = detail.partitions.iter().any(|one| one.follower.is_some());
                 let mut members = detail.members.iter();
-                let has_details = has_near || members.any(|one| one.throttle_ms > 0 || !one.measured.is_empty());
+                let has_details =
+                    has_near || members.any(|one| one.throttle_ms > 0 || !one.measured.is_empty());
                 has_details.then(|| ExplanationSubject::Group(detail.name.clone()))
             }
             _ => None,

@@ -5,8 +5,8 @@ use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_view::{
     ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
-    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, TailDirection, TailUpdate, TopicSummary,
-    TopicTailRequest,
+    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, TailDirection, TailUpdate,
+    TopicSummary, TopicTailRequest,
 };
 use std::path::PathBuf;
 use std::sync::Arc;

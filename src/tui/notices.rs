@@ -28,14 +28,26 @@ fn has_last_row(model: &Model) -> bool {
 /// The failover that the screen follows. A timeline with the focus gets its row back.
 fn failover(model: &Model) -> Option<&FailoverSteps> {
     let is_cluster = model.screen == Screen::Cluster && model.cluster.pane != ClusterPane::Timeline;
-    let is_records = model.visible_records_screen().is_some_and(|records| !records.detail.is_expanded);
-    let is_shown = (is_cluster || is_records) && model.overlays.is_empty() && model.past.is_none() && !model.is_in_page;
-    model.view.health.failover.as_ref().filter(|_| is_shown && model.area.height >= FAILOVER_FROM_ROWS)
+    let is_records =
+        model.visible_records_screen().is_some_and(|records| !records.detail.is_expanded);
+    let is_shown = (is_cluster || is_records)
+        && model.overlays.is_empty()
+        && model.past.is_none()
+        && !model.is_in_page;
+    model
+        .view
+        .health
+        .failover
+        .as_ref()
+        .filter(|_| is_shown && model.area.height >= FAILOVER_FROM_ROWS)
 }
 
 /// The rows below the message.
 fn single_rows(model: &Model) -> u16 {
-    [failover(model).is_some(), model.pressed_key.is_some(), has_last_row(model)].into_iter().map(u16::from).sum()
+    [failover(model).is_some(), model.pressed_key.is_some(), has_last_row(model)]
+        .into_iter()
+        .map(u16::from)
+        .sum()
 }
 
 /// The rows that are needed on a terminal of this width.
@@ -75,9 +87,15 @@ fn draw_filter(pen: &mut Pen<'_>, model: &Model, input: &Input, row: Rect) {
     let x = draw_input(pen, x, row.y, FILTER_CELLS.min(row.right() - x), input, true);
 
     // A list shows the number of its matches in its title.
-    let found =
-        (model.screen_spec().match_count)(model).map(|count| format!("  {} found ", format_count(count as u64)));
-    pen.draw_text(x, row.y, row.right() - x, &format!("{}  ! inverts", found.unwrap_or_default()), dim);
+    let found = (model.screen_spec().match_count)(model)
+        .map(|count| format!("  {} found ", format_count(count as u64)));
+    pen.draw_text(
+        x,
+        row.y,
+        row.right() - x,
+        &format!("{}  ! inverts", found.unwrap_or_default()),
+        dim,
+    );
 }
 
 /// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller.  u undoes it`
@@ -109,7 +127,13 @@ fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
         return;
     }
     if pending.branches {
-        x = pen.draw_text(x, row.y, row.right() - x, "  starts a new history", theme.fg(ColorRole::Lead));
+        x = pen.draw_text(
+            x,
+            row.y,
+            row.right() - x,
+            "  starts a new history",
+            theme.fg(ColorRole::Lead),
+        );
     }
     let undo = "  u undoes it";
     if pending.forecast.undo.is_some() && x + width(undo) <= row.right() {

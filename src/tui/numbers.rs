@@ -7,7 +7,8 @@
 
 use jiff::ZonedDateTime;
 pub(crate) use kafkarium_base::format::{
-    format_bytes_compact as format_bytes, format_duration_compact as format_duration, format_thousands as format_offset,
+    format_bytes_compact as format_bytes, format_duration_compact as format_duration,
+    format_thousands as format_offset,
 };
 use kafkarium_base::format::{format_with_scaled_unit, inflect};
 use kafkarium_view::format_time_range;
@@ -23,12 +24,20 @@ pub(crate) const LOADING: &str = "…";
 
 /// A count that is no offset: in full below 10,000, then `31.2k`, `4.1M`.
 pub fn format_count(value: u64) -> String {
-    if value < 10_000 { format_offset(value as i64) } else { format_with_scaled_unit(value, ["k", "M", "G", "T"]) }
+    if value < 10_000 {
+        format_offset(value as i64)
+    } else {
+        format_with_scaled_unit(value, ["k", "M", "G", "T"])
+    }
 }
 
 /// A lag in a narrow column: `412`, `3.1k`.
 pub(crate) fn format_lag(value: u64) -> String {
-    if value < 1_000 { value.to_string() } else { format_with_scaled_unit(value, ["k", "M", "G", "T"]) }
+    if value < 1_000 {
+        value.to_string()
+    } else {
+        format_with_scaled_unit(value, ["k", "M", "G", "T"])
+    }
 }
 
 /// A size with two or three digits: `48 MiB`, `1.5 GiB`.
@@ -70,7 +79,9 @@ pub(crate) fn format_record_age(age_ms: Measured) -> String {
     const COMMIT_CYCLE_MS: u64 = 6_000;
 
     let in_seconds = match age_ms {
-        Measured::Current(ms @ ..COMMIT_CYCLE_MS) => Measured::AtMost((ms + 1).next_multiple_of(2_000) / 1_000),
+        Measured::Current(ms @ ..COMMIT_CYCLE_MS) => {
+            Measured::AtMost((ms + 1).next_multiple_of(2_000) / 1_000)
+        }
         _ => age_ms.map(|ms| ms / 1_000),
     };
     in_seconds.format(|seconds| match (seconds, age_ms) {
@@ -185,9 +196,15 @@ mod tests {
 
     #[test]
     fn a_time_is_local_has_the_date_of_another_day_and_is_read_back() {
-        let time_zone = kafkarium_view::LocalTimeZone(jiff::tz::TimeZone::posix("JST-9").expect("a zone"));
-        let epoch_ms = |text: &str| text.parse::<jiff::Timestamp>().expect("a timestamp").as_millisecond();
-        let view = ClusterView { wall_ms: epoch_ms("2026-12-30T16:00:00Z"), time_zone, ..ClusterView::default() };
+        let time_zone =
+            kafkarium_view::LocalTimeZone(jiff::tz::TimeZone::posix("JST-9").expect("a zone"));
+        let epoch_ms =
+            |text: &str| text.parse::<jiff::Timestamp>().expect("a timestamp").as_millisecond();
+        let view = ClusterView {
+            wall_ms: epoch_ms("2026-12-30T16:00:00Z"),
+            time_zone,
+            ..ClusterView::default()
+        };
 
         for (time, shown) in [
             ("2026-12-30T15:04:31.520Z", "00:04:31.520"),
@@ -196,7 +213,10 @@ mod tests {
             ("2027-01-01T00:00:00Z", "2027-01-01 09:00:00.000"),
         ] {
             assert_eq!(format_date_and_time(&view, epoch_ms(time), 3), shown);
-            assert_eq!(kafkarium_command::time::parse_time(shown, view.wall_ms, &view.time_zone), Ok(epoch_ms(time)));
+            assert_eq!(
+                kafkarium_command::time::parse_time(shown, view.wall_ms, &view.time_zone),
+                Ok(epoch_ms(time))
+            );
         }
     }
 }

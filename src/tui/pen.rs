@@ -114,18 +114,21 @@ fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
     }
 
     let room = fitting_byte_len(text.chars(), cells.saturating_sub(1));
-    let (start, word) = text.split_word_bound_indices().find(|(start, word)| start + word.len() > room)?;
+    let (start, word) =
+        text.split_word_bound_indices().find(|(start, word)| start + word.len() > room)?;
     let is_number = |word: &str| word.starts_with(|first: char| first.is_ascii_digit());
     let is_first_word = !text[..start].contains(char::is_alphanumeric);
-    if !word.trim().is_empty() && (word.len() > WORD_BYTES_MAX || is_first_word && !is_number(word)) {
+    if !word.trim().is_empty() && (word.len() > WORD_BYTES_MAX || is_first_word && !is_number(word))
+    {
         return Some(room);
     }
 
     // A word with a hyphen is one word too.
     let mut kept = text[..start].trim_end();
     let is_at_hyphen = kept.ends_with('-') || text[kept.len()..].starts_with('-');
-    if let Some((before, _)) =
-        kept.rsplit_once(' ').filter(|(before, _)| is_at_hyphen && before.contains(char::is_alphanumeric))
+    if let Some((before, _)) = kept
+        .rsplit_once(' ')
+        .filter(|(before, _)| is_at_hyphen && before.contains(char::is_alphanumeric))
     {
         kept = before.trim_end();
     }
@@ -239,7 +242,9 @@ impl<'a> Pen<'a> {
 
     /// The width of keys with their labels, side by side.
     pub(crate) fn keys_width(&self, keys: &[KeyLabel<'_>]) -> u16 {
-        let one = |(keys, label): &KeyLabel<'_>| self.text_width(keys) + width(label) + u16::from(!label.is_empty());
+        let one = |(keys, label): &KeyLabel<'_>| {
+            self.text_width(keys) + width(label) + u16::from(!label.is_empty())
+        };
         keys.iter().map(|key| one(key) + KEY_GAP).sum::<u16>().saturating_sub(KEY_GAP)
     }
 
@@ -255,7 +260,8 @@ impl<'a> Pen<'a> {
             }
 
             end = start + needed;
-            let after_names = self.draw_text(start, y, needed, names, self.theme.bold(ColorRole::Focus));
+            let after_names =
+                self.draw_text(start, y, needed, names, self.theme.bold(ColorRole::Focus));
             self.draw_text(after_names + 1, y, width(label), label, self.theme.fg(ColorRole::Dim));
             if self.is_recording() {
                 self.record_key_names(Rect { x: start, y, width: needed, height: 1 }, names);
@@ -268,13 +274,22 @@ impl<'a> Pen<'a> {
         let mut x = entry.x;
         for (index, name) in names.split([' ', '–']).enumerate() {
             let cells = self.text_width(name);
-            self.record_key(if index == 0 { entry } else { Rect { x, width: cells, ..entry } }, name);
+            self.record_key(
+                if index == 0 { entry } else { Rect { x, width: cells, ..entry } },
+                name,
+            );
             x += cells + 1;
         }
     }
 
     /// Draws keys so that they end before column `end`; nothing if they do not fit after `start`. Returns where they begin.
-    pub(crate) fn draw_keys_right(&mut self, start: u16, end: u16, y: u16, keys: &[KeyLabel<'_>]) -> u16 {
+    pub(crate) fn draw_keys_right(
+        &mut self,
+        start: u16,
+        end: u16,
+        y: u16,
+        keys: &[KeyLabel<'_>],
+    ) -> u16 {
         let cells = self.keys_width(keys);
         if start + cells > end {
             return end;
@@ -285,7 +300,11 @@ impl<'a> Pen<'a> {
 
     /// The text for this terminal: ASCII has no character for the key ↵.
     fn text_for_terminal<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        if self.theme.ascii && text.contains(ENTER) { text.replace(ENTER, "Enter").into() } else { text.into() }
+        if self.theme.ascii && text.contains(ENTER) {
+            text.replace(ENTER, "Enter").into()
+        } else {
+            text.into()
+        }
     }
 
     /// The width of a text on this terminal, in cells.
@@ -298,7 +317,14 @@ impl<'a> Pen<'a> {
     }
 
     /// Writes `text` at (`x`, `y`), shortened to `cells` cells as by [`truncate_end`]. Returns the column after it.
-    pub(crate) fn draw_text(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn draw_text(
+        &mut self,
+        x: u16,
+        y: u16,
+        cells: u16,
+        text: &str,
+        style: Style,
+    ) -> u16 {
         let cells = cells.min(self.buffer.area.right().saturating_sub(x));
         let text = self.text_for_terminal(text);
         match kept_byte_len(&text, cells) {
@@ -308,7 +334,14 @@ impl<'a> Pen<'a> {
     }
 
     /// Writes the characters that fit into `cells` cells, for a text that the user scrolls. Returns the column after them.
-    pub(crate) fn draw_clipped(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn draw_clipped(
+        &mut self,
+        x: u16,
+        y: u16,
+        cells: u16,
+        text: &str,
+        style: Style,
+    ) -> u16 {
         if !self.buffer.area.contains((x, y).into()) {
             return x;
         }
@@ -317,8 +350,9 @@ impl<'a> Pen<'a> {
         }
 
         // Most texts are ASCII, which needs no search for graphemes and their widths.
-        let end =
-            x.saturating_add(cells.min(u16::try_from(text.len()).unwrap_or(u16::MAX))).min(self.buffer.area.right());
+        let end = x
+            .saturating_add(cells.min(u16::try_from(text.len()).unwrap_or(u16::MAX)))
+            .min(self.buffer.area.right());
         for (column, character) in (x..end).zip(text.chars()) {
             self.buffer[(column, y)].set_char(character).set_style(style);
         }
@@ -326,11 +360,18 @@ impl<'a> Pen<'a> {
     }
 
     /// Writes pieces side by side, shortened like one text to `cells` cells. Returns the column after them.
-    pub(crate) fn draw_styled(&mut self, x: u16, y: u16, cells: u16, pieces: &[StyledText<'_>]) -> u16 {
+    pub(crate) fn draw_styled(
+        &mut self,
+        x: u16,
+        y: u16,
+        cells: u16,
+        pieces: &[StyledText<'_>],
+    ) -> u16 {
         let cells = cells.min(self.buffer.area.right().saturating_sub(x));
         let mut remaining_bytes = None;
         if self.styled_width(pieces) > cells {
-            let whole: String = pieces.iter().map(|(text, _)| self.text_for_terminal(text)).collect();
+            let whole: String =
+                pieces.iter().map(|(text, _)| self.text_for_terminal(text)).collect();
             remaining_bytes = kept_byte_len(&whole, cells);
         }
 
@@ -339,7 +380,13 @@ impl<'a> Pen<'a> {
         for (text, style) in pieces {
             let text = self.text_for_terminal(text);
             if let Some(last_bytes) = remaining_bytes.filter(|bytes| *bytes <= text.len()) {
-                return self.draw_clipped(at, y, end - at, &format!("{}…", &text[..last_bytes]), *style);
+                return self.draw_clipped(
+                    at,
+                    y,
+                    end - at,
+                    &format!("{}…", &text[..last_bytes]),
+                    *style,
+                );
             }
             remaining_bytes = remaining_bytes.map(|bytes| bytes - text.len());
             at = self.draw_clipped(at, y, end - at, &text, *style);
@@ -348,14 +395,27 @@ impl<'a> Pen<'a> {
     }
 
     /// Writes `text` so that it ends before column `end`, not starting before `start`. Returns where it began.
-    pub(crate) fn draw_text_right(&mut self, start: u16, end: u16, y: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn draw_text_right(
+        &mut self,
+        start: u16,
+        end: u16,
+        y: u16,
+        text: &str,
+        style: Style,
+    ) -> u16 {
         let at = end.saturating_sub(width(text)).max(start);
         self.draw_text(at, y, end.saturating_sub(at), text, style);
         at
     }
 
     /// Writes pieces so that they end before column `end`; nothing if they do not fit after `start`.
-    pub(crate) fn draw_styled_right(&mut self, start: u16, end: u16, y: u16, pieces: &[StyledText<'_>]) -> u16 {
+    pub(crate) fn draw_styled_right(
+        &mut self,
+        start: u16,
+        end: u16,
+        y: u16,
+        pieces: &[StyledText<'_>],
+    ) -> u16 {
         let cells = self.styled_width(pieces);
         let at = end.saturating_sub(cells);
         if at < start || cells > end {
@@ -373,13 +433,27 @@ impl<'a> Pen<'a> {
 
     /// Writes lines in the middle of an area, with a blank row between them.
     pub(crate) fn draw_centered_lines(&mut self, area: Rect, lines: [(&str, Style); 3]) {
-        for ((text, style), y) in lines.into_iter().zip((area.y + area.height.saturating_sub(5) / 2..).step_by(2)) {
-            self.draw_text(area.x + area.width.saturating_sub(width(text)) / 2, y, area.width, text, style);
+        for ((text, style), y) in
+            lines.into_iter().zip((area.y + area.height.saturating_sub(5) / 2..).step_by(2))
+        {
+            self.draw_text(
+                area.x + area.width.saturating_sub(width(text)) / 2,
+                y,
+                area.width,
+                text,
+                style,
+            );
         }
     }
 
     /// Writes a text in the width of an area, from row `y` to the area's end at most. Returns the row after it.
-    pub(crate) fn draw_paragraph(&mut self, area: Rect, mut y: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn draw_paragraph(
+        &mut self,
+        area: Rect,
+        mut y: u16,
+        text: &str,
+        style: Style,
+    ) -> u16 {
         let rows = usize::from(area.bottom().saturating_sub(y));
         let mut lines = wrap(text, area.width);
         if lines.len() > rows && rows > 0 {
@@ -395,13 +469,26 @@ impl<'a> Pen<'a> {
     }
 
     /// Highlights row `y` of a list, with the mark of the selection in column `x`.
-    pub(crate) fn draw_selection(&mut self, list: Rect, x: u16, y: u16, background: ThemeBackgroundRole) {
+    pub(crate) fn draw_selection(
+        &mut self,
+        list: Rect,
+        x: u16,
+        y: u16,
+        background: ThemeBackgroundRole,
+    ) {
         self.set_background(Rect { y, height: 1, ..list }, background);
         self.draw_text(x, y, 1, SELECTED, self.theme.fg(ColorRole::Focus));
     }
 
     /// Repeats a glyph of one cell over `cells` cells.
-    pub(crate) fn draw_repeated_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
+    pub(crate) fn draw_repeated_glyph(
+        &mut self,
+        x: u16,
+        y: u16,
+        cells: u16,
+        glyph: &str,
+        style: Style,
+    ) -> u16 {
         let end = x.saturating_add(cells).min(self.buffer.area.right());
         for column in x..end {
             if let Some(cell) = self.buffer.cell_mut((column, y)) {
@@ -458,8 +545,12 @@ impl<'a> Pen<'a> {
             self.draw_text(area.x, y, 1, vertical, border);
             self.draw_text(right, y, 1, vertical, border);
         }
-        for (x, y, corner) in [(area.x, area.y, "╭"), (right, area.y, "╮"), (area.x, bottom, "╰"), (right, bottom, "╯")]
-        {
+        for (x, y, corner) in [
+            (area.x, area.y, "╭"),
+            (right, area.y, "╮"),
+            (area.x, bottom, "╰"),
+            (right, bottom, "╯"),
+        ] {
             self.draw_text(x, y, 1, corner, border);
         }
         let available = area.width.saturating_sub(4);
@@ -487,7 +578,13 @@ impl<'a> Pen<'a> {
         title: impl Into<Cow<'t, str>>,
         details: &[StyledText<'_>],
     ) {
-        self.draw_titled_rule(area.x, area.right(), y, &[styled(title, self.theme.bold(ColorRole::Text))], details);
+        self.draw_titled_rule(
+            area.x,
+            area.right(),
+            y,
+            &[styled(title, self.theme.bold(ColorRole::Text))],
+            details,
+        );
     }
 
     /// Draws `Title ──────── details` from column `x` to `end`.
@@ -520,11 +617,15 @@ pub(crate) fn to_single_line(text: &str) -> String {
 pub(crate) fn escape_unprintable(text: &str) -> String {
     let mut visible = String::with_capacity(text.len());
     for character in text.chars() {
-        let is_invisible =
-            matches!(character, '\u{ad}' | '\u{200b}' | '\u{2028}' | '\u{2029}' | '\u{2060}' | '\u{feff}');
+        let is_invisible = matches!(
+            character,
+            '\u{ad}' | '\u{200b}' | '\u{2028}' | '\u{2029}' | '\u{2060}' | '\u{feff}'
+        );
         match character {
             '\t' | '\r' => visible.extend(character.escape_default()),
-            _ if !is_invisible && !kafkarium_text::escape::is_control(character) => visible.push(character),
+            _ if !is_invisible && !kafkarium_text::escape::is_control(character) => {
+                visible.push(character)
+            }
             '\0'..='\x7f' => visible.push_str(&format!(r"\x{:02x}", u32::from(character))),
             _ => visible.extend(character.escape_unicode()),
         }
@@ -567,11 +668,20 @@ mod tests {
                 let mut buffer = Buffer::empty(Rect::new(0, 0, cells, 1));
                 let theme = Theme::default();
                 let mut pen = Pen::new(&mut buffer, &theme);
-                pen.draw_styled(0, 0, 99, &[styled(first, Style::new()), styled(second, Style::new())]);
+                pen.draw_styled(
+                    0,
+                    0,
+                    99,
+                    &[styled(first, Style::new()), styled(second, Style::new())],
+                );
                 crate::screenshot::to_text(&buffer)
             };
             for (split, _) in text.char_indices() {
-                assert_eq!(draw(&text[..split], &text[split..]), draw(expected, ""), "split at {split}");
+                assert_eq!(
+                    draw(&text[..split], &text[split..]),
+                    draw(expected, ""),
+                    "split at {split}"
+                );
             }
         }
     }
@@ -604,7 +714,13 @@ mod tests {
         pen.draw_text(3, 1, 10, "abc", Style::new());
         pen.draw_text(4, 0, 10, "abc", Style::new());
         pen.draw_text(0, 2, 10, "abc", Style::new());
-        pen.draw_border(Rect::new(2, 1, 40, 40), Style::new(), false, &[styled("t", Style::new())], &[]);
+        pen.draw_border(
+            Rect::new(2, 1, 40, 40),
+            Style::new(),
+            false,
+            &[styled("t", Style::new())],
+            &[],
+        );
         assert_eq!(pen.buffer[(2, 1)].symbol(), "╭");
     }
 }

@@ -29,7 +29,9 @@ pub enum Screen {
 impl Screen {
     /// Every screen, in the order of the tabs.
     pub const ALL: [Screen; 10] = {
-        use Screen::{Access, Cluster, Faults, Groups, Learn, Partition, Pipelines, Quorum, Topics, Wire};
+        use Screen::{
+            Access, Cluster, Faults, Groups, Learn, Partition, Pipelines, Quorum, Topics, Wire,
+        };
         [Cluster, Partition, Wire, Groups, Topics, Quorum, Faults, Pipelines, Learn, Access]
     };
 }

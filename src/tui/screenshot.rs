@@ -58,7 +58,11 @@ impl SvgLargeText {
         let x = 8 + u32::from(self.at.x) * CELL_SIZE.0;
         let y = 8 + u32::from(self.at.y) * CELL_SIZE.1 + 14 * scale;
         let color = color_to_hex(self.style.fg.unwrap_or(Color::Reset), false);
-        let weight = if self.style.add_modifier.contains(Modifier::BOLD) { " font-weight=\"700\"" } else { "" };
+        let weight = if self.style.add_modifier.contains(Modifier::BOLD) {
+            " font-weight=\"700\""
+        } else {
+            ""
+        };
         let size = 15 * scale;
         format!(
             "<text x=\"{x}\" y=\"{y}\" font-size=\"{size}\" fill=\"{color}\"{weight}>{}</text>\n",
@@ -105,7 +109,9 @@ pub fn row_to_ansi(row: &[Cell]) -> String {
         let style = (cell.fg, cell.bg, cell.modifier);
         if last.replace(style) != Some(style) {
             out.push_str("\x1b[0");
-            for (_, code) in ATTRIBUTES.iter().filter(|(modifier, _)| cell.modifier.contains(*modifier)) {
+            for (_, code) in
+                ATTRIBUTES.iter().filter(|(modifier, _)| cell.modifier.contains(*modifier))
+            {
                 let _ = write!(out, ";{code}");
             }
             for (color, base) in [(cell.fg, 38), (cell.bg, 48)] {
@@ -185,7 +191,8 @@ fn cell_colors(cell: &Cell) -> (String, String) {
 
 /// Removes the rows at the end that have no text.
 pub(crate) fn without_blank_last_rows(mut buffer: Buffer) -> Buffer {
-    let last = buffer.content.iter().rposition(|cell| !cell.symbol().trim().is_empty()).unwrap_or(0);
+    let last =
+        buffer.content.iter().rposition(|cell| !cell.symbol().trim().is_empty()).unwrap_or(0);
     let height = buffer.pos_of(last).1 - buffer.area.y + 1;
     buffer.resize(ratatui::layout::Rect { height, ..buffer.area });
     buffer
@@ -220,7 +227,9 @@ fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String; 2]>) {
          <rect width=\"{wide}\" height=\"{high}\" rx=\"8\" fill=\"{canvas}\"/>\n"
     );
     let mut rows = Vec::new();
-    for (row, y) in buffer.content.chunks(columns.max(1) as usize).zip((8_u32..).step_by(CELL_SIZE.1 as usize)) {
+    for (row, y) in
+        buffer.content.chunks(columns.max(1) as usize).zip((8_u32..).step_by(CELL_SIZE.1 as usize))
+    {
         let cells = resolve_wide_letters(row);
         let mut layers = [String::new(), String::new()];
         write_backgrounds(&mut layers[0], &cells, y, &canvas);
@@ -252,12 +261,18 @@ fn write_foregrounds(out: &mut String, cells: &[Cell], y: u32) {
     let mut at = 0;
     while at < cells.len() {
         let cell = &cells[at];
-        let style = |cell: &Cell| (cell_colors(cell).0, cell.modifier & !(Modifier::REVERSED | Modifier::DIM));
+        let style = |cell: &Cell| {
+            (cell_colors(cell).0, cell.modifier & !(Modifier::REVERSED | Modifier::DIM))
+        };
         let kind = shape_of_symbol(cell.symbol());
         let run = cells[at..]
             .iter()
             .take_while(|next| match kind {
-                Some(_) => next.symbol() == cell.symbol() && style(next) == style(cell) && is_mergeable(cell.symbol()),
+                Some(_) => {
+                    next.symbol() == cell.symbol()
+                        && style(next) == style(cell)
+                        && is_mergeable(cell.symbol())
+                }
                 None => shape_of_symbol(next.symbol()).is_none() && style(next) == style(cell),
             })
             .count()
@@ -290,7 +305,8 @@ fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifie
     let x = x + u32::from(width(&trimmed[..lead])) * CELL_SIZE.0;
     let wide = u32::from(width(shown)) * CELL_SIZE.0;
     let weight = if modifier.contains(Modifier::BOLD) { " font-weight=\"700\"" } else { "" };
-    let line = if modifier.contains(Modifier::UNDERLINED) { " text-decoration=\"underline\"" } else { "" };
+    let line =
+        if modifier.contains(Modifier::UNDERLINED) { " text-decoration=\"underline\"" } else { "" };
     let escaped = escape_xml(shown);
     let _ = writeln!(
         out,
@@ -338,7 +354,8 @@ enum SvgShape {
 }
 
 /// The symbols of [`SvgShape::Quadrants`], from the bits 1 to 15.
-const QUADRANTS: [&str; 15] = ["▘", "▝", "▀", "▖", "▌", "▞", "▛", "▗", "▚", "▐", "▜", "▄", "▙", "▟", "█"];
+const QUADRANTS: [&str; 15] =
+    ["▘", "▝", "▀", "▖", "▌", "▞", "▛", "▗", "▚", "▐", "▜", "▄", "▙", "▟", "█"];
 
 fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
     Some(match symbol {
@@ -361,7 +378,9 @@ fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
         "┃" => SvgShape::Thick,
         "▍" => SvgShape::Edge,
         "╱" => SvgShape::Slash,
-        _ => SvgShape::Quadrants((1..).zip(QUADRANTS).find(|(_, quadrants)| *quadrants == symbol)?.0),
+        _ => {
+            SvgShape::Quadrants((1..).zip(QUADRANTS).find(|(_, quadrants)| *quadrants == symbol)?.0)
+        }
     })
 }
 
@@ -369,7 +388,10 @@ fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, colo
     let wide = run * CELL_SIZE.0;
     let high = CELL_SIZE.1;
     let mut rect = |x: u32, y: u32, wide: u32, high: u32| {
-        let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{color}\"/>");
+        let _ = writeln!(
+            out,
+            "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{color}\"/>"
+        );
     };
     match shape {
         SvgShape::Blank => {}
@@ -378,7 +400,9 @@ fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, colo
             rect(x, y + high - tall, wide, tall);
         }
         SvgShape::Quadrants(bits) => {
-            for (top, tall, row_bits) in [(y, high / 2, bits & 3), (y + high / 2, high - high / 2, bits >> 2)] {
+            for (top, tall, row_bits) in
+                [(y, high / 2, bits & 3), (y + high / 2, high - high / 2, bits >> 2)]
+            {
                 match row_bits {
                     1 => rect(x, top, wide / 2, tall),
                     2 => rect(x + wide / 2, top, wide - wide / 2, tall),
@@ -461,9 +485,13 @@ mod tests {
         buffer[(8, 0)].set_symbol("\u{0}");
         buffer[(9, 0)].set_symbol("\u{1b}");
         let svg = to_svg(&buffer, &DARK);
-        let is_forbidden =
-            |character: char| matches!(character, '\u{FFFE}' | '\u{FFFF}') || character < ' ' && character != '\n';
-        assert!(!svg.contains(is_forbidden) && svg.contains('\u{1F600}') && svg.contains('\u{FFFD}'), "{svg:?}");
+        let is_forbidden = |character: char| {
+            matches!(character, '\u{FFFE}' | '\u{FFFF}') || character < ' ' && character != '\n'
+        };
+        assert!(
+            !svg.contains(is_forbidden) && svg.contains('\u{1F600}') && svg.contains('\u{FFFD}'),
+            "{svg:?}"
+        );
     }
 
     #[test]
@@ -473,7 +501,11 @@ mod tests {
         buffer.set_style(buffer.area, light.bg(ThemeBackgroundRole::Canvas));
         buffer.set_string(0, 0, "注文ab", Style::new());
         let svg = to_svg(&buffer, &light);
-        assert_eq!((svg.matches("<rect").count(), svg.matches("textLength=\"54\"").count()), (1, 1), "{svg}");
+        assert_eq!(
+            (svg.matches("<rect").count(), svg.matches("textLength=\"54\"").count()),
+            (1, 1),
+            "{svg}"
+        );
         assert_eq!(to_text(&buffer), "注文ab\n");
     }
 

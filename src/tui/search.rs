@@ -22,7 +22,8 @@ pub(crate) fn matches_filter(filter: &str, texts: &[&str]) -> bool {
 /// Whether a lesson matches the search: by its name, title, subject, or the titles of its steps.
 pub(crate) fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
     let scenes = lesson.scenes.iter().map(|scene| scene.title.as_str());
-    let texts: Vec<&str> = [lesson.name.as_str(), &lesson.title, &lesson.teaches].into_iter().chain(scenes).collect();
+    let texts: Vec<&str> =
+        [lesson.name.as_str(), &lesson.title, &lesson.teaches].into_iter().chain(scenes).collect();
     matches_search(query, &texts)
 }
 
@@ -32,7 +33,11 @@ pub(crate) fn lesson_mentions(lesson: &Lesson, query: &str) -> bool {
     let terms = GLOSSARY.iter().filter(|term| term.lesson == lesson.name).map(|term| term.name);
     // The text of an incident has its cause.
     terms
-        .chain([if lesson.incident.is_some() { "incidents, exercises" } else { lesson.source.as_str() }])
+        .chain([if lesson.incident.is_some() {
+            "incidents, exercises"
+        } else {
+            lesson.source.as_str()
+        }])
         .any(|text| text.to_lowercase().contains(&phrase))
 }
 
@@ -44,7 +49,11 @@ mod tests {
     #[test]
     fn a_lesson_is_found_by_what_it_is_about() {
         let found = |query: &str| {
-            lessons().iter().filter(|lesson| lesson_matches(lesson, query)).map(|lesson| &lesson.name[..]).collect()
+            lessons()
+                .iter()
+                .filter(|lesson| lesson_matches(lesson, query))
+                .map(|lesson| &lesson.name[..])
+                .collect()
         };
         let all: Vec<&str> = found("");
         assert_eq!(all.len(), lessons().len());

@@ -14,24 +14,36 @@ fn to_input_request(key: &KeyEvent) -> Option<InputRequest> {
     use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
     use KeyModifiers as Modifiers;
     Some(match (key.code, key.modifiers) {
-        (Backspace, Modifiers::NONE) | (Char('h'), Modifiers::CONTROL) => InputRequest::DeletePrevChar,
+        (Backspace, Modifiers::NONE) | (Char('h'), Modifiers::CONTROL) => {
+            InputRequest::DeletePrevChar
+        }
         (Delete, Modifiers::NONE) | (Char('d'), Modifiers::CONTROL) => InputRequest::DeleteNextChar,
         (Left, Modifiers::NONE) | (Char('b'), Modifiers::CONTROL) => InputRequest::GoToPrevChar,
-        (Left, Modifiers::CONTROL) | (Left | Char('b'), Modifiers::META | Modifiers::ALT) => InputRequest::GoToPrevWord,
+        (Left, Modifiers::CONTROL) | (Left | Char('b'), Modifiers::META | Modifiers::ALT) => {
+            InputRequest::GoToPrevWord
+        }
         (Right, Modifiers::NONE) | (Char('f'), Modifiers::CONTROL) => InputRequest::GoToNextChar,
         (Right, Modifiers::CONTROL) | (Right | Char('f'), Modifiers::META | Modifiers::ALT) => {
             InputRequest::GoToNextWord
         }
         (Home, Modifiers::NONE) | (Char('a'), Modifiers::CONTROL) => InputRequest::GoToStart,
         (End, Modifiers::NONE) | (Char('e'), Modifiers::CONTROL) => InputRequest::GoToEnd,
-        (Char('w'), Modifiers::CONTROL) | (Backspace, Modifiers::META | Modifiers::ALT) => InputRequest::DeletePrevWord,
-        (Delete, Modifiers::CONTROL) | (Char('d'), Modifiers::META | Modifiers::ALT) => InputRequest::DeleteNextWord,
+        (Char('w'), Modifiers::CONTROL) | (Backspace, Modifiers::META | Modifiers::ALT) => {
+            InputRequest::DeletePrevWord
+        }
+        (Delete, Modifiers::CONTROL) | (Char('d'), Modifiers::META | Modifiers::ALT) => {
+            InputRequest::DeleteNextWord
+        }
         (Char('u'), Modifiers::CONTROL) => InputRequest::DeleteFromStart,
         (Char('k'), Modifiers::CONTROL) => InputRequest::DeleteTillEnd,
         (Char('y'), Modifiers::CONTROL) => InputRequest::Yank,
-        (Char(character), Modifiers::NONE | Modifiers::SHIFT) => InputRequest::InsertChar(character),
+        (Char(character), Modifiers::NONE | Modifiers::SHIFT) => {
+            InputRequest::InsertChar(character)
+        }
         // AltGr arrives as Control and Alt.
-        (Char(character), held) if held == Modifiers::CONTROL | Modifiers::ALT => InputRequest::InsertChar(character),
+        (Char(character), held) if held == Modifiers::CONTROL | Modifiers::ALT => {
+            InputRequest::InsertChar(character)
+        }
         _ => return None,
     })
 }
@@ -54,7 +66,9 @@ pub(crate) fn apply_key(input: &mut Input, key: &KeyEvent) -> bool {
     // tui-input goes to the start of the next word, and readline to its end.
     let (request, times) = match to_input_request(key) {
         Some(InputRequest::GoToNextWord) => (InputRequest::GoToNextChar, chars_to_word_end(input)),
-        Some(InputRequest::DeleteNextWord) => (InputRequest::DeleteNextChar, chars_to_word_end(input)),
+        Some(InputRequest::DeleteNextWord) => {
+            (InputRequest::DeleteNextChar, chars_to_word_end(input))
+        }
         Some(request) => (request, 1),
         None => return false,
     };
@@ -73,7 +87,8 @@ pub(crate) fn apply_key(input: &mut Input, key: &KeyEvent) -> bool {
 fn chars_to_word_end(input: &Input) -> usize {
     let rest = || input.value().chars().skip(input.cursor());
     let before_word = rest().take_while(|character| !character.is_alphanumeric()).count();
-    before_word + rest().skip(before_word).take_while(|character| character.is_alphanumeric()).count()
+    before_word
+        + rest().skip(before_word).take_while(|character| character.is_alphanumeric()).count()
 }
 
 /// Inserts pasted text at the cursor, as much as fits.
@@ -84,14 +99,22 @@ pub(crate) fn insert_text(input: &mut Input, text: &str) {
     let at = value.char_indices().nth(cursor).map_or(value.len(), |(at, _)| at);
     let added: String = text.chars().take(capacity).collect();
     let count = added.chars().count();
-    *input = Input::new(format!("{}{added}{}", &value[..at], &value[at..])).with_cursor(cursor + count);
+    *input =
+        Input::new(format!("{}{added}{}", &value[..at], &value[at..])).with_cursor(cursor + count);
 }
 
 /// The symbol for a line end in a field.
 const LINE_END: char = '¶';
 
 /// Draws a one-line text field with its cursor. Returns the column after the field.
-pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focused: bool) -> u16 {
+pub(crate) fn draw_input(
+    pen: &mut Pen<'_>,
+    x: u16,
+    y: u16,
+    cells: u16,
+    input: &Input,
+    focused: bool,
+) -> u16 {
     let theme = pen.theme;
     // The shown text is as long as the real one, so that the cursor is at its place.
     let printable = |character: char| match character {
@@ -118,9 +141,12 @@ pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &
         .collect();
     pen.draw_clipped(x, y, inner, &shown, theme.bold(ColorRole::Text));
     if focused {
-        let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll).unwrap_or(inner).min(inner);
+        let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll)
+            .unwrap_or(inner)
+            .min(inner);
         let style = theme.fg(ColorRole::Text).add_modifier(ratatui::style::Modifier::REVERSED);
-        pen.buffer.set_style(Rect { x: at, y, width: 1, height: 1 }.intersection(pen.buffer.area), style);
+        pen.buffer
+            .set_style(Rect { x: at, y, width: 1, height: 1 }.intersection(pen.buffer.area), style);
     }
     x + cells
 }

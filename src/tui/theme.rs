@@ -82,7 +82,8 @@ pub enum ThemeName {
 
 impl ThemeName {
     /// All themes, in the order `:theme` lists them.
-    pub const ALL: [ThemeName; 4] = [ThemeName::Dark, ThemeName::Light, ThemeName::HighContrast, ThemeName::Mono];
+    pub const ALL: [ThemeName; 4] =
+        [ThemeName::Dark, ThemeName::Light, ThemeName::HighContrast, ThemeName::Mono];
 
     /// Its name on the command line.
     pub fn name(self) -> &'static str {
@@ -140,8 +141,8 @@ struct RgbPalette {
 const DARK: RgbPalette = RgbPalette {
     backgrounds: [0x0E131B, 0x182030, 0x22304A],
     roles: [
-        0xD7DEE8, 0x8E9BB0, 0x73829B, 0x303A4B, 0x5CB8F2, 0xEFACD6, 0x1FB08D, 0xF2D24B, 0xFF7A4D, 0xF0A53A, 0xA06E8E,
-        0x1F7F6A, 0x8C7A30, 0x9C4E36,
+        0xD7DEE8, 0x8E9BB0, 0x73829B, 0x303A4B, 0x5CB8F2, 0xEFACD6, 0x1FB08D, 0xF2D24B, 0xFF7A4D,
+        0xF0A53A, 0xA06E8E, 0x1F7F6A, 0x8C7A30, 0x9C4E36,
     ],
     chip_text: 0x0A0F16,
     greyed_out: 0x465165,
@@ -151,8 +152,8 @@ const DARK: RgbPalette = RgbPalette {
 const LIGHT: RgbPalette = RgbPalette {
     backgrounds: [0xFBFCFD, 0xEEF1F5, 0xD9E8F8],
     roles: [
-        0x1B2430, 0x51607A, 0x66748A, 0xC4CDD9, 0x0069B5, 0x8E1F6A, 0x007558, 0x826100, 0x9C1C00, 0x965400, 0xD59CC2,
-        0x8CCBB8, 0xD9C26A, 0xE8A488,
+        0x1B2430, 0x51607A, 0x66748A, 0xC4CDD9, 0x0069B5, 0x8E1F6A, 0x007558, 0x826100, 0x9C1C00,
+        0x965400, 0xD59CC2, 0x8CCBB8, 0xD9C26A, 0xE8A488,
     ],
     chip_text: 0xFFFFFF,
     greyed_out: 0xB4BECB,
@@ -162,8 +163,8 @@ const LIGHT: RgbPalette = RgbPalette {
 const HIGH_CONTRAST: RgbPalette = RgbPalette {
     backgrounds: [0x000000, 0x101010, 0x003868],
     roles: [
-        0xFFFFFF, 0xD0D0D0, 0xA0A0A0, 0x7A7A7A, 0x56B4E9, 0xFF9ED8, 0x00E6AA, 0xFFEB3B, 0xFF8A50, 0xFFB52E, 0xC880AC,
-        0x00B088, 0xC8B82E, 0xD0744A,
+        0xFFFFFF, 0xD0D0D0, 0xA0A0A0, 0x7A7A7A, 0x56B4E9, 0xFF9ED8, 0x00E6AA, 0xFFEB3B, 0xFF8A50,
+        0xFFB52E, 0xC880AC, 0x00B088, 0xC8B82E, 0xD0744A,
     ],
     chip_text: 0x000000,
     greyed_out: 0x6E6E6E,
@@ -204,8 +205,10 @@ const DARK_ANSI16: Ansi16Palette = Ansi16Palette {
 /// On the terminal's own background, which may be light or dark: its own text colour, and no bright colours.
 const TERMINAL_ANSI16: Ansi16Palette = {
     use Color::{Black, Cyan, DarkGray, Green, Magenta, Red, Reset, Yellow};
-    let roles =
-        [Reset, Reset, DarkGray, DarkGray, Cyan, Magenta, Green, Yellow, Red, Yellow, Magenta, Green, Yellow, Red];
+    let roles = [
+        Reset, Reset, DarkGray, DarkGray, Cyan, Magenta, Green, Yellow, Red, Yellow, Magenta,
+        Green, Yellow, Red,
+    ];
     Ansi16Palette { palette: &DARK, backgrounds: [Reset; 3], roles, chip_text: Black }
 };
 
@@ -255,8 +258,14 @@ const HIGH_CONTRAST_ANSI16: Ansi16Palette = Ansi16Palette {
     chip_text: Color::Black,
 };
 
-const ANSI16_EPOCHS: [Color; 6] =
-    [Color::LightBlue, Color::Yellow, Color::Green, Color::Magenta, Color::LightYellow, Color::Cyan];
+const ANSI16_EPOCHS: [Color; 6] = [
+    Color::LightBlue,
+    Color::Yellow,
+    Color::Green,
+    Color::Magenta,
+    Color::LightYellow,
+    Color::Cyan,
+];
 
 fn rgb(value: u32) -> Color {
     Color::Rgb((value >> 16) as u8, (value >> 8) as u8, value as u8)
@@ -283,7 +292,11 @@ impl Theme {
     /// The theme after the terminal has reported its background.
     pub(crate) fn with_background(self, is_light: bool) -> Theme {
         let follows = self.is_background_unknown && self.name == ThemeName::Dark && is_light;
-        Theme { name: if follows { ThemeName::Light } else { self.name }, is_background_unknown: false, ..self }
+        Theme {
+            name: if follows { ThemeName::Light } else { self.name },
+            is_background_unknown: false,
+            ..self
+        }
     }
 
     fn palette(&self) -> Option<&'static RgbPalette> {
@@ -300,9 +313,13 @@ impl Theme {
         match self.palette() {
             Some(palette) => Style::new().fg(rgb(palette.roles[role as usize])),
             None => match role {
-                ColorRole::Focus | ColorRole::Lead | ColorRole::Dead => Style::new().add_modifier(Modifier::BOLD),
+                ColorRole::Focus | ColorRole::Lead | ColorRole::Dead => {
+                    Style::new().add_modifier(Modifier::BOLD)
+                }
                 ColorRole::Lag => Style::new().add_modifier(Modifier::UNDERLINED),
-                ColorRole::Text | ColorRole::Sync | ColorRole::Client | ColorRole::Dim => Style::new(),
+                ColorRole::Text | ColorRole::Sync | ColorRole::Client | ColorRole::Dim => {
+                    Style::new()
+                }
                 ColorRole::Faint
                 | ColorRole::Line
                 | ColorRole::LeadLow
@@ -350,8 +367,12 @@ impl Theme {
     /// A surface. Sets the background only (the selection is reversed in the mono theme).
     pub fn bg(&self, background: ThemeBackgroundRole) -> Style {
         match (self.palette(), background) {
-            (Some(_), ThemeBackgroundRole::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
-            (Some(palette), background) => Style::new().bg(rgb(palette.backgrounds[background as usize])),
+            (Some(_), ThemeBackgroundRole::Canvas) if self.keep_background => {
+                Style::new().bg(Color::Reset)
+            }
+            (Some(palette), background) => {
+                Style::new().bg(rgb(palette.backgrounds[background as usize]))
+            }
             (None, ThemeBackgroundRole::Selection) => Style::new().add_modifier(Modifier::REVERSED),
             (None, _) => Style::new(),
         }
@@ -383,7 +404,9 @@ impl Theme {
             (ColorDepth::TrueColor, _) | (_, ThemeName::Mono) => return,
             (ColorDepth::Ansi256, _) => to_ansi256,
             (ColorDepth::Ansi16, ThemeName::Light) => |color| to_ansi16(&LIGHT_ANSI16, color),
-            (ColorDepth::Ansi16, ThemeName::HighContrast) => |color| to_ansi16(&HIGH_CONTRAST_ANSI16, color),
+            (ColorDepth::Ansi16, ThemeName::HighContrast) => {
+                |color| to_ansi16(&HIGH_CONTRAST_ANSI16, color)
+            }
             (ColorDepth::Ansi16, ThemeName::Dark) => |color| to_ansi16(&DARK_ANSI16, color),
         };
         for cell in &mut buffer.content {
@@ -432,8 +455,10 @@ fn to_ansi256(color: Color) -> Color {
     const LEVELS: [i32; 6] = [0, 95, 135, 175, 215, 255];
     let Color::Rgb(red, green, blue) = color else { return color };
     let want = [i32::from(red), i32::from(green), i32::from(blue)];
-    let distance = |have: [i32; 3]| -> i32 { want.iter().zip(have).map(|(w, h)| (w - h) * (w - h)).sum() };
-    let nearest = |value: i32| (0..6).min_by_key(|&level: &usize| (LEVELS[level] - value).abs()).unwrap_or(0);
+    let distance =
+        |have: [i32; 3]| -> i32 { want.iter().zip(have).map(|(w, h)| (w - h) * (w - h)).sum() };
+    let nearest =
+        |value: i32| (0..6).min_by_key(|&level: &usize| (LEVELS[level] - value).abs()).unwrap_or(0);
     let cube = want.map(nearest);
     let cube_distance = distance(cube.map(|level| LEVELS[level]));
     let grey = ((want.iter().sum::<i32>() / 3 - 8 + 5) / 10).clamp(0, 23);
@@ -468,7 +493,11 @@ pub(crate) fn select_theme(
         None if is_light == Some(true) => ThemeName::Light,
         None => ThemeName::Dark,
     };
-    Theme { depth, is_background_unknown: requested.is_none() && is_light.is_none(), ..Theme::new(name) }
+    Theme {
+        depth,
+        is_background_unknown: requested.is_none() && is_light.is_none(),
+        ..Theme::new(name)
+    }
 }
 
 #[cfg(test)]
@@ -524,7 +553,10 @@ mod tests {
                 let ratio = contrast(palette.roles[role as usize], palette.backgrounds[0]);
                 assert!(ratio >= least, "{role:?} has {ratio:.2}");
                 let selected = contrast(palette.roles[role as usize], palette.backgrounds[2]);
-                assert!(selected >= 4.5 || role == ColorRole::Faint, "{role:?} has {selected:.2} in a selected row");
+                assert!(
+                    selected >= 4.5 || role == ColorRole::Faint,
+                    "{role:?} has {selected:.2} in a selected row"
+                );
             }
         }
     }
@@ -535,8 +567,14 @@ mod tests {
         let theme = Theme::new(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::Dead).fg.unwrap()), Color::LightRed);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::DeadLow).fg.unwrap()), Color::Red);
-        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(ThemeBackgroundRole::Selection).bg.unwrap()), Color::Blue);
-        assert_eq!(to_ansi16(&DARK_ANSI16, theme.badge_style(ColorRole::Sync).fg.unwrap()), Color::Black);
+        assert_eq!(
+            to_ansi16(&DARK_ANSI16, theme.bg(ThemeBackgroundRole::Selection).bg.unwrap()),
+            Color::Blue
+        );
+        assert_eq!(
+            to_ansi16(&DARK_ANSI16, theme.badge_style(ColorRole::Sync).fg.unwrap()),
+            Color::Black
+        );
         assert_eq!(to_ansi16(&DARK_ANSI16, Color::Reset), Color::Reset);
     }
 
@@ -569,8 +607,9 @@ mod tests {
 
     #[test]
     fn the_theme_falls_back_from_option_to_environment() {
-        let pick =
-            |requested, no_color, colorterm, term| select_theme(requested, no_color, colorterm, term, Some(false));
+        let pick = |requested, no_color, colorterm, term| {
+            select_theme(requested, no_color, colorterm, term, Some(false))
+        };
         assert_eq!(pick(None, "1", "truecolor", "xterm").name, ThemeName::Mono);
         assert_eq!(pick(Some(ThemeName::Dark), "1", "truecolor", "xterm").name, ThemeName::Dark);
         assert_eq!(pick(None, "", "truecolor", "xterm").depth, ColorDepth::TrueColor);
@@ -583,7 +622,12 @@ mod tests {
     fn text_has_the_colour_of_the_terminal_until_its_background_is_known() {
         let theme = select_theme(None, "", "", "xterm", None);
         let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 1, 1));
-        buffer.set_string(0, 0, "x", theme.bg(ThemeBackgroundRole::Canvas).patch(theme.fg(ColorRole::Text)));
+        buffer.set_string(
+            0,
+            0,
+            "x",
+            theme.bg(ThemeBackgroundRole::Canvas).patch(theme.fg(ColorRole::Text)),
+        );
         theme.reduce_colors(&mut buffer);
         assert_eq!((buffer.content[0].fg, buffer.content[0].bg), (Color::Reset, Color::Reset));
         assert_eq!(theme.with_background(true).name, ThemeName::Light);

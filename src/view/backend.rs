@@ -7,12 +7,14 @@
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
 use super::{
-    ClusterView, LessonReaderAction, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, TailId, TailUpdate,
-    TopicTailRequest, ViewRequest,
+    ClusterView, LessonReaderAction, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
+    TailId, TailUpdate, TopicTailRequest, ViewRequest,
 };
 use crate::command_history::ClusterCommandHistory;
 use kafkarium_client::sasl::NewScramCredential;
-use kafkarium_command::{CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
+use kafkarium_command::{
+    CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply,
+};
 use std::sync::Arc;
 use std::time::Duration;
 

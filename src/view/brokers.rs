@@ -130,7 +130,8 @@ impl BrokerState {
 
     /// What is known of a silent broker, as the predicate of a sentence.
     pub fn describe_silence(reason: &str) -> String {
-        let state = if reason == BrokerState::NOT_LISTED { "is fenced or down" } else { "does not answer" };
+        let state =
+            if reason == BrokerState::NOT_LISTED { "is fenced or down" } else { "does not answer" };
         format!("{state}: {reason}")
     }
 
@@ -185,7 +186,11 @@ pub struct NodeName {
 
 impl fmt::Display for NodeName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nouns = if self.is_dedicated_controller { ["controller", "Controller"] } else { ["broker", "Broker"] };
+        let nouns = if self.is_dedicated_controller {
+            ["controller", "Controller"]
+        } else {
+            ["broker", "Broker"]
+        };
         write!(f, "{} {}", nouns[usize::from(f.alternate())], self.id)
     }
 }

@@ -138,7 +138,11 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[ErrorCode::LeaderNotAvailable, ErrorCode::UnknownLeaderEpoch, ErrorCode::OffsetNotAvailable],
+        &[
+            ErrorCode::LeaderNotAvailable,
+            ErrorCode::UnknownLeaderEpoch,
+            ErrorCode::OffsetNotAvailable,
+        ],
         ClientErrorMeaning {
             cause: DiagnosisCause::RequestsFail,
             severity: ClientErrorSeverity::UsualAtStart,
@@ -165,7 +169,11 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[ErrorCode::CoordinatorNotAvailable, ErrorCode::CoordinatorLoadInProgress, ErrorCode::NotCoordinator],
+        &[
+            ErrorCode::CoordinatorNotAvailable,
+            ErrorCode::CoordinatorLoadInProgress,
+            ErrorCode::NotCoordinator,
+        ],
         ClientErrorMeaning {
             cause: DiagnosisCause::RequestsFail,
             severity: ClientErrorSeverity::UsualAtStart,

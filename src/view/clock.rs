@@ -60,7 +60,8 @@ impl ClusterView {
 
     /// Whether it shows the past: of a recording, or of a simulated cluster that was rewound, paused or not.
     pub fn is_past(&self) -> bool {
-        matches!(self.clock, ViewTimeMode::Rewound { .. }) || self.host.world.is_some_and(|world| world.is_past)
+        matches!(self.clock, ViewTimeMode::Rewound { .. })
+            || self.host.world.is_some_and(|world| world.is_past)
     }
 }
 

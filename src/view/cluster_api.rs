@@ -67,7 +67,10 @@ pub trait ClusterApi: Send + Sync {
     ///
     /// # Errors
     /// If the query is invalid, the result is too large, or the time is over.
-    fn consume_records(&self, _query: RecordQuery) -> Result<Vec<DisplayRecord>, RecordAccessError> {
+    fn consume_records(
+        &self,
+        _query: RecordQuery,
+    ) -> Result<Vec<DisplayRecord>, RecordAccessError> {
         Err(RecordAccessError::Unsupported)
     }
 
@@ -144,8 +147,10 @@ pub struct ClusterReportScope {
 
 impl ClusterReportScope {
     /// The brokers alone.
-    pub const BROKERS: ClusterReportScope =
-        ClusterReportScope { partitions: ReportItemSelection::None, groups: ReportItemSelection::None };
+    pub const BROKERS: ClusterReportScope = ClusterReportScope {
+        partitions: ReportItemSelection::None,
+        groups: ReportItemSelection::None,
+    };
 
     /// Whether its cost does not depend on the size of the cluster.
     pub fn has_bounded_cost(&self) -> bool {

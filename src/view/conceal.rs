@@ -3,8 +3,8 @@
 //! Invariant: it has what an operator can observe, and neither the injected faults nor a diagnosis.
 
 use super::{
-    CausalExplanation, CausalExplanationStep, ClusterView, ExplanationSubject, GroupLagTrend, HostCapabilities,
-    TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ClusterView, ExplanationSubject, GroupLagTrend,
+    HostCapabilities, TimelineEventKind,
 };
 use crate::lesson_model::LessonFocus;
 use std::sync::Arc;
@@ -13,10 +13,17 @@ impl TimelineEventKind {
     /// Whether the event is something that was done to the cluster, and not the cluster's reaction.
     pub fn is_intervention(self) -> bool {
         use TimelineEventKind as Kind;
-        let is_of_process = matches!(self, Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended | Kind::Resumed);
-        let is_of_device =
-            matches!(self, Kind::LinkCut | Kind::LinkSlow | Kind::LinkLossy | Kind::DiskSlow | Kind::DiskFault);
-        is_of_process || is_of_device || matches!(self, Kind::Healed | Kind::Clock | Kind::Access | Kind::Mark)
+        let is_of_process = matches!(
+            self,
+            Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended | Kind::Resumed
+        );
+        let is_of_device = matches!(
+            self,
+            Kind::LinkCut | Kind::LinkSlow | Kind::LinkLossy | Kind::DiskSlow | Kind::DiskFault
+        );
+        is_of_process
+            || is_of_device
+            || matches!(self, Kind::Healed | Kind::Clock | Kind::Access | Kind::Mark)
     }
 }
 
@@ -47,13 +54,27 @@ impl ClusterView {
             group.trend = group.trend.max(GroupLagTrend::Grows);
         }
         // A member's throttle time stays on the Groups screen, where the learner has to find it.
-        self.pipelines.iter_mut().flat_map(|graph| &mut graph.applications).for_each(|one| one.throttle_ms = 0);
-        self.timeline
-            .events
-            .retain(|event| !event.kind.is_intervention() && event.kind != TimelineEventKind::Throttled);
-        self.host.can = HostCapabilities { faults: false, rewind: false, step: false, demo: false, ..self.host.can };
+        self.pipelines
+            .iter_mut()
+            .flat_map(|graph| &mut graph.applications)
+            .for_each(|one| one.throttle_ms = 0);
+        self.timeline.events.retain(|event| {
+            !event.kind.is_intervention() && event.kind != TimelineEventKind::Throttled
+        });
+        self.host.can = HostCapabilities {
+            faults: false,
+            rewind: false,
+            step: false,
+            demo: false,
+            ..self.host.can
+        };
         let text = "That is yours to find out. On screen 9, i gives a hint.".to_owned();
-        let step = CausalExplanationStep { at_ms: self.at_ms, kind: TimelineEventKind::Mark, text, expected: false };
+        let step = CausalExplanationStep {
+            at_ms: self.at_ms,
+            kind: TimelineEventKind::Mark,
+            text,
+            expected: false,
+        };
         self.explanation = explain.map(|about| CausalExplanation {
             about: about.clone(),
             question: "What is the cause of the incident?".to_owned(),

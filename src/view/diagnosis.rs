@@ -32,7 +32,8 @@ impl ClusterProblemDiagnosis {
     /// The suspects in a sentence, if the diagnosis cannot tell which of them is at fault.
     pub fn suspects_sentence(&self) -> Option<String> {
         let names: Vec<String> = self.suspects.iter().map(ToString::to_string).collect();
-        (!self.is_certain && names.len() > 1).then(|| format!("One of these is at fault: {}.", names.join(", ")))
+        (!self.is_certain && names.len() > 1)
+            .then(|| format!("One of these is at fault: {}.", names.join(", ")))
     }
 
     /// Every sentence: symptom, cause, suspects and details.
@@ -133,7 +134,10 @@ impl DiagnosisCause {
     /// Whether it is a measured fault of a disk, or of a link between nodes, which holds up replication.
     pub fn is_of_replication(self) -> bool {
         use DiagnosisCause as Cause;
-        matches!(self, Cause::LinkDown | Cause::LinkLosesMessages | Cause::SlowDisk | Cause::SlowLink)
+        matches!(
+            self,
+            Cause::LinkDown | Cause::LinkLosesMessages | Cause::SlowDisk | Cause::SlowLink
+        )
     }
 
     /// Its name for people.
@@ -219,7 +223,10 @@ pub enum FaultSuspect {
     },
 }
 
-fn serialize_as_text<S: Serializer>(name: &PartitionName, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_as_text<S: Serializer>(
+    name: &PartitionName,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_str(name)
 }
 
@@ -254,7 +261,9 @@ impl fmt::Display for FaultSuspect {
             FaultSuspect::Group { group } => write!(f, "group {group}"),
             FaultSuspect::Client { client } => write!(f, "client {client}"),
             FaultSuspect::Quota { group } => write!(f, "a quota on {group}'s members"),
-            FaultSuspect::Transaction { transactional_id } => write!(f, "transaction {transactional_id}"),
+            FaultSuspect::Transaction { transactional_id } => {
+                write!(f, "transaction {transactional_id}")
+            }
         }
     }
 }

@@ -98,9 +98,16 @@ mod tests {
     fn a_reader_gets_the_retained_events_and_the_number_of_missed_ones() {
         let mut buffer = RecentEventBuffer::<u64, 3>::default();
         assert_eq!((1..=5).filter_map(|number| buffer.push(number)).collect::<Vec<_>>(), [1, 2]);
-        let read =
-            |number| (buffer.missed_count_after(number), buffer.events_after(number).copied().collect::<Vec<_>>());
-        assert_eq!([read(0), read(2), read(4)], [(2, vec![3, 4, 5]), (0, vec![3, 4, 5]), (0, vec![5])]);
+        let read = |number| {
+            (
+                buffer.missed_count_after(number),
+                buffer.events_after(number).copied().collect::<Vec<_>>(),
+            )
+        };
+        assert_eq!(
+            [read(0), read(2), read(4)],
+            [(2, vec![3, 4, 5]), (0, vec![3, 4, 5]), (0, vec![5])]
+        );
         assert_eq!([read(5), read(u64::MAX)], [(0, vec![]), (0, vec![])]);
         assert_eq!([2, 3, 6].map(|number| buffer.by_number(number)), [None, Some(&3), None]);
     }

@@ -76,29 +76,45 @@ impl PredictedOutcome {
     pub fn severity(&self) -> CommandEffectSeverity {
         match self {
             Self::QuorumLost { .. } | Self::NotServing(_) => CommandEffectSeverity::Severe,
-            Self::NoLeader(_) | Self::BelowMinIsr(_) | Self::WritesStop(_) => CommandEffectSeverity::Severe,
-            Self::QuorumMissing | Self::Fenced(_) | Self::NewLeaders(_) => CommandEffectSeverity::Notice,
+            Self::NoLeader(_) | Self::BelowMinIsr(_) | Self::WritesStop(_) => {
+                CommandEffectSeverity::Severe
+            }
+            Self::QuorumMissing | Self::Fenced(_) | Self::NewLeaders(_) => {
+                CommandEffectSeverity::Notice
+            }
             Self::ControllerMoves(_) | Self::UnderReplicated(_) => CommandEffectSeverity::Notice,
         }
     }
 
     fn sentence(&self) -> String {
         let brokers = |ids: &[BrokerId]| {
-            format_nodes(&Vec::from_iter(ids.iter().map(|&id| NodeName { id, is_dedicated_controller: false })))
+            format_nodes(&Vec::from_iter(
+                ids.iter().map(|&id| NodeName { id, is_dedicated_controller: false }),
+            ))
         };
         match self {
-            Self::QuorumLost { left, voters } => format!("Leaves {left} of {voters} voters: no controller."),
+            Self::QuorumLost { left, voters } => {
+                format!("Leaves {left} of {voters} voters: no controller.")
+            }
             Self::QuorumMissing => "There is no controller.".to_owned(),
             Self::NotServing(ids) => {
                 format!("{} cannot serve clients without a controller.", capitalize(&brokers(ids)))
             }
             Self::NoLeader(names) => {
-                format!("{}.", partitions_with_verb(names, "loses its leader", "lose their leaders"))
+                format!(
+                    "{}.",
+                    partitions_with_verb(names, "loses its leader", "lose their leaders")
+                )
             }
             Self::BelowMinIsr(names) => {
-                format!("{} acks=all: below min ISR.", partitions_with_verb(names, "then refuses", "then refuse"))
+                format!(
+                    "{} acks=all: below min ISR.",
+                    partitions_with_verb(names, "then refuses", "then refuse")
+                )
             }
-            Self::WritesStop(names) => format!("Writes with acks=all stop in {}.", format_partition_names(names)),
+            Self::WritesStop(names) => {
+                format!("Writes with acks=all stop in {}.", format_partition_names(names))
+            }
             Self::Fenced(ids) => format!("The controller fences {}.", brokers(ids)),
             Self::NewLeaders(names) => {
                 format!("{}.", partitions_with_verb(names, "gets a new leader", "get new leaders"))

@@ -127,7 +127,9 @@ impl GroupSummary {
     pub fn waiting(&self) -> Measured {
         match (self.row.lag, self.waiting_records) {
             (Measured::Unknown, waiting) => waiting.into(),
-            (lag @ (Measured::Current(_) | Measured::AtLeast(_)), Some(waiting)) => lag.map(|_| waiting),
+            (lag @ (Measured::Current(_) | Measured::AtLeast(_)), Some(waiting)) => {
+                lag.map(|_| waiting)
+            }
             (lag, _) => lag,
         }
     }
@@ -290,7 +292,8 @@ impl GroupMember {
         if let Some(instance) = &self.instance {
             return instance.to_string();
         }
-        let is_of_broker = self.id.strip_prefix(&*self.client).is_some_and(|id| id.starts_with('-'));
+        let is_of_broker =
+            self.id.strip_prefix(&*self.client).is_some_and(|id| id.starts_with('-'));
         // A member that chooses its own id takes a UUID, or a name.
         let is_name = !is_of_broker && self.id.len() < ENCODED_UUID;
         let own = if is_name { self.id.to_string() } else { short_member_id(&self.id) };
@@ -363,8 +366,11 @@ impl GroupDetail {
     /// count.
     pub fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartitionView> {
         let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
-        let is_stalled = |one: &&GroupPartitionView| one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new;
-        let mut stalled: Vec<&GroupPartitionView> = self.partitions.iter().filter(is_stalled).collect();
+        let is_stalled = |one: &&GroupPartitionView| {
+            one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new
+        };
+        let mut stalled: Vec<&GroupPartitionView> =
+            self.partitions.iter().filter(is_stalled).collect();
         stalled.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
         stalled
     }
@@ -419,7 +425,10 @@ mod tests {
     #[test]
     fn ids_of_members_are_as_short_as_their_labels() {
         let id = "31834560-f924-4b1a-9c1e-28b07aaabbaf";
-        assert_eq!(shorten_member_ids(&format!("billing-{id} was silent")), "billing 28b0 was silent");
+        assert_eq!(
+            shorten_member_ids(&format!("billing-{id} was silent")),
+            "billing 28b0 was silent"
+        );
         assert_eq!(shorten_member_ids(&format!("{id} joined")), "member 28b0 joined");
         assert_eq!(shorten_member_ids("coordinator moved 2 → 3"), "coordinator moved 2 → 3");
     }
@@ -430,7 +439,10 @@ mod tests {
             let member = GroupMember { client: Arc::from(client), id: Arc::from(id), ..blank() };
             member.label()
         };
-        assert_eq!(label("billing", "billing-31834560-f924-4b1a-9c1e-28b07aaabbaf"), "billing 28b0");
+        assert_eq!(
+            label("billing", "billing-31834560-f924-4b1a-9c1e-28b07aaabbaf"),
+            "billing 28b0"
+        );
         assert_eq!(label("", "-31834560-f924-4b1a-9c1e-28b07aaabbaf"), "28b0");
         assert_eq!(label("", "sharers-10-1"), "sharers-10-1");
         assert_eq!(label("reports", "left"), "reports left");

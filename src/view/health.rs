@@ -3,8 +3,8 @@
 //! Not here: their ranking and their remedies (`assessment`).
 
 use crate::{
-    BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, Measured, OpenTransaction,
-    PartitionCount, PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
+    BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, Measured,
+    OpenTransaction, PartitionCount, PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
 };
 use std::sync::Arc;
 

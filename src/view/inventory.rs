@@ -6,7 +6,9 @@ use crate::FaultId;
 use crate::ledger::RecordAudit;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PartitionMetric, ReplicaListKind};
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterPredicateValueSource, PartitionMetric, ReplicaListKind,
+};
 use kafkarium_command::{BackgroundConsumerSpec, PartitionArg, ProduceRecordsCommandArgs};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,20 +48,33 @@ impl ClusterInventory {
         let lost = cluster.cluster_metric(ClusterMetric::Lost).unwrap_or(0);
         let mut inventory = ClusterInventory { lost, faults, ..ClusterInventory::default() };
         for partition in workload.audit.partitions() {
-            let named = PartitionArg { topic: partition.topic.clone(), partition: partition.partition };
+            let named =
+                PartitionArg { topic: partition.topic.clone(), partition: partition.partition };
             let replicas = cluster.replica_list(ReplicaListKind::Replicas, &named);
-            inventory.replica_counts.extend(replicas.map(|replicas| (partition.clone(), replicas.len())));
             inventory
-                .configs
-                .extend(cluster.topic_config(&partition.topic).map(|config| (partition.topic.clone(), config)));
+                .replica_counts
+                .extend(replicas.map(|replicas| (partition.clone(), replicas.len())));
+            inventory.configs.extend(
+                cluster
+                    .topic_config(&partition.topic)
+                    .map(|config| (partition.topic.clone(), config)),
+            );
             let log_start = cluster.partition_metric(PartitionMetric::LogStartOffset, &named, None);
             inventory.log_starts.extend(log_start.map(|offset| (partition.clone(), offset)));
         }
         let mut groups = workload.audit.groups();
-        groups.extend(workload.consumers.iter().filter_map(|consumer| consumer.consume.membership.group.as_deref()));
+        groups.extend(
+            workload
+                .consumers
+                .iter()
+                .filter_map(|consumer| consumer.consume.membership.group.as_deref()),
+        );
         for group in groups {
-            let offsets = cluster.group_metrics(group).into_iter().flat_map(|values| values.committed);
-            let offsets = offsets.map(|(named, offset)| (TopicPartition::new(&named.topic, named.partition), offset));
+            let offsets =
+                cluster.group_metrics(group).into_iter().flat_map(|values| values.committed);
+            let offsets = offsets.map(|(named, offset)| {
+                (TopicPartition::new(&named.topic, named.partition), offset)
+            });
             inventory.committed.insert(group.to_owned(), offsets.collect());
         }
         ClusterInventory { workload, ..inventory }

@@ -4,7 +4,8 @@
 
 use crate::ClusterView;
 use crate::lesson_model::{
-    Lesson, LessonFocus, LessonSceneElement, LessonScreenshot, LessonScriptAction, LessonScriptLine, ShownLessonPart,
+    Lesson, LessonFocus, LessonSceneElement, LessonScreenshot, LessonScriptAction,
+    LessonScriptLine, ShownLessonPart,
 };
 use std::sync::Arc;
 
@@ -75,11 +76,16 @@ impl LessonView {
     /// The line of the lesson that runs now.
     pub fn running_line(&self) -> Option<&LessonScriptLine> {
         let LessonState::Running(text) = &self.state else { return None };
-        let played = self.pages.iter().filter(|page| matches!(page.part, ShownLessonPart::Command { .. })).count();
-        let blocks = self.lesson.scenes.get(self.scene)?.parts.iter().filter_map(|part| match part {
-            LessonSceneElement::Commands(block) => Some(block),
-            _ => None,
-        });
+        let played = self
+            .pages
+            .iter()
+            .filter(|page| matches!(page.part, ShownLessonPart::Command { .. }))
+            .count();
+        let blocks =
+            self.lesson.scenes.get(self.scene)?.parts.iter().filter_map(|part| match part {
+                LessonSceneElement::Commands(block) => Some(block),
+                _ => None,
+            });
         blocks.flat_map(|block| &block.lines).nth(played).filter(|line| line.text == *text)
     }
 
@@ -103,7 +109,9 @@ impl LessonView {
 
     /// Whether it waits for its reader, and the reader has not left it for another time.
     pub fn is_waiting(&self) -> bool {
-        !self.is_away && !self.conceals_cause() && matches!(self.state, LessonState::Waiting | LessonState::Asking)
+        !self.is_away
+            && !self.conceals_cause()
+            && matches!(self.state, LessonState::Waiting | LessonState::Asking)
     }
 }
 

@@ -200,7 +200,8 @@ pub enum ColumnAlignment {
 impl Paragraph {
     /// A paragraph that is not in a file: an emphasized label, and a text after it.
     pub fn labelled(label: impl Into<String>, text: &str) -> Paragraph {
-        let spans = vec![LessonTextSpan::Strong(label.into()), LessonTextSpan::Plain(format!(" {text}"))];
+        let spans =
+            vec![LessonTextSpan::Strong(label.into()), LessonTextSpan::Plain(format!(" {text}"))];
         Paragraph { spans, ..Paragraph::default() }
     }
 
@@ -220,14 +221,23 @@ impl Paragraph {
         let mut first = String::new();
         let mut rest = String::new();
         let is_lone_item = self.is_item && self.containers.is_empty();
-        for container in self.containers.iter().copied().chain(is_lone_item.then_some(ParagraphContainer::Item(None))) {
+        for container in self
+            .containers
+            .iter()
+            .copied()
+            .chain(is_lone_item.then_some(ParagraphContainer::Item(None)))
+        {
             let mark = match container {
                 ParagraphContainer::Quote => quote.to_owned(),
                 ParagraphContainer::Item(None) => bullet.to_owned(),
                 ParagraphContainer::Item(Some(number)) => format!("{number}. "),
             };
             first = format!("{rest}{mark}");
-            rest += &if container == ParagraphContainer::Quote { mark } else { " ".repeat(mark.chars().count()) };
+            rest += &if container == ParagraphContainer::Quote {
+                mark
+            } else {
+                " ".repeat(mark.chars().count())
+            };
         }
         (if self.is_item { first } else { rest.clone() }, rest)
     }
@@ -349,7 +359,9 @@ fn parse_scene_focus(text: &str) -> Result<LessonFocus, String> {
     let topic = words.next().ok_or("focus on which topic? `focus scene orders`")?;
     let layer = |word: &str| {
         let known = SceneLayer::ALL.into_iter().find(|layer| layer.name() == word);
-        known.ok_or_else(|| format!("`{word}` is no layer: {}", SceneLayer::ALL.map(SceneLayer::name).join(", ")))
+        known.ok_or_else(|| {
+            format!("`{word}` is no layer: {}", SceneLayer::ALL.map(SceneLayer::name).join(", "))
+        })
     };
     Ok(LessonFocus::Scene(topic.into(), words.map(layer).collect::<Result<_, _>>()?))
 }
@@ -430,7 +442,9 @@ pub struct QuizChoice {
 
 impl LessonScene {
     pub fn paragraphs(&self) -> impl Iterator<Item = &Paragraph> {
-        self.parts.iter().filter_map(|part| if let LessonSceneElement::Text(text) = part { Some(text) } else { None })
+        self.parts.iter().filter_map(|part| {
+            if let LessonSceneElement::Text(text) = part { Some(text) } else { None }
+        })
     }
 }
 
@@ -443,7 +457,9 @@ impl Lesson {
     /// The paragraphs of all scenes.
     pub fn prose(&self) -> impl Iterator<Item = &Paragraph> {
         let parts = self.scenes.iter().flat_map(|scene| &scene.parts);
-        parts.filter_map(|part| if let LessonSceneElement::Text(paragraph) = part { Some(paragraph) } else { None })
+        parts.filter_map(|part| {
+            if let LessonSceneElement::Text(paragraph) = part { Some(paragraph) } else { None }
+        })
     }
 
     /// Every command that changes its cluster, in order, without hidden commands.
@@ -455,9 +471,9 @@ impl Lesson {
     pub fn command_blocks(&self) -> impl Iterator<Item = &LessonCommandBlock> {
         self.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
             LessonSceneElement::Commands(block) => Some(block),
-            LessonSceneElement::Text(_) | LessonSceneElement::Question(_) | LessonSceneElement::HiddenCommands(_) => {
-                None
-            }
+            LessonSceneElement::Text(_)
+            | LessonSceneElement::Question(_)
+            | LessonSceneElement::HiddenCommands(_) => None,
         })
     }
 }

@@ -49,27 +49,33 @@ mod topic_tree;
 mod topics;
 mod wall_clock;
 
-pub use attached::{AttachedClusterDataKind, AttachedClusterStatus, FaultPrompt, UnavailableClusterData};
+pub use attached::{
+    AttachedClusterDataKind, AttachedClusterStatus, FaultPrompt, UnavailableClusterData,
+};
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, NodeName, QuorumRoleView};
 pub use client_errors::{
-    ClientError, ClientErrorKey, ClientErrorKind, ClientErrorMeaning, ClientErrorResource, ClientErrorSeverity,
+    ClientError, ClientErrorKey, ClientErrorKind, ClientErrorMeaning, ClientErrorResource,
+    ClientErrorSeverity,
 };
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, format_time_range};
 pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 pub use faults::{LinkTraffic, NetworkLinkView};
 pub use forecast::{
-    CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome, format_partition_names, partitions_with_verb,
+    CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome, format_partition_names,
+    partitions_with_verb,
 };
 pub use groups::{
-    FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView, GroupRanks, GroupRebalance,
-    GroupRow, GroupState, GroupSummaries, GroupSummary, GroupsScreenData, GroupsViewParameters, OpenTransaction,
-    RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView, StuckGroup, TransactionRow, shorten_member_ids,
+    FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView,
+    GroupRanks, GroupRebalance, GroupRow, GroupState, GroupSummaries, GroupSummary,
+    GroupsScreenData, GroupsViewParameters, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS,
+    SharePartitionView, StuckGroup, TransactionRow, shorten_member_ids,
 };
 pub use health::{
-    BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView, FailoverSteps, GroupsWithoutCoordinator,
-    HealthSummary, LONG_TRANSACTION_MS, LeaderCandidates, LongTransaction, LostRecords, OutageSummary, StaleLeader,
-    ThrottledClient, UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
+    BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView, FailoverSteps,
+    GroupsWithoutCoordinator, HealthSummary, LONG_TRANSACTION_MS, LeaderCandidates,
+    LongTransaction, LostRecords, OutageSummary, StaleLeader, ThrottledClient, UncleanElection,
+    UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 pub use kafkarium_client::sasl::NewScramCredential;
 pub use kafkarium_command::time::LocalTimeZone;
@@ -78,39 +84,44 @@ pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
 pub use measured::Measured;
 pub use messages::{
-    CAPTURED_MESSAGES_MAX, CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow,
-    NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, short_client_id,
+    CAPTURED_MESSAGES_MAX, CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField,
+    NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
+    short_client_id,
 };
 pub use own_clients::OwnClient;
 pub use partition_detail::{
-    FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState, ProducerDetailView,
-    ReplicaLogView, TruncationStage, TruncationView, epoch_at,
+    FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState,
+    ProducerDetailView, ReplicaLogView, TruncationStage, TruncationView, epoch_at,
 };
 pub use partition_name::{PartitionName, is_internal};
 pub use pipelines::{
-    ApplicationFramework, LocalProcess, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
-    PipelineTopic, labeled_client_metrics,
+    ApplicationFramework, LocalProcess, PipelineApplication, PipelineBottleneck, PipelineEdge,
+    PipelineGraph, PipelineTopic, labeled_client_metrics,
 };
 pub use quorum::{
-    CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,
-    QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
+    CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm,
+    QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry,
+    VoterAnswer,
 };
 pub use recorded::RecordedTimeRange;
 pub use recorded::write_recording_file;
 pub use rules::{InvariantVerdict, ObservedInvariantViolation, RULE_NAMES};
 pub use scene::{
-    RecordTraffic, RecordTrafficKind, SCENE_PARTITIONS_MAX, SCENE_VALUES_MAX, SceneLayer, SceneLogCell,
-    SceneRecordState, SceneTopicView,
+    RecordTraffic, RecordTrafficKind, SCENE_PARTITIONS_MAX, SCENE_VALUES_MAX, SceneLayer,
+    SceneLogCell, SceneRecordState, SceneTopicView,
 };
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use tail::{
-    RecordFileFormat, SaveRecordsRequest, TailDirection, TailId, TailStart, TailTopicState, TailUpdate,
-    TopicTailRequest, TransactionMarker,
+    RecordFileFormat, SaveRecordsRequest, TailDirection, TailId, TailStart, TailTopicState,
+    TailUpdate, TopicTailRequest, TransactionMarker,
 };
-pub use topic_tree::{BrokerReplicaCounts, InternalTopicCounts, PartitionCount, TopicRowSummary, topics_to_expand};
+pub use topic_tree::{
+    BrokerReplicaCounts, InternalTopicCounts, PartitionCount, TopicRowSummary, topics_to_expand,
+};
 pub use topics::{
-    AllTopicsTotals, PartitionCommittedOffsetsView, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
-    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
+    AllTopicsTotals, PartitionCommittedOffsetsView, PlacementPreview, PlacementPreviewRequest,
+    TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort,
+    TopicsViewRequest,
 };
 pub use wall_clock::WallClockHistory;
 
@@ -465,14 +476,18 @@ impl PartitionRow {
     pub fn in_sync(&self) -> InSyncCount {
         match &self.summary {
             Some(summary) => summary.in_sync,
-            None => InSyncCount::of(self.replicas.iter().map(|replica| (replica.role, replica.in_isr))),
+            None => {
+                InSyncCount::of(self.replicas.iter().map(|replica| (replica.role, replica.in_isr)))
+            }
         }
     }
 
     /// The leader's log end offset, or the highest of any replica while there is no leader.
     pub fn log_end(&self) -> Option<i64> {
         let leader = self.replicas.iter().find(|replica| Some(replica.broker) == self.leader);
-        leader.and_then(|replica| replica.log_end).or_else(|| self.replicas.iter().filter_map(|r| r.log_end).max())
+        leader
+            .and_then(|replica| replica.log_end)
+            .or_else(|| self.replicas.iter().filter_map(|r| r.log_end).max())
     }
 }
 

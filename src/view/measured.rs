@@ -33,7 +33,9 @@ impl Measured {
     /// The number, its bound, or its old value.
     pub fn value(self) -> Option<u64> {
         match self {
-            Measured::Current(value) | Measured::AtLeast(value) | Measured::AtMost(value) => Some(value),
+            Measured::Current(value) | Measured::AtLeast(value) | Measured::AtMost(value) => {
+                Some(value)
+            }
             Measured::Old { value, .. } => Some(value),
             Measured::Awaited | Measured::Unknown => None,
         }
@@ -63,7 +65,10 @@ impl Measured {
 
     /// The sum of all parts; unknown without any.
     pub fn sum(parts: impl IntoIterator<Item = Measured>) -> Measured {
-        parts.into_iter().reduce(|one, other| one.combine(other, u64::saturating_add)).unwrap_or_default()
+        parts
+            .into_iter()
+            .reduce(|one, other| one.combine(other, u64::saturating_add))
+            .unwrap_or_default()
     }
 
     /// The largest of all parts; unknown without any.
@@ -77,15 +82,23 @@ impl Measured {
         match (self, other) {
             (Awaited, _) | (_, Awaited) => Awaited,
             (Current(one), Current(other)) => Current(total(one, other)),
-            (Current(one) | AtLeast(one), Current(other) | AtLeast(other)) => AtLeast(total(one, other)),
-            (Current(one) | AtMost(one), Current(other) | AtMost(other)) => AtMost(total(one, other)),
-            (Old { value: one, age_ms }, Old { value: other, age_ms: other_age_ms }) => {
-                Old { value: total(one, other), age_ms: age_ms.zip(other_age_ms).map(|(one, other)| one.max(other)) }
+            (Current(one) | AtLeast(one), Current(other) | AtLeast(other)) => {
+                AtLeast(total(one, other))
             }
-            (Old { value: one, age_ms }, Current(other)) | (Current(other), Old { value: one, age_ms }) => {
+            (Current(one) | AtMost(one), Current(other) | AtMost(other)) => {
+                AtMost(total(one, other))
+            }
+            (Old { value: one, age_ms }, Old { value: other, age_ms: other_age_ms }) => Old {
+                value: total(one, other),
+                age_ms: age_ms.zip(other_age_ms).map(|(one, other)| one.max(other)),
+            },
+            (Old { value: one, age_ms }, Current(other))
+            | (Current(other), Old { value: one, age_ms }) => {
                 Old { value: total(one, other), age_ms }
             }
-            (Current(known) | AtLeast(known), _) | (_, Current(known) | AtLeast(known)) => AtLeast(known),
+            (Current(known) | AtLeast(known), _) | (_, Current(known) | AtLeast(known)) => {
+                AtLeast(known)
+            }
             _ => Unknown,
         }
     }
@@ -139,7 +152,11 @@ mod tests {
             (Current(8), Awaited, "…"),
         ] {
             for parts in [[one, other], [other, one]] {
-                assert_eq!(Measured::sum(parts).format(|value| value.to_string()), shown, "{parts:?}");
+                assert_eq!(
+                    Measured::sum(parts).format(|value| value.to_string()),
+                    shown,
+                    "{parts:?}"
+                );
             }
         }
     }

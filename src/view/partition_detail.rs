@@ -143,7 +143,9 @@ impl ReplicaLogView {
         let mut next = self.batches_from.max(self.log_start);
         let mut gaps = Vec::new();
         // The last batch of a producer is kept without its records.
-        for head in self.batches.iter().flat_map(|batches| batches.iter()).filter(|head| head.records > 0) {
+        for head in
+            self.batches.iter().flat_map(|batches| batches.iter()).filter(|head| head.records > 0)
+        {
             if head.base_offset > next {
                 gaps.push((next, head.base_offset));
             }

@@ -42,6 +42,10 @@ impl PartitionName {
 
 impl fmt::Display for PartitionName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_all_of_topic() { f.write_str(&self.topic) } else { write!(f, "{}-{}", self.topic, self.partition) }
+        if self.is_all_of_topic() {
+            f.write_str(&self.topic)
+        } else {
+            write!(f, "{}-{}", self.topic, self.partition)
+        }
     }
 }

@@ -89,7 +89,9 @@ struct ClientMetricsSchema {
 }
 
 /// The framework of an application.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema,
+)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = Kind)]
 pub enum ApplicationFramework {
@@ -228,13 +230,21 @@ impl PipelineGraph {
     }
 
     /// The applications that write or read a topic, by name.
-    pub fn applications_accessing(&self, access: PipelinePredicateDirection, topic: &str) -> Vec<String> {
-        let is_match = |one: &&PipelineApplication| one.edges(access).iter().any(|edge| *edge.topic == *topic);
+    pub fn applications_accessing(
+        &self,
+        access: PipelinePredicateDirection,
+        topic: &str,
+    ) -> Vec<String> {
+        let is_match =
+            |one: &&PipelineApplication| one.edges(access).iter().any(|edge| *edge.topic == *topic);
         self.applications.iter().filter(is_match).map(|one| one.name.to_string()).collect()
     }
 }
 
 /// JSON has `null` for an old lag.
-fn serialize_if_current<S: serde::Serializer>(lag: &Measured, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_if_current<S: serde::Serializer>(
+    lag: &Measured,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     lag.current().serialize(serializer)
 }

@@ -109,7 +109,11 @@ pub struct QuorumMemberView {
 
 impl QuorumMemberView {
     /// A broker that has reported nothing yet.
-    pub fn unreported(broker: BrokerId, is_voter: bool, reach: QuorumReachability) -> QuorumMemberView {
+    pub fn unreported(
+        broker: BrokerId,
+        is_voter: bool,
+        reach: QuorumReachability,
+    ) -> QuorumMemberView {
         QuorumMemberView {
             broker,
             is_voter,

@@ -44,9 +44,20 @@ pub struct SampledPipelineRecord {
 
 impl SampledPipelineRecord {
     pub fn from_record(topic: &str, record: DisplayRecord) -> SampledPipelineRecord {
-        let DisplayRecord { partition, offset, timestamp_ms: timestamp, key, value, headers, .. } = record;
-        let headers = headers.into_iter().map(|(key, value)| PipelineRecordHeader { key, value }).collect();
-        SampledPipelineRecord { topic: topic.to_owned(), partition, offset, timestamp, key, value, headers }
+        let DisplayRecord {
+            partition, offset, timestamp_ms: timestamp, key, value, headers, ..
+        } = record;
+        let headers =
+            headers.into_iter().map(|(key, value)| PipelineRecordHeader { key, value }).collect();
+        SampledPipelineRecord {
+            topic: topic.to_owned(),
+            partition,
+            offset,
+            timestamp,
+            key,
+            value,
+            headers,
+        }
     }
 }
 
@@ -96,7 +107,11 @@ impl InputOutputRecordPairing {
     pub fn into_newest_pairs(self, max: usize) -> Vec<PipelineRecordPair> {
         let InputOutputRecordPairing { mut pairs, unpaired, .. } = self;
         if unpaired.len() <= pairs.len() {
-            pairs.extend(unpaired.into_iter().map(|before| PipelineRecordPair { before: Some(before), after: None }));
+            pairs.extend(
+                unpaired
+                    .into_iter()
+                    .map(|before| PipelineRecordPair { before: Some(before), after: None }),
+            );
         }
         newest_pairs(pairs, max)
     }
@@ -114,7 +129,9 @@ fn matchable_fields(record: &SampledPipelineRecord) -> BTreeSet<String> {
     let headers = record.headers.iter().map(|header| format!("{}={}", header.key, header.value));
     let value = record.value.as_deref().unwrap_or_default();
     let fields = match serde_json::from_str(value) {
-        Ok(Value::Object(fields)) => fields.iter().map(|(name, value)| format!("{name}:{value}")).collect(),
+        Ok(Value::Object(fields)) => {
+            fields.iter().map(|(name, value)| format!("{name}:{value}")).collect()
+        }
         _ => vec![value.to_owned()],
     };
     headers.chain(fields).collect()
@@ -143,29 +160,39 @@ pub fn pair_records(
         let first = read.partition_point(|record| record.key < after.key);
         // Clocks differ: if there is no earlier record, a slightly later one is taken.
         let end = if until(0) > first { until(0) } else { until(SKEW_MS) };
-        let nearest =
-            read[first..end].partition_point(|record| record.timestamp <= after.timestamp - behind_ms) + first;
-        let near = nearest.saturating_sub(COMPARE_WINDOW).max(first)..nearest.saturating_add(COMPARE_WINDOW).min(end);
+        let nearest = read[first..end]
+            .partition_point(|record| record.timestamp <= after.timestamp - behind_ms)
+            + first;
+        let near = nearest.saturating_sub(COMPARE_WINDOW).max(first)
+            ..nearest.saturating_add(COMPARE_WINDOW).min(end);
         let own = matchable_fields(after);
-        let alike = |at: usize| input_features[at].as_ref().map_or(0, |features| own.intersection(features).count());
+        let alike = |at: usize| {
+            input_features[at].as_ref().map_or(0, |features| own.intersection(features).count())
+        };
         let distance = |at: usize| (after.timestamp - behind_ms).abs_diff(read[at].timestamp);
         let found = near.map(|at| (alike(at), Reverse(distance(at)), at)).max();
         let Some((alike, _, at)) = found else { continue };
         used.insert(at);
         pairs.similarity += alike;
-        pairs.pairs.push(PipelineRecordPair { before: Some(read[at].clone()), after: Some(after.clone()) });
+        pairs.pairs.push(PipelineRecordPair {
+            before: Some(read[at].clone()),
+            after: Some(after.clone()),
+        });
     }
     // A partition is read in order: a record between two that have an output will not get one any more.
     let mut between: BTreeMap<(&str, i32), (i64, i64)> = BTreeMap::new();
     for record in used.iter().map(|at| &read[*at]) {
-        let range = between.entry((&record.topic, record.partition)).or_insert((record.offset, record.offset));
+        let range = between
+            .entry((&record.topic, record.partition))
+            .or_insert((record.offset, record.offset));
         *range = (range.0.min(record.offset), range.1.max(record.offset));
     }
     let is_over = |record: &SampledPipelineRecord| {
         let range = between.get(&(record.topic.as_str(), record.partition));
         range.is_some_and(|(first, last)| (*first..*last).contains(&record.offset))
     };
-    let without = read.iter().enumerate().filter(|(at, record)| !used.contains(at) && is_over(record));
+    let without =
+        read.iter().enumerate().filter(|(at, record)| !used.contains(at) && is_over(record));
     pairs.unpaired = without.map(|(_, record)| record.clone()).collect();
     pairs
 }
@@ -176,14 +203,28 @@ mod tests {
 
     fn record(topic: &str, offset: i64, timestamp: i64, key: &str) -> SampledPipelineRecord {
         let key = (!key.is_empty()).then(|| key.to_owned());
-        SampledPipelineRecord { topic: topic.to_owned(), offset, timestamp, key, ..SampledPipelineRecord::default() }
+        SampledPipelineRecord {
+            topic: topic.to_owned(),
+            offset,
+            timestamp,
+            key,
+            ..SampledPipelineRecord::default()
+        }
     }
 
     fn describe(pairs: &[PipelineRecordPair]) -> Vec<String> {
         let one = |record: &Option<SampledPipelineRecord>| {
-            record.as_ref().map_or_else(|| "-".to_owned(), |record| format!("{}@{}", record.topic, record.offset))
+            record.as_ref().map_or_else(
+                || "-".to_owned(),
+                |record| format!("{}@{}", record.topic, record.offset),
+            )
         };
-        pairs.iter().map(|record_pair| format!("{} > {}", one(&record_pair.before), one(&record_pair.after))).collect()
+        pairs
+            .iter()
+            .map(|record_pair| {
+                format!("{} > {}", one(&record_pair.before), one(&record_pair.after))
+            })
+            .collect()
     }
 
     #[test]
@@ -194,9 +235,13 @@ mod tests {
             record("orders", 2, 300, "a"),
             record("orders", 3, 900, "a"),
         ];
-        let written = [record("big", 0, 150, "a"), record("big", 1, 350, "a"), record("big", 2, 300, "c")];
+        let written =
+            [record("big", 0, 150, "a"), record("big", 1, 350, "a"), record("big", 2, 300, "c")];
         let pairs = pair_records(read, &written, 0);
-        assert_eq!(describe(&newest_pairs(pairs.pairs.clone(), 9)), ["orders@2 > big@1", "orders@0 > big@0"]);
+        assert_eq!(
+            describe(&newest_pairs(pairs.pairs.clone(), 9)),
+            ["orders@2 > big@1", "orders@0 > big@0"]
+        );
         assert_eq!(
             pairs.unpaired.iter().map(|record| record.offset).collect::<Vec<_>>(),
             [1],
@@ -208,8 +253,13 @@ mod tests {
     #[test]
     fn clocks_may_differ_a_little_and_keys_not_at_all() {
         let read = || vec![record("orders", 0, 1_000, "a"), record("orders", 1, 1_000, "")];
-        assert_eq!(describe(&pair_records(read(), &[record("big", 0, 700, "a")], 0).pairs), ["orders@0 > big@0"]);
-        for unknown in [record("big", 0, -900, "a"), record("big", 0, 2_000, "b"), record("big", 0, 2_000, "")] {
+        assert_eq!(
+            describe(&pair_records(read(), &[record("big", 0, 700, "a")], 0).pairs),
+            ["orders@0 > big@0"]
+        );
+        for unknown in
+            [record("big", 0, -900, "a"), record("big", 0, 2_000, "b"), record("big", 0, 2_000, "")]
+        {
             assert_eq!(pair_records(read(), &[unknown], 0), InputOutputRecordPairing::default());
         }
     }
@@ -227,7 +277,10 @@ mod tests {
         };
         assert_eq!(describe(&pair_records(read(), &[big], 0).pairs), ["orders@7 > big@0"]);
         let count = record("counts", 0, 4_900, "a");
-        assert_eq!(describe(&pair_records(read(), std::slice::from_ref(&count), 0).pairs), ["orders@49 > counts@0"]);
+        assert_eq!(
+            describe(&pair_records(read(), std::slice::from_ref(&count), 0).pairs),
+            ["orders@49 > counts@0"]
+        );
         assert_eq!(
             describe(&pair_records(read(), &[count], 2_000).pairs),
             ["orders@29 > counts@0"],
@@ -241,6 +294,9 @@ mod tests {
         let written = [record("sums", 0, 0, "a"), record("sums", 1, 190, "a")];
         let pairs = pair_records(read, &written, 0);
         assert_eq!(pairs.unpaired.len(), 18);
-        assert_eq!(describe(&pairs.into_newest_pairs(9)), ["orders@19 > sums@1", "orders@0 > sums@0"]);
+        assert_eq!(
+            describe(&pairs.into_newest_pairs(9)),
+            ["orders@19 > sums@1", "orders@0 > sums@0"]
+        );
     }
 }

@@ -32,11 +32,15 @@ pub struct RecordedTimeRange {
 pub fn write_recording_file(path: &Path, recording: &[u8]) -> Result<String, String> {
     let shown = path.display();
     // A partial file would block the next attempt.
-    let write = |mut file: File| file.write_all(recording).inspect_err(|_| drop(std::fs::remove_file(path)));
+    let write = |mut file: File| {
+        file.write_all(recording).inspect_err(|_| drop(std::fs::remove_file(path)))
+    };
     let written = File::create_new(path).and_then(write);
     match written {
         Ok(()) => Ok(format!("Wrote {shown}; kafkarium open {shown} shows it.")),
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(format!("{shown} is there already")),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+            Err(format!("{shown} is there already"))
+        }
         Err(error) => Err(format!("cannot write {shown}: {error}")),
     }
 }

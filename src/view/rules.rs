@@ -4,7 +4,8 @@ use kafkarium_base::time::{StaticStr, deserialize_static_str};
 use serde::{Deserialize, Serialize};
 
 /// The rules that are checked on every cluster.
-pub const RULE_NAMES: [&str; 4] = ["ElectionSafety", "HighWatermarkMonotonic", "LeaderInIsr", "ValidIsrAndElr"];
+pub const RULE_NAMES: [&str; 4] =
+    ["ElectionSafety", "HighWatermarkMonotonic", "LeaderInIsr", "ValidIsrAndElr"];
 
 /// The result of the rules that every Kafka cluster keeps, as far as the reports of brokers show it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -36,10 +36,15 @@ pub struct InternalTopicCounts {
 
 /// Chooses the topics whose partitions fit into `spare_rows`, the most severe first. Each topic is given by its severity and its
 /// number of partitions. Returns their indexes.
-pub fn topics_to_expand(topics: &[(PartitionSeverity, usize)], mut spare_rows: usize) -> Vec<usize> {
+pub fn topics_to_expand(
+    topics: &[(PartitionSeverity, usize)],
+    mut spare_rows: usize,
+) -> Vec<usize> {
     let mut indexes: Vec<usize> = (0..topics.len()).collect();
     indexes.sort_by_key(|index| topics[*index].0);
-    indexes.retain(|index| spare_rows.checked_sub(topics[*index].1).map(|rest| spare_rows = rest).is_some());
+    indexes.retain(|index| {
+        spare_rows.checked_sub(topics[*index].1).map(|rest| spare_rows = rest).is_some()
+    });
     indexes
 }
 
@@ -119,7 +124,9 @@ impl fmt::Display for PartitionCount {
         let user = format_counted_noun(self.user as usize, "partition");
         match (self.user, self.internal) {
             (_, 0) => f.write_str(&user),
-            (0, internal) => f.write_str(&format_counted_noun(internal as usize, "internal partition")),
+            (0, internal) => {
+                f.write_str(&format_counted_noun(internal as usize, "internal partition"))
+            }
             (_, internal) => write!(f, "{user} (+{internal} internal)"),
         }
     }
@@ -139,8 +146,8 @@ impl ClusterView {
 
     /// The number of under-replicated partitions, whatever other problem they have.
     pub fn under_replicated_count(&self) -> PartitionCount {
-        let [all, internal] =
-            [self.totals, self.internal.totals].map(|counts| counts.missing_copy + counts.under_replicated_and_worse);
+        let [all, internal] = [self.totals, self.internal.totals]
+            .map(|counts| counts.missing_copy + counts.under_replicated_and_worse);
         PartitionCount { user: all.saturating_sub(internal), internal }
     }
 }

@@ -22,8 +22,8 @@ struct WallClockAnchor {
 impl WallClockAnchor {
     fn to_wall_ms(self, at_ms: u64) -> i64 {
         let signed = |at_ms: u64| i64::try_from(at_ms).unwrap_or(i64::MAX);
-        let elapsed =
-            (signed(at_ms) - signed(self.at_ms)).saturating_mul(1_000) / i64::from(self.speed_permille.max(1));
+        let elapsed = (signed(at_ms) - signed(self.at_ms)).saturating_mul(1_000)
+            / i64::from(self.speed_permille.max(1));
         self.wall_ms.saturating_add(elapsed)
     }
 }
@@ -41,7 +41,8 @@ impl WallClockHistory {
         let ViewTimeMode::Live { speed_permille } = now.clock else { return false };
         self.anchors.last().is_none_or(|last| {
             let tolerance_ms = TOLERANCE_MS + 1_000 / u64::from(speed_permille.max(1));
-            last.speed_permille != speed_permille || last.to_wall_ms(now.at_ms).abs_diff(now.wall_ms) > tolerance_ms
+            last.speed_permille != speed_permille
+                || last.to_wall_ms(now.at_ms).abs_diff(now.wall_ms) > tolerance_ms
         })
     }
 
@@ -53,7 +54,11 @@ impl WallClockHistory {
         if self.anchors.len() == ANCHORS_MAX {
             self.anchors.remove(0);
         }
-        self.anchors.push(WallClockAnchor { at_ms, wall_ms: present.to_wall_ms(at_ms), speed_permille });
+        self.anchors.push(WallClockAnchor {
+            at_ms,
+            wall_ms: present.to_wall_ms(at_ms),
+            speed_permille,
+        });
     }
 
     /// Converts cluster time to milliseconds since 1970 UTC. `now` has both, for an empty history.
@@ -89,7 +94,8 @@ mod tests {
             }
             previous_ms = at_ms;
         }
-        let converted = [0, 1_000, 1_150, 2_000, 2_500, 3_100].map(|at_ms| history.to_wall_ms((3_500, 206_000), at_ms));
+        let converted = [0, 1_000, 1_150, 2_000, 2_500, 3_100]
+            .map(|at_ms| history.to_wall_ms((3_500, 206_000), at_ms));
         assert_eq!(converted, [50_000, 51_000, 171_150, 172_000, 200_500, 202_000]);
         assert_eq!(history.anchors.len(), 4);
     }

@@ -16,7 +16,10 @@ pub(crate) fn check_lessons() -> Vec<String> {
                 std::iter::from_fn(|| player.play_next(&mut host)).find_map(Result::err)
             }
         };
-        mismatch.map_or_else(|| format!("ok {}", lesson.name), |mismatch| format!("NO {}: {mismatch}", lesson.name))
+        mismatch.map_or_else(
+            || format!("ok {}", lesson.name),
+            |mismatch| format!("NO {}: {mismatch}", lesson.name),
+        )
     });
     lines.collect()
 }

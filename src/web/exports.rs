@@ -34,10 +34,15 @@ extern "C" fn message_length() -> usize {
 #[unsafe(no_mangle)]
 extern "C" fn handle_message() {
     std::panic::set_hook(Box::new(|panic| {
-        MESSAGE.set(json!({ "panic": panic.to_string(), "link": panic_link::text() }).to_string().into_bytes());
+        MESSAGE.set(
+            json!({ "panic": panic.to_string(), "link": panic_link::text() })
+                .to_string()
+                .into_bytes(),
+        );
     }));
     let request = serde_json::from_slice(&MESSAGE.take()).expect("the page sends a valid request");
-    let response =
-        SESSION.with_borrow_mut(|session| session.get_or_insert_with(BrowserSession::default).handle(request));
+    let response = SESSION.with_borrow_mut(|session| {
+        session.get_or_insert_with(BrowserSession::default).handle(request)
+    });
     MESSAGE.set(serde_json::to_vec(&response).expect("a response is JSON"));
 }

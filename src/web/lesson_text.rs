@@ -1,6 +1,8 @@
 //! The text of a lesson and the list of lessons, for the page's HTML. They come from the rows that a terminal shows.
 
-use crate::messages::{AnswerVotes, KeyButton, LessonListEntry, LessonText, LessonTextSize, TextParagraph, TextSpan};
+use crate::messages::{
+    AnswerVotes, KeyButton, LessonListEntry, LessonText, LessonTextSize, TextParagraph, TextSpan,
+};
 use crate::page_state::hint_buttons;
 use kafkarium_command::parse_line;
 use kafkarium_tui::model::Model;
@@ -35,10 +37,12 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
     let mut text = RenderedLesson::unwrapped(lesson, &model.theme);
     let mut answers = Vec::new();
     let votes = answer_votes(model, lesson);
-    let page = lesson.pages.last().filter(|_| lesson.state == LessonState::Asking && !lesson.is_away);
+    let page =
+        lesson.pages.last().filter(|_| lesson.state == LessonState::Asking && !lesson.is_away);
     if let Some(ShownLessonPart::Question(question)) = page.map(|page| &page.part) {
         // The buttons replace their rows.
-        text.rows.truncate(text.choices.first().map_or(text.rows.len(), |(first_row, _)| *first_row));
+        text.rows
+            .truncate(text.choices.first().map_or(text.rows.len(), |(first_row, _)| *first_row));
         answers.extend(question.choices.iter().enumerate().map(|(index, choice)| KeyButton {
             is_pressed: text.chosen == Some(index),
             ..KeyButton::new(choice_letter(index), &choice.text)
@@ -63,7 +67,11 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
             votes: None,
         }));
     }
-    let mut keys = if model.overlays.is_empty() { hint_buttons(model, Screen::Learn.spec().keys) } else { Vec::new() };
+    let mut keys = if model.overlays.is_empty() {
+        hint_buttons(model, Screen::Learn.spec().keys)
+    } else {
+        Vec::new()
+    };
     if model.is_presenting && !answers.is_empty() && model.overlays.is_empty() {
         keys.insert(keys.len().min(1), KeyButton::new("#", "count hands"));
     }
@@ -75,7 +83,12 @@ fn paragraphs(text: &RenderedLesson, votes: &[AnswerVotes]) -> Vec<TextParagraph
     rows.map(|(index, row)| TextParagraph {
         spans: join_spans(row),
         is_monospace: text.monospace.iter().any(|rows| rows.contains(&index)),
-        votes: text.choices.iter().zip(votes).find(|((first_row, _), _)| *first_row == index).map(|(_, votes)| *votes),
+        votes: text
+            .choices
+            .iter()
+            .zip(votes)
+            .find(|((first_row, _), _)| *first_row == index)
+            .map(|(_, votes)| *votes),
     })
     .collect()
 }
@@ -94,33 +107,45 @@ fn answer_votes(model: &Model, lesson: &LessonView) -> Vec<AnswerVotes> {
 
 /// The commands in the hints that are shown. With them a mouse is enough for a repair.
 fn hinted_commands(lesson: &LessonView) -> Vec<KeyButton> {
-    let Some(incident) = lesson.lesson.incident.as_ref().filter(|_| lesson.conceals_cause()) else { return Vec::new() };
+    let Some(incident) = lesson.lesson.incident.as_ref().filter(|_| lesson.conceals_cause()) else {
+        return Vec::new();
+    };
     // An early hint names only the start of a command, such as `:produce stop`.
     let is_start = |line: &str| {
-        incident.repair_hints.iter().flat_map(commands_of).any(|whole| whole != line && whole.starts_with(line))
+        incident
+            .repair_hints
+            .iter()
+            .flat_map(commands_of)
+            .any(|whole| whole != line && whole.starts_with(line))
     };
-    let shown = lesson
-        .pages
-        .iter()
-        .filter_map(|page| if let ShownLessonPart::Text(text) = &page.part { Some(text) } else { None });
+    let shown = lesson.pages.iter().filter_map(|page| {
+        if let ShownLessonPart::Text(text) = &page.part { Some(text) } else { None }
+    });
     let mut commands = Vec::new();
-    for line in shown.flat_map(commands_of).filter(|line| !is_start(line) && parse_line(line).is_ok()) {
-        commands.extend(Some(KeyButton::new(line, line)).filter(|command| !commands.contains(command)));
+    for line in
+        shown.flat_map(commands_of).filter(|line| !is_start(line) && parse_line(line).is_ok())
+    {
+        commands
+            .extend(Some(KeyButton::new(line, line)).filter(|command| !commands.contains(command)));
     }
     commands
 }
 
 /// A hint writes a command as `:start 2`.
 fn commands_of(hint: &Paragraph) -> impl Iterator<Item = &str> {
-    hint.spans
-        .iter()
-        .filter_map(|span| if let LessonTextSpan::Code(code) = span { code.strip_prefix(':') } else { None })
+    hint.spans.iter().filter_map(|span| {
+        if let LessonTextSpan::Code(code) = span { code.strip_prefix(':') } else { None }
+    })
 }
 
 /// The pieces of a row, with neighbours of one style joined.
 fn join_spans(row: &[StyledText<'_>]) -> Vec<TextSpan> {
     let css = |color| {
-        if let Some(Color::Rgb(red, green, blue)) = color { Some(format!("rgb({red} {green} {blue})")) } else { None }
+        if let Some(Color::Rgb(red, green, blue)) = color {
+            Some(format!("rgb({red} {green} {blue})"))
+        } else {
+            None
+        }
     };
     let spans = row.chunk_by(|(_, one), (_, next)| one == next).map(|pieces| {
         let style = pieces[0].1;

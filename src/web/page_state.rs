@@ -12,13 +12,20 @@ use kafkarium_tui::overlays::toast::Toast;
 use kafkarium_tui::screen::Screen;
 
 /// The keys that every dialog has.
-const DIALOG_KEYS: [(&str, &str); 4] = [("Esc", "close"), ("↑", "up"), ("↓", "down"), ("↵", "choose")];
-const FORM_KEYS: [(&str, &str); 4] = [("Tab", "next field"), ("←", "left"), ("→", "right"), ("Backspace", "delete")];
+const DIALOG_KEYS: [(&str, &str); 4] =
+    [("Esc", "close"), ("↑", "up"), ("↓", "down"), ("↵", "choose")];
+const FORM_KEYS: [(&str, &str); 4] =
+    [("Tab", "next field"), ("←", "left"), ("→", "right"), ("Backspace", "delete")];
 /// The keys that every screen of a cluster has, after its own.
-const SELECTION_KEYS: [(&str, &str); 5] = [("←", "left"), ("→", "right"), ("↑", "up"), ("↓", "down"), ("x", "actions")];
+const SELECTION_KEYS: [(&str, &str); 5] =
+    [("←", "left"), ("→", "right"), ("↑", "up"), ("↓", "down"), ("x", "actions")];
 
 /// The state of the page.
-pub(crate) fn page_state(model: &Model, picture: PagePicture, start: Option<StartScreen>) -> PageState {
+pub(crate) fn page_state(
+    model: &Model,
+    picture: PagePicture,
+    start: Option<StartScreen>,
+) -> PageState {
     let tab = |screen: Screen| KeyButton {
         is_pressed: screen == model.screen,
         ..KeyButton::new(screen.tab_key(), screen.spec().name)
@@ -26,15 +33,25 @@ pub(crate) fn page_state(model: &Model, picture: PagePicture, start: Option<Star
     let text_of = |toast: &Toast| format!("{} {}", toast.title, toast.body);
     let has_terminal = matches!(picture, PagePicture::Console | PagePicture::LessonCells);
     // The scene shows events itself, and on the first screen the effect of each command.
-    let is_needed = |toast: &Toast| toast.event.is_none() && (start.is_none() || toast.level != HeadlineSeverity::Good);
+    let is_needed = |toast: &Toast| {
+        toast.event.is_none() && (start.is_none() || toast.level != HeadlineSeverity::Good)
+    };
     let reply = model.toasts.last().filter(|toast| !has_terminal && is_needed(toast));
-    let is_counting =
-        model.view.lesson.as_ref().is_some_and(|open| model.learn.votes.choice_being_counted(open).is_some());
+    let is_counting = model
+        .view
+        .lesson
+        .as_ref()
+        .is_some_and(|open| model.learn.votes.choice_being_counted(open).is_some());
     let lesson = model.view.lesson.as_ref().map(|lesson| lesson_text(model, lesson));
-    let mut keys = if start.is_some() && model.overlays.is_empty() { Vec::new() } else { screen_buttons(model) };
+    let mut keys = if start.is_some() && model.overlays.is_empty() {
+        Vec::new()
+    } else {
+        screen_buttons(model)
+    };
     // Both would pause.
     keys.retain(|button| {
-        button.key != "Space" || lesson.iter().flat_map(|text| &text.keys).all(|key| key.key != "Space")
+        button.key != "Space"
+            || lesson.iter().flat_map(|text| &text.keys).all(|key| key.key != "Space")
     });
     PageState {
         title: model.view.lesson.as_ref().map(|open| open.lesson.title.clone()),
@@ -66,7 +83,9 @@ fn screen_buttons(model: &Model) -> Vec<KeyButton> {
         let confirm = KeyButton::new(pending.key, format!("confirm: {}", pending.forecast.line));
         return vec![KeyButton::new("Esc", "cancel"), confirm];
     }
-    let fixed = |keys: &[(&str, &str)]| keys.iter().map(|&(key, label)| KeyButton::new(key, label)).collect::<Vec<_>>();
+    let fixed = |keys: &[(&str, &str)]| {
+        keys.iter().map(|&(key, label)| KeyButton::new(key, label)).collect::<Vec<_>>()
+    };
     if let Some(Dialog::Confirm(dialog)) = model.overlays.last() {
         return vec![KeyButton::new("Esc", "cancel"), KeyButton::new(dialog.key, dialog.verb)];
     }
@@ -81,7 +100,11 @@ fn screen_buttons(model: &Model) -> Vec<KeyButton> {
         let heal = key_for_command("heal").filter(|_| !model.view.faults.is_empty());
         buttons.extend(heal.map(|key| KeyButton::new(key, "heal")));
         let own = hint_buttons(model, model.screen_spec().keys);
-        for next in [KeyButton::new("w", "why?"), pause].into_iter().chain(own).chain(fixed(&SELECTION_KEYS)) {
+        for next in [KeyButton::new("w", "why?"), pause]
+            .into_iter()
+            .chain(own)
+            .chain(fixed(&SELECTION_KEYS))
+        {
             if buttons.iter().all(|known: &KeyButton| known.key != next.key) {
                 buttons.push(next);
             }

@@ -24,7 +24,9 @@ fn targets(scene: &Scene, view: &ClusterView) -> Vec<SceneTarget> {
     let mut brokers = Vec::new();
     for shape in &scene.shapes {
         match shape {
-            SceneShape::Frame { area, broker: Some(id), .. } if view.node_name(*id).is_dedicated_controller => {
+            SceneShape::Frame { area, broker: Some(id), .. }
+                if view.node_name(*id).is_dedicated_controller =>
+            {
                 let commands = view.controllers.iter().map(controller_command).collect();
                 brokers.push(SceneTarget {
                     name: "Controllers".to_owned(),
@@ -33,7 +35,12 @@ fn targets(scene: &Scene, view: &ClusterView) -> Vec<SceneTarget> {
                 });
             }
             SceneShape::Frame { area, broker: Some(id), .. } => {
-                let commands = view.brokers.iter().filter(|card| card.id == *id).flat_map(broker_commands).collect();
+                let commands = view
+                    .brokers
+                    .iter()
+                    .filter(|card| card.id == *id)
+                    .flat_map(broker_commands)
+                    .collect();
                 brokers.push(SceneTarget {
                     name: format!("Broker {id}"),
                     bounds: scene.svg_bounds_permille(*area),
@@ -41,7 +48,11 @@ fn targets(scene: &Scene, view: &ClusterView) -> Vec<SceneTarget> {
                 });
             }
             SceneShape::Link { cells, ends, .. } => {
-                let area = cells.iter().map(|at| Rect::new(at.x, at.y, 1, 1)).reduce(Rect::union).unwrap_or_default();
+                let area = cells
+                    .iter()
+                    .map(|at| Rect::new(at.x, at.y, 1, 1))
+                    .reduce(Rect::union)
+                    .unwrap_or_default();
                 links.push(link_target(view, *ends, scene.svg_bounds_permille(area)));
             }
             _ => {}
@@ -63,17 +74,30 @@ fn broker_commands(card: &BrokerCard) -> Vec<KeyButton> {
         _ if card.state.is_dead() => &[("start", "Start it")],
         _ => &[("kill", "Kill it"), ("stop", "Stop it cleanly"), ("suspend", "Suspend it")],
     };
-    commands.iter().map(|&(verb, label)| KeyButton::new(format!("{verb} {}", card.id), label)).collect()
+    commands
+        .iter()
+        .map(|&(verb, label)| KeyButton::new(format!("{verb} {}", card.id), label))
+        .collect()
 }
 
-fn link_target(view: &ClusterView, (from, to): (BrokerId, BrokerId), bounds: [i32; 4]) -> SceneTarget {
+fn link_target(
+    view: &ClusterView,
+    (from, to): (BrokerId, BrokerId),
+    bounds: [i32; 4],
+) -> SceneTarget {
     let (name, ends) = match (from, to) {
-        (CLIENTS, broker) => (format!("Link from the producers to broker {broker}"), format!("{broker} clients")),
-        (broker, CLIENTS) => (format!("Link from broker {broker} to the consumers"), format!("{broker} clients")),
+        (CLIENTS, broker) => {
+            (format!("Link from the producers to broker {broker}"), format!("{broker} clients"))
+        }
+        (broker, CLIENTS) => {
+            (format!("Link from broker {broker} to the consumers"), format!("{broker} clients"))
+        }
         _ => (format!("Link from broker {from} to broker {to}"), format!("{from} {to}")),
     };
-    let faults =
-        view.faults.iter().filter(|fault| fault.links.iter().any(|link| [(from, to), (to, from)].contains(link)));
+    let faults = view
+        .faults
+        .iter()
+        .filter(|fault| fault.links.iter().any(|link| [(from, to), (to, from)].contains(link)));
     let kinds: Vec<FaultKind> = faults.map(|fault| fault.kind).collect();
     let offered = [
         (!kinds.is_empty(), format!("link heal {ends}"), "Heal it"),
@@ -81,5 +105,9 @@ fn link_target(view: &ClusterView, (from, to): (BrokerId, BrokerId), bounds: [i3
         (kinds.is_empty(), format!("link delay {ends} 150ms"), "Delay it by 150 ms"),
     ];
     let commands = offered.into_iter().filter(|(is_offered, ..)| *is_offered);
-    SceneTarget { name, bounds, commands: commands.map(|(_, line, label)| KeyButton::new(line, label)).collect() }
+    SceneTarget {
+        name,
+        bounds,
+        commands: commands.map(|(_, line, label)| KeyButton::new(line, label)).collect(),
+    }
 }

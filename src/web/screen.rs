@@ -35,6 +35,10 @@ impl TerminalScreen {
             }
         }
         self.shown = buffer;
-        (!ansi.is_empty()).then_some(TerminalFrame { columns: model.area.width, rows: model.area.height, ansi })
+        (!ansi.is_empty()).then_some(TerminalFrame {
+            columns: model.area.width,
+            rows: model.area.height,
+            ansi,
+        })
     }
 }

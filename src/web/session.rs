@@ -6,7 +6,8 @@
 //! Not here: the cells of the terminal (`screen`), the drawing (`scene`), the first screen (`start`) and the buttons (`page_state`).
 
 use crate::messages::{
-    PageEffect, PageInput, PagePicture, PageRequest, PageResponse, PageState, SceneFrame, StartChoice, Viewport,
+    PageEffect, PageInput, PagePicture, PageRequest, PageResponse, PageState, SceneFrame,
+    StartChoice, Viewport,
 };
 use crate::page_state::{has_form, page_state};
 use crate::scene::scene_frame;
@@ -18,8 +19,12 @@ use kafkarium_player::{LessonBackend, RunLinkReplay, fill_in_outputs, parse_less
 use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_text::{BomDecodingReader, TextFile};
 use kafkarium_tui::commands::palette_commands;
-use kafkarium_tui::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
-use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::driver::{
+    ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis,
+};
+use kafkarium_tui::input::{
+    KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
 use kafkarium_tui::keymap::key_for_name;
 use kafkarium_tui::model::START_NAME;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -29,7 +34,9 @@ use kafkarium_tui::screen::Screen;
 use kafkarium_tui::screens::learn::lesson_scene_options;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_view::lesson_model::Lesson;
-use kafkarium_view::{ConsoleBackend, PartitionDetailRequest, PartitionName, ViewRequest, ViewTimeMode};
+use kafkarium_view::{
+    ConsoleBackend, PartitionDetailRequest, PartitionName, ViewRequest, ViewTimeMode,
+};
 use ratatui::layout::Rect;
 use std::io::Read;
 use std::sync::Arc;
@@ -87,7 +94,13 @@ impl Default for BrowserSession {
             opening: None,
             opening_screen: None,
             start: None,
-            viewport: Viewport { columns: 80, rows: 24, scene_columns: 80, scene_rows: 18, ..Viewport::default() },
+            viewport: Viewport {
+                columns: 80,
+                rows: 24,
+                scene_columns: 80,
+                scene_rows: 18,
+                ..Viewport::default()
+            },
             screen: TerminalScreen::default(),
             now: Duration::ZERO,
             seed: 1,
@@ -114,7 +127,11 @@ impl BrowserSession {
         if self.opening.is_none() {
             self.driver.poll_cluster(&mut self.backend, now);
             self.run_page_commands();
-            if !is_tick || self.time_until_scene_frame().map_or(self.driver.is_frame_due(now), |left| left.is_zero()) {
+            if !is_tick
+                || self
+                    .time_until_scene_frame()
+                    .map_or(self.driver.is_frame_due(now), |left| left.is_zero())
+            {
                 self.draw(&mut response);
             }
             self.update_links();
@@ -128,7 +145,8 @@ impl BrowserSession {
     fn time_until_scene_frame(&self) -> Option<Duration> {
         let model = &self.driver.model;
         let is_live = matches!(model.view.clock, ViewTimeMode::Live { .. });
-        let is_moving = is_live && self.sent_state.picture == PagePicture::Scene && !model.theme.reduced_motion;
+        let is_moving =
+            is_live && self.sent_state.picture == PagePicture::Scene && !model.theme.reduced_motion;
         is_moving.then(|| (self.drawn_at + SCENE_FRAME_TIME).saturating_sub(self.now))
     }
 
@@ -141,14 +159,20 @@ impl BrowserSession {
                 self.open_link(&fragment);
             }
             PageInput::Viewport(viewport) => self.set_viewport(viewport),
-            PageInput::CheckLessons => self.effects.push(PageEffect::Report { lines: checks::check_lessons() }),
+            PageInput::CheckLessons => {
+                self.effects.push(PageEffect::Report { lines: checks::check_lessons() })
+            }
             PageInput::RunSeed { seed } => {
                 self.effects.push(PageEffect::Report { lines: vec![checks::seed_hash(seed)] })
             }
             _ if self.opening.is_some() => {}
-            PageInput::Key { name, control, alt, shift } => self.press(&name, modifiers(control, alt, shift)),
+            PageInput::Key { name, control, alt, shift } => {
+                self.press(&name, modifiers(control, alt, shift))
+            }
             PageInput::LessonKey { name } => self.press_lesson_key(&name),
-            PageInput::Text { text } => text.chars().for_each(|one| self.press(&one.to_string(), KeyModifiers::NONE)),
+            PageInput::Text { text } => {
+                text.chars().for_each(|one| self.press(&one.to_string(), KeyModifiers::NONE))
+            }
             PageInput::Paste { text } => self.send(Msg::Paste(text)),
             PageInput::Mouse { button, column, row } => {
                 let event = mouse_event(button, column, row);
@@ -179,13 +203,17 @@ impl BrowserSession {
                 let partition = PartitionName::new(DEMO_TOPIC, 0);
                 let line = format!("kill leader of {partition}");
                 let partition_detail = Some(PartitionDetailRequest { partition, from: 0, to: 0 });
-                let view = self.backend.view(&ViewRequest { partition_detail, ..ViewRequest::default() });
+                let view =
+                    self.backend.view(&ViewRequest { partition_detail, ..ViewRequest::default() });
                 let selected = &mut self.driver.model.cluster.broker;
-                *selected = view.partition_detail.as_ref().and_then(|detail| detail.leader).or(*selected);
+                *selected =
+                    view.partition_detail.as_ref().and_then(|detail| detail.leader).or(*selected);
                 line
             }
             StartChoice::FirstLesson => format!("learn {}", kafkarium_lessons::lessons()[0].name),
-            StartChoice::FirstIncident => format!("learn {}", kafkarium_lessons::incidents()[0].name),
+            StartChoice::FirstIncident => {
+                format!("learn {}", kafkarium_lessons::incidents()[0].name)
+            }
             StartChoice::Scene => {
                 self.has_input = true;
                 return self.open_screen(START_NAME);
@@ -198,7 +226,9 @@ impl BrowserSession {
     fn open_screen(&mut self, name: &str) {
         self.driver.model.overlays.clear();
         if !self.driver.model.open_named_screen(name) {
-            self.effects.push(PageEffect::Warning { text: "The link names a screen that does not exist.".to_owned() });
+            self.effects.push(PageEffect::Warning {
+                text: "The link names a screen that does not exist.".to_owned(),
+            });
         } else if name == START_NAME && self.backend.active_sim().lesson_view().is_none() {
             self.start.get_or_insert_default();
         }
@@ -218,7 +248,9 @@ impl BrowserSession {
             _ if fragment.is_empty() => start::link(),
             Ok(link) => link,
             Err(error) => {
-                self.effects.push(PageEffect::Warning { text: format!("The link cannot be opened: {error}.") });
+                self.effects.push(PageEffect::Warning {
+                    text: format!("The link cannot be opened: {error}."),
+                });
                 start::link()
             }
         };
@@ -247,7 +279,9 @@ impl BrowserSession {
         base.before_command = panic_link::add_command;
         self.backend = LessonBackend::with_base(base);
         let screen = if lesson.is_some() { Screen::Learn } else { Screen::Cluster };
-        lesson.into_iter().for_each(|sim| self.backend.open_lesson_sim(sim).expect("it needs no thread"));
+        lesson
+            .into_iter()
+            .for_each(|sim| self.backend.open_lesson_sim(sim).expect("it needs no thread"));
         self.on_cluster_switched(screen);
         self.opening_screen.take().into_iter().for_each(|name| self.open_screen(&name));
         panic_link::follow(self.backend.active_sim());
@@ -278,7 +312,9 @@ impl BrowserSession {
             "Backspace" => Some(KeyCode::Backspace),
             "Delete" => Some(KeyCode::Delete),
             "Tab" if modifiers.contains(KeyModifiers::SHIFT) => Some(KeyCode::BackTab),
-            name => key_for_name(name).or_else(|| name.strip_prefix('F')?.parse().ok().map(KeyCode::F)),
+            name => {
+                key_for_name(name).or_else(|| name.strip_prefix('F')?.parse().ok().map(KeyCode::F))
+            }
         };
         if let Some(code) = code {
             if self.driver.model.overlays.is_empty() {
@@ -320,14 +356,21 @@ impl BrowserSession {
     /// Returns the message for the user, if there is one.
     fn run_page_command(&mut self, cmd: Cmd) -> Option<Result<String, String>> {
         let (effect, message) = match cmd {
-            Cmd::Copy(text) => match text.strip_prefix(WEB_PAGE).and_then(|rest| rest.strip_prefix('#')) {
-                Some(fragment) => {
-                    self.driver.model.overlays.clear();
-                    let link = fragment.parse().map(|link| self.with_screen(link).to_string());
-                    (PageEffect::ShareLink { fragment: link.unwrap_or_else(|_| fragment.to_owned()) }, None)
+            Cmd::Copy(text) => {
+                match text.strip_prefix(WEB_PAGE).and_then(|rest| rest.strip_prefix('#')) {
+                    Some(fragment) => {
+                        self.driver.model.overlays.clear();
+                        let link = fragment.parse().map(|link| self.with_screen(link).to_string());
+                        (
+                            PageEffect::ShareLink {
+                                fragment: link.unwrap_or_else(|_| fragment.to_owned()),
+                            },
+                            None,
+                        )
+                    }
+                    None => (PageEffect::Copy { text }, Some("Copied.".to_owned())),
                 }
-                None => (PageEffect::Copy { text }, Some("Copied.".to_owned())),
-            },
+            }
             Cmd::Screenshot(path) => {
                 let name = path.to_string_lossy().into_owned();
                 let text = render_screenshot(&self.driver.model, &name);
@@ -337,14 +380,23 @@ impl BrowserSession {
             Cmd::SaveLesson { name, .. } => {
                 let file = format!("{name}.md");
                 match lesson_text_and_message(&self.backend, fill_in_outputs, &name, &file) {
-                    Ok((text, message)) => (PageEffect::Download { name: file, text }, Some(message)),
+                    Ok((text, message)) => {
+                        (PageEffect::Download { name: file, text }, Some(message))
+                    }
                     Err(reason) => return Some(Err(reason)),
                 }
             }
-            Cmd::Submit(line) if line.split(' ').next().is_some_and(|verb| REAL_BROKER_COMMANDS.contains(&verb)) => {
+            Cmd::Submit(line)
+                if line
+                    .split(' ')
+                    .next()
+                    .is_some_and(|verb| REAL_BROKER_COMMANDS.contains(&verb)) =>
+            {
                 (PageEffect::ExplainInstall, None)
             }
-            Cmd::ExplainRealBrokers | Cmd::Record(_) | Cmd::SaveRecording(_) => (PageEffect::ExplainInstall, None),
+            Cmd::ExplainRealBrokers | Cmd::Record(_) | Cmd::SaveRecording(_) => {
+                (PageEffect::ExplainInstall, None)
+            }
             Cmd::Quit => return Some(Ok("Close the tab to leave.".to_owned())),
             Cmd::Redraw => {
                 self.screen.invalidate();
@@ -377,19 +429,24 @@ impl BrowserSession {
             Some(_) => PagePicture::Scene,
             None if !model.overlays.is_empty() => PagePicture::Console,
             None if model.shows_only_lesson_picture() => PagePicture::LessonCells,
-            None if model.screen == Screen::Learn && model.view.lesson.is_none() => PagePicture::LessonList,
+            None if model.screen == Screen::Learn && model.view.lesson.is_none() => {
+                PagePicture::LessonList
+            }
             None => PagePicture::Console,
         };
         if matches!(picture, PagePicture::Console | PagePicture::LessonCells) {
             response.frame = self.screen.draw(model);
         }
-        let [columns, rows] = [self.viewport.scene_columns, self.viewport.scene_rows].map(|cells| cells.min(SIZE_MAX));
-        let scene = scene.map(|options| scene_frame(model, &options, Rect::new(0, 0, columns, rows)));
+        let [columns, rows] = [self.viewport.scene_columns, self.viewport.scene_rows]
+            .map(|cells| cells.min(SIZE_MAX));
+        let scene =
+            scene.map(|options| scene_frame(model, &options, Rect::new(0, 0, columns, rows)));
         if scene != self.sent_scene {
             response.scene.clone_from(&scene);
             self.sent_scene = scene;
         }
-        let start = self.start.as_ref().map(|slow_motion| start::controls(&model.view, slow_motion));
+        let start =
+            self.start.as_ref().map(|slow_motion| start::controls(&model.view, slow_motion));
         let state = page_state(model, picture, start);
         if state != self.sent_state {
             self.sent_state = state.clone();
@@ -403,7 +460,9 @@ impl BrowserSession {
     fn scene_options(&self) -> Option<SceneOptions> {
         let model = Some(&self.driver.model).filter(|model| model.overlays.is_empty())?;
         match self.start {
-            Some(_) => model.scene_options().map(|options| SceneOptions { selected_broker: None, ..options }),
+            Some(_) => model
+                .scene_options()
+                .map(|options| SceneOptions { selected_broker: None, ..options }),
             None => lesson_scene_options(model).filter(|_| model.shows_only_lesson_picture()),
         }
     }
@@ -412,7 +471,8 @@ impl BrowserSession {
     fn with_screen(&self, link: RunLink) -> RunLink {
         let model = &self.driver.model;
         let usual = if link.origin.is_lesson() { Screen::Learn } else { Screen::Cluster };
-        let is_usual = model.screen == usual && !(usual == Screen::Cluster && model.cluster.shows_scene);
+        let is_usual =
+            model.screen == usual && !(usual == Screen::Cluster && model.cluster.shows_scene);
         let name = if self.start.is_some() { START_NAME.to_owned() } else { model.screen_name() };
         RunLink { screen: (!is_usual).then_some(name), ..link }
     }
@@ -422,7 +482,8 @@ impl BrowserSession {
     fn update_links(&mut self) {
         let sim = self.backend.active_sim();
         let inputs = sim.incident_inputs();
-        let has_progress = std::mem::replace(&mut self.address_inputs, inputs.len()) != inputs.len();
+        let has_progress =
+            std::mem::replace(&mut self.address_inputs, inputs.len()) != inputs.len();
         if !std::mem::take(&mut self.has_input) && !has_progress {
             return panic_link::set_time(sim.timeline().now());
         }
@@ -430,15 +491,22 @@ impl BrowserSession {
         let is_paused = sim.is_paused();
         let inputs = inputs.to_vec();
         // A user's lesson gets into an address only on request, and that address stays.
-        if matches!(sim.run_link(), Ok(RunLink { origin: SimOrigin::Lesson { text: Some(_), .. }, .. })) {
+        if matches!(
+            sim.run_link(),
+            Ok(RunLink { origin: SimOrigin::Lesson { text: Some(_), .. }, .. })
+        ) {
             return;
         }
         let fragment = sim.run_link().map_or(String::new(), |link| {
-            let link = self.with_screen(RunLink { until: link.until.filter(|_| is_paused), ..link });
+            let link =
+                self.with_screen(RunLink { until: link.until.filter(|_| is_paused), ..link });
             // Progress beyond the limits of a link is not kept.
-            let with_progress =
-                Some(&link).filter(|_| !inputs.is_empty()).map(|link| RunLink { inputs, ..link.clone() });
-            with_progress.and_then(|link| link.to_checked_string().ok()).unwrap_or_else(|| link.to_string())
+            let with_progress = Some(&link)
+                .filter(|_| !inputs.is_empty())
+                .map(|link| RunLink { inputs, ..link.clone() });
+            with_progress
+                .and_then(|link| link.to_checked_string().ok())
+                .unwrap_or_else(|| link.to_string())
         });
         self.effects.push(PageEffect::Address { fragment });
     }
@@ -452,12 +520,14 @@ fn read_lesson(name: &str, bytes: &[u8]) -> Result<Lesson, String> {
     let mut input = BomDecodingReader::new(bytes);
     let mut decoded = Vec::new();
     input.read_to_end(&mut decoded).map_err(|error| format!("{name}: {error}"))?;
-    let file = TextFile::from_bytes(decoded, input.encoding()).map_err(|reason| format!("{name}: {reason}"))?;
+    let file = TextFile::from_bytes(decoded, input.encoding())
+        .map_err(|reason| format!("{name}: {reason}"))?;
     parse_lesson(name, &file.text).map_err(|error| error.to_string())
 }
 
 fn modifiers(control: bool, alt: bool, shift: bool) -> KeyModifiers {
-    let held = [(control, KeyModifiers::CONTROL), (alt, KeyModifiers::ALT), (shift, KeyModifiers::SHIFT)];
+    let held =
+        [(control, KeyModifiers::CONTROL), (alt, KeyModifiers::ALT), (shift, KeyModifiers::SHIFT)];
     held.into_iter().filter_map(|(is_held, modifier)| is_held.then_some(modifier)).collect()
 }
 
@@ -471,5 +541,10 @@ fn mouse_event(button: u16, column: u16, row: u16) -> Option<MouseEvent> {
         65 => MouseEventKind::ScrollDown,
         _ => return None,
     };
-    Some(MouseEvent { kind, column, row, modifiers: modifiers(button & 16 != 0, button & 8 != 0, button & 4 != 0) })
+    Some(MouseEvent {
+        kind,
+        column,
+        row,
+        modifiers: modifiers(button & 16 != 0, button & 8 != 0, button & 4 != 0),
+    })
 }

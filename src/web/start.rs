@@ -41,10 +41,12 @@ impl SlowMotion {
 /// Whether a partition of the scene is about to get a new leader, or has just got one.
 pub(crate) fn is_failover(view: &ClusterView) -> bool {
     view.scene.iter().flat_map(|topic| &topic.partitions).any(|(partition, changed_ms)| {
-        let is_lost = view.brokers.iter().filter(|card| Some(card.id) == partition.leader).any(|card| {
-            let is_absent = !card.state.is_responsive() && view.at_ms < card.since_ms + FAILOVER_MAX_MS;
-            is_absent || card.fenced_at_ms.is_some_and(|at_ms| at_ms > view.at_ms)
-        });
+        let is_lost =
+            view.brokers.iter().filter(|card| Some(card.id) == partition.leader).any(|card| {
+                let is_absent =
+                    !card.state.is_responsive() && view.at_ms < card.since_ms + FAILOVER_MAX_MS;
+                is_absent || card.fenced_at_ms.is_some_and(|at_ms| at_ms > view.at_ms)
+            });
         is_lost || changed_ms.is_some_and(|at_ms| view.at_ms < at_ms + NEW_LEADER_MS)
     })
 }
@@ -53,20 +55,26 @@ pub(crate) fn is_failover(view: &ClusterView) -> bool {
 pub(crate) fn controls(view: &ClusterView, slow_motion: &SlowMotion) -> StartScreen {
     let is_live = matches!(view.clock, ViewTimeMode::Live { .. });
     let is_down = |state: &BrokerState| state.is_dead() || *state == BrokerState::Stopped;
-    let down: Vec<_> = view.brokers.iter().filter(|card| is_down(&card.state)).map(|card| card.id).collect();
+    let down: Vec<_> =
+        view.brokers.iter().filter(|card| is_down(&card.state)).map(|card| card.id).collect();
     let leader = view.partition_detail.as_ref().and_then(|partition| partition.leader);
     let button = match (&down[..], leader.filter(|_| view.faults.is_empty())) {
         _ if !is_live => KeyButton::new("run", "Continue"),
-        ([broker], _) => KeyButton::new(format!("start {broker}"), format!("Start broker {broker} again")),
+        ([broker], _) => {
+            KeyButton::new(format!("start {broker}"), format!("Start broker {broker} again"))
+        }
         ([], Some(leader)) => KeyButton::new(format!("kill {leader}"), "Kill the leader"),
         _ => KeyButton::new("heal", "Heal everything"),
     };
     let clock_notice = match (is_live, slow_motion.is_on) {
         (false, _) => "Time is paused.".to_owned(),
-        (true, true) => format!("Slow motion: the failover runs {SLOWDOWN} times slower than in real time."),
+        (true, true) => {
+            format!("Slow motion: the failover runs {SLOWDOWN} times slower than in real time.")
+        }
         (true, false) => String::new(),
     };
     let second = leader.filter(|leader| is_live && down.len() == 1 && !down.contains(leader));
-    let second_button = second.map(|leader| KeyButton::new(format!("kill {leader}"), "Kill a second broker"));
+    let second_button =
+        second.map(|leader| KeyButton::new(format!("kill {leader}"), "Kill a second broker"));
     StartScreen { button, second_button, clock_notice }
 }

@@ -19,8 +19,14 @@ impl TestPage {
     fn open(fragment: &str, is_phone: bool) -> TestPage {
         let session = BrowserSession::default();
         let terminal = vt100::Parser::default();
-        let mut page =
-            TestPage { session, terminal, state: PageState::default(), scene: None, effects: Vec::new(), now_ms: 0 };
+        let mut page = TestPage {
+            session,
+            terminal,
+            state: PageState::default(),
+            scene: None,
+            effects: Vec::new(),
+            now_ms: 0,
+        };
         page.send(json!({ "type": "open", "fragment": fragment, "seed": 7, "scores": "not JSON" }));
         let columns = if is_phone { 60 } else { 120 };
         let viewport = json!({
@@ -34,10 +40,12 @@ impl TestPage {
 
     fn send(&mut self, input: Value) {
         self.now_ms += 100;
-        let request = serde_json::from_value(json!({ "nowMs": self.now_ms, "input": input })).expect("a request");
+        let request = serde_json::from_value(json!({ "nowMs": self.now_ms, "input": input }))
+            .expect("a request");
         let response = self.session.handle(request);
         if let Some(frame) = response.frame {
-            let [rows, columns] = [frame.rows, frame.columns].map(|cells| cells.try_into().expect("not 0"));
+            let [rows, columns] =
+                [frame.rows, frame.columns].map(|cells| cells.try_into().expect("not 0"));
             self.terminal.screen_mut().set_size(rows, columns);
             self.terminal.process(frame.ansi.as_bytes());
         }
@@ -69,7 +77,12 @@ impl TestPage {
     }
 
     fn lesson_text(&self) -> String {
-        let spans = self.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs).flat_map(|row| &row.spans);
+        let spans = self
+            .state
+            .lesson
+            .iter()
+            .flat_map(|lesson| &lesson.paragraphs)
+            .flat_map(|row| &row.spans);
         spans.map(|span| &*span.text).collect()
     }
 
@@ -110,15 +123,26 @@ impl TestPage {
 fn the_first_screen_kills_the_leader_in_slow_motion_and_starts_it_again() {
     let mut page = TestPage::open("", false);
     page.run_until(|page| page.sentence().starts_with("The leader takes"));
-    assert_eq!((page.state.picture, page.address(), page.is_slow()), (PagePicture::Scene, "", false));
+    assert_eq!(
+        (page.state.picture, page.address(), page.is_slow()),
+        (PagePicture::Scene, "", false)
+    );
     page.press_start_button("Kill the leader");
     let killed_ms = page.now_ms;
-    assert!(page.address().contains("+kill+2") && !page.address().contains("at="), "{}", page.address());
+    assert!(
+        page.address().contains("+kill+2") && !page.address().contains("at="),
+        "{}",
+        page.address()
+    );
     assert!(panic_link::text().is_some_and(|link| link.contains("+kill+2&at=")));
-    page.run_until(|page| page.sentence().starts_with("The leader is dead, and the controller waits"));
+    page.run_until(|page| {
+        page.sentence().starts_with("The leader is dead, and the controller waits")
+    });
     page.run_until(|page| page.sentence() == "The controller has made broker 3 the new leader.");
     assert!(page.is_slow() && page.now_ms > killed_ms + 3_000, "{} ms", page.now_ms - killed_ms);
-    page.run_until(|page| page.sentence().starts_with("Broker 2 is dead and lacks") && !page.is_slow());
+    page.run_until(|page| {
+        page.sentence().starts_with("Broker 2 is dead and lacks") && !page.is_slow()
+    });
     assert!(TestPage::open(page.address(), false).sentence().starts_with("The leader is dead"));
     page.press_start_button("Start broker 2 again");
     page.run_until(|page| page.sentence().starts_with("The leader takes"));
@@ -126,16 +150,22 @@ fn the_first_screen_kills_the_leader_in_slow_motion_and_starts_it_again() {
     page.run_until(TestPage::is_slow);
     // The console runs in real time.
     page.send(json!({ "type": "text", "text": "1" }));
-    page.run_until(|page| page.screen().contains("orders-0") && page.screen().contains("● LIVE  T"));
-    assert_eq!((page.state.picture, page.address().contains("screen=")), (PagePicture::Console, false));
+    page.run_until(|page| {
+        page.screen().contains("orders-0") && page.screen().contains("● LIVE  T")
+    });
+    assert_eq!(
+        (page.state.picture, page.address().contains("screen=")),
+        (PagePicture::Console, false)
+    );
 }
 
 #[test]
 #[ignore = "slow"]
 fn every_fault_that_the_scene_offers_has_an_effect_and_is_healed() {
     let mut page = TestPage::open("", true);
-    let is_healthy =
-        |page: &TestPage| page.state.start.as_ref().is_some_and(|start| start.button.key.starts_with("kill"));
+    let is_healthy = |page: &TestPage| {
+        page.state.start.as_ref().is_some_and(|start| start.button.key.starts_with("kill"))
+    };
     page.run_until(|page| page.sentence().starts_with("The leader takes"));
     let targets = page.scene.clone().expect("a scene").targets;
     assert_eq!(targets.len(), 3 + 1 + 3, "brokers, controllers and links: {targets:?}");
@@ -153,9 +183,12 @@ fn every_fault_that_the_scene_offers_has_an_effect_and_is_healed() {
 #[test]
 #[ignore = "slow"]
 fn a_link_restores_the_screen() {
-    for (start, keys) in
-        [("seed=1&do=0+demo", "4"), ("seed=1&do=0+demo", "v"), ("seed=1", "9"), ("lesson=leader-failover", "6")]
-    {
+    for (start, keys) in [
+        ("seed=1&do=0+demo", "4"),
+        ("seed=1&do=0+demo", "v"),
+        ("seed=1", "9"),
+        ("lesson=leader-failover", "6"),
+    ] {
         let mut page = TestPage::open(start, false);
         page.send(json!({ "type": "text", "text": keys }));
         page.run_line("url");
@@ -173,7 +206,9 @@ fn a_link_restores_the_screen() {
             );
         }
     }
-    assert!(TestPage::open("seed=1&screen=nothing", false).last_warning().contains("does not exist"));
+    assert!(
+        TestPage::open("seed=1&screen=nothing", false).last_warning().contains("does not exist")
+    );
 }
 
 #[test]
@@ -197,7 +232,8 @@ fn a_presenter_counts_hands_and_the_votes_stay_beside_the_revealed_answers() {
     assert_eq!(lesson.votes.iter().map(|votes| votes.count).collect::<Vec<_>>(), [2, 17, 0]);
     assert!(!page.screen().contains(&lesson.answers[1].label), "{}", page.screen());
     page.press_lesson_key("↵");
-    let revealed = page.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs).filter_map(|row| row.votes);
+    let revealed =
+        page.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs).filter_map(|row| row.votes);
     assert_eq!(revealed.collect::<Vec<_>>(), lesson.votes);
 }
 
@@ -215,7 +251,9 @@ fn the_broker_that_the_first_button_kills_is_selected() {
         dead_brokers.extend(selected.chars().next());
         assert_eq!(page.state.keys[0].label, "heal");
         page.send(json!({ "type": "text", "text": page.state.keys[0].key }));
-        page.run_until(|page| !page.screen().contains("✕ broker") && page.state.keys[0].label != "heal");
+        page.run_until(|page| {
+            !page.screen().contains("✕ broker") && page.state.keys[0].label != "heal"
+        });
     }
     assert!(dead_brokers.iter().any(|id| *id != '1'), "broker 1 is selected from the start");
 }
@@ -223,14 +261,18 @@ fn the_broker_that_the_first_button_kills_is_selected() {
 #[test]
 fn the_button_that_confirms_the_kill_of_a_clicked_broker_stays_until_it_is_pressed() {
     let mut page = TestPage::open("seed=1&do=1+topic+create+orders", false);
-    let confirm = |page: &TestPage| page.state.keys.iter().find(|button| button.label == "confirm: kill 3").cloned();
+    let confirm = |page: &TestPage| {
+        page.state.keys.iter().find(|button| button.label == "confirm: kill 3").cloned()
+    };
     let screen = page.screen();
     let (row, before) = screen
         .lines()
         .enumerate()
         .find_map(|(row, line)| Some((row, line.split_once("broker 3")?.0)))
         .expect("a broker");
-    page.send(json!({ "type": "mouse", "button": 0, "column": before.chars().count(), "row": row }));
+    page.send(
+        json!({ "type": "mouse", "button": 0, "column": before.chars().count(), "row": row }),
+    );
     for _ in 0..3 {
         page.now_ms += 11_000;
         page.send(json!({ "type": "tick" }));
@@ -243,7 +285,11 @@ fn the_button_that_confirms_the_kill_of_a_clicked_broker_stays_until_it_is_press
 #[test]
 fn an_invalid_link_is_reported_and_the_first_screen_opens() {
     let mut page = TestPage::open("seed=1&do=1+quit", false);
-    assert!(page.last_warning().starts_with("The link cannot be opened: `do=1 quit`"), "{}", page.last_warning());
+    assert!(
+        page.last_warning().starts_with("The link cannot be opened: `do=1 quit`"),
+        "{}",
+        page.last_warning()
+    );
     page.run_until(|page| page.sentence().starts_with("The leader takes"));
 }
 
@@ -251,7 +297,11 @@ fn an_invalid_link_is_reported_and_the_first_screen_opens() {
 #[ignore = "slow"]
 fn the_page_has_the_text_of_a_lesson_and_the_scene_is_its_picture() {
     let mut page = TestPage::open("lesson=what-kafka-is-for", true);
-    assert!(page.lesson_text().starts_with("A shop") && !page.screen().contains("A shop"), "{}", page.screen());
+    assert!(
+        page.lesson_text().starts_with("A shop") && !page.screen().contains("A shop"),
+        "{}",
+        page.screen()
+    );
     let mut answers = 0;
     while !page.lesson_text().contains("The end") {
         answers += page.state.lesson.as_ref().map_or(0, |lesson| lesson.answers.len());
@@ -261,14 +311,19 @@ fn the_page_has_the_text_of_a_lesson_and_the_scene_is_its_picture() {
     assert!(answers > 1 && page.state.scores.contains_key("what-kafka-is-for"));
     let scene = page.scene.expect("a scene");
     assert_eq!(
-        (scene.svg.matches(">lamp<").count(), scene.svg.matches(">chair<").count(), scene.targets.len()),
+        (
+            scene.svg.matches(">lamp<").count(),
+            scene.svg.matches(">chair<").count(),
+            scene.targets.len()
+        ),
         (3, 3, 0)
     );
 }
 
 #[test]
 #[ignore = "slow"]
-fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it_and_a_reload_keeps_the_progress() {
+fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it_and_a_reload_keeps_the_progress()
+ {
     let mut page = TestPage::open("incident=checkout-times-out&seed=3", true);
     let lesson = |page: &TestPage| page.state.lesson.clone().expect("an incident");
     // The partitions are the second kind of evidence, and the first one has no leader.
@@ -285,25 +340,32 @@ fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it_and_a_rel
     page = reloaded;
     assert!(page.screen().contains("1 Cluster"), "{}", page.screen());
     lesson(&page).commands.iter().for_each(|command| page.run_line(&command.key));
-    let confirm = page.state.keys.iter().find(|button| button.label == "move them").expect("a dialog").key.clone();
+    let confirm = page
+        .state
+        .keys
+        .iter()
+        .find(|button| button.label == "move them")
+        .expect("a dialog")
+        .key
+        .clone();
     page.send(json!({ "type": "text", "text": confirm }));
     page.press_lesson_key("↵");
     page.run_until(|page| page.state.scores.contains_key("checkout-times-out"));
     let mut reloaded = TestPage::open(page.address(), true);
     assert_eq!(reloaded.lesson_text(), page.lesson_text());
     reloaded.run_line("url");
-    let is_fresh =
-        |effect: &PageEffect| matches!(effect, PageEffect::ShareLink { fragment } if !fragment.contains("input"));
+    let is_fresh = |effect: &PageEffect| matches!(effect, PageEffect::ShareLink { fragment } if !fragment.contains("input"));
     assert!(reloaded.effects.iter().any(is_fresh), "{:?}", reloaded.effects);
 }
 
 #[test]
 fn a_file_is_read_in_any_usual_encoding_or_refused_with_its_line() {
     let mut page = TestPage::open("seed=1", false);
-    let utf16: Vec<u8> = "\u{FEFF}Café <b>\r\n\r\n<script>x\r\n</script>\r\n\r\n```kafkarium\r\nkill 1\r\n```\r\n"
-        .encode_utf16()
-        .flat_map(u16::to_le_bytes)
-        .collect();
+    let utf16: Vec<u8> =
+        "\u{FEFF}Café <b>\r\n\r\n<script>x\r\n</script>\r\n\r\n```kafkarium\r\nkill 1\r\n```\r\n"
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
     page.send(json!({ "type": "file", "name": "mine.md", "bytes": utf16 }));
     assert!(page.lesson_text().contains("Café <b><script>x </script>"), "{}", page.lesson_text());
     for (bytes, expected) in [
@@ -319,7 +381,9 @@ fn a_file_is_read_in_any_usual_encoding_or_refused_with_its_line() {
 #[test]
 fn files_are_downloads_and_real_brokers_need_the_program() {
     let mut page = TestPage::open("seed=1&do=1+topic+create+orders&do=2+kill+1", false);
-    for (line, file, content) in [("save mine", "mine.md", "kill 1"), ("screenshot a.svg", "a.svg", "<svg")] {
+    for (line, file, content) in
+        [("save mine", "mine.md", "kill 1"), ("screenshot a.svg", "a.svg", "<svg")]
+    {
         page.run_line(line);
         let is_download = |effect: &PageEffect| matches!(effect, PageEffect::Download { name, text } if name == file && text.contains(content));
         assert!(page.effects.iter().any(is_download), "{line}: {}", page.screen());

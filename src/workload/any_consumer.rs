@@ -8,9 +8,13 @@ use crate::share_member::WorkloadShareConsumer;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::ClientSideAssignor;
-use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, GroupProtocolChoice};
+use kafkarium_client::member::{
+    GroupMemberClientEvent, GroupMemberClientOptions, GroupProtocolChoice,
+};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
-use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
+use kafkarium_command::{
+    AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg,
+};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
 /// Between two commits of what was read, in milliseconds.
@@ -24,9 +28,11 @@ pub const LEAVE_TIMEOUT_MS: u64 = 30_000;
 /// An id that no other member has.
 pub fn new_member_id() -> String {
     let random = || RandomState::new().build_hasher().finish();
-    uuid::Builder::from_random_bytes((u128::from(random()) << 64 | u128::from(random())).to_be_bytes())
-        .into_uuid()
-        .to_string()
+    uuid::Builder::from_random_bytes(
+        (u128::from(random()) << 64 | u128::from(random())).to_be_bytes(),
+    )
+    .into_uuid()
+    .to_string()
 }
 
 /// A consumer without a group, in a consumer group, or in a share group.
@@ -42,10 +48,17 @@ pub enum AnyConsumer {
 
 impl AnyConsumer {
     /// The consumer that a command describes. `options.reset` does not count; `member_id` gives an id that no other member has.
-    pub fn new(command: &ConsumeOptions, options: ConsumerOptions, member_id: impl FnOnce() -> String) -> AnyConsumer {
+    pub fn new(
+        command: &ConsumeOptions,
+        options: ConsumerOptions,
+        member_id: impl FnOnce() -> String,
+    ) -> AnyConsumer {
         let topics = [command.topic.clone()];
-        let GroupMembershipArgs { group, reset, instance_id, session_timeout, protocol } = &command.membership;
-        let Some(group) = group else { return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options))) };
+        let GroupMembershipArgs { group, reset, instance_id, session_timeout, protocol } =
+            &command.membership;
+        let Some(group) = group else {
+            return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options)));
+        };
         if *protocol == GroupProtocolArg::Share {
             return AnyConsumer::Share(Box::new(WorkloadShareConsumer::new(
                 command,
@@ -65,7 +78,9 @@ impl AnyConsumer {
             _ => defaults.assignors.clone(),
         };
         let protocol = match protocol {
-            GroupProtocolArg::Classic | GroupProtocolArg::Cooperative => GroupProtocolChoice::Classic,
+            GroupProtocolArg::Classic | GroupProtocolArg::Cooperative => {
+                GroupProtocolChoice::Classic
+            }
             _ => GroupProtocolChoice::Consumer { member_id: member_id() },
         };
         let session_timeout_ms = u32::try_from(session_timeout.as_millis()).unwrap_or(u32::MAX);
@@ -79,15 +94,22 @@ impl AnyConsumer {
             auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
             ..defaults
         };
-        AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..options })))
+        AnyConsumer::Group(Box::new(GroupConsumer::new(
+            member,
+            ConsumerOptions { reset, ..options },
+        )))
     }
 
     /// The generation or epoch of its group that it is in, if it is in one.
     pub fn generation(&self) -> Option<i32> {
         match self {
             AnyConsumer::Standalone(_) => None,
-            AnyConsumer::Group(consumer) => Some(consumer.member().generation()).filter(|generation| *generation >= 0),
-            AnyConsumer::Share(member) => member.consumer().epoch_and_partition_count().map(|(epoch, _)| epoch),
+            AnyConsumer::Group(consumer) => {
+                Some(consumer.member().generation()).filter(|generation| *generation >= 0)
+            }
+            AnyConsumer::Share(member) => {
+                member.consumer().epoch_and_partition_count().map(|(epoch, _)| epoch)
+            }
         }
     }
 
@@ -166,9 +188,10 @@ impl AnyConsumer {
                 consumer.member().owned_partitions_generation().is_some()
                     && consumer.member().owned_partitions().is_empty()
             }
-            AnyConsumer::Share(member) => {
-                member.consumer().epoch_and_partition_count().is_some_and(|(_, partitions)| partitions == 0)
-            }
+            AnyConsumer::Share(member) => member
+                .consumer()
+                .epoch_and_partition_count()
+                .is_some_and(|(_, partitions)| partitions == 0),
         }
     }
 

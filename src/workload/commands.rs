@@ -9,8 +9,8 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord, LoadControlAction,
-    ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord,
+    LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_view::ledger::Ledger;
 use serde_json::json;
@@ -30,8 +30,12 @@ impl ConsumerControlAction {
     /// The error if there is no such consumer.
     pub(crate) fn not_found_message(self, name: &str) -> String {
         match self {
-            ConsumerControlAction::Acknowledge(_) => format!("no reader {name} of a share group runs"),
-            ConsumerControlAction::Kill | ConsumerControlAction::RemoveRateLimit => format_unknown_consumer(name),
+            ConsumerControlAction::Acknowledge(_) => {
+                format!("no reader {name} of a share group runs")
+            }
+            ConsumerControlAction::Kill | ConsumerControlAction::RemoveRateLimit => {
+                format_unknown_consumer(name)
+            }
         }
     }
 }
@@ -72,7 +76,11 @@ pub trait WorkloadLauncher {
 }
 
 /// Reports the records that `consume --group` prints to the ledger, as processed by that group.
-pub fn audit_printed_records(ledger: &mut Ledger, consume: &ConsumeOptions, records: &[DisplayRecord]) {
+pub fn audit_printed_records(
+    ledger: &mut Ledger,
+    consume: &ConsumeOptions,
+    records: &[DisplayRecord],
+) {
     let Some(group) = &consume.membership.group else { return };
 
     for record in records {
@@ -85,7 +93,10 @@ pub fn audit_printed_records(ledger: &mut Ledger, consume: &ConsumeOptions, reco
 }
 
 /// The reply to a `produce` whose records were not acknowledged in its time.
-pub fn unacknowledged_reply(produce: &ProduceRecordsCommandArgs, last_error: Option<&str>) -> Reply {
+pub fn unacknowledged_reply(
+    produce: &ProduceRecordsCommandArgs,
+    last_error: Option<&str>,
+) -> Reply {
     let time = produce.within.map_or_else(|| "time".to_owned(), format_duration_arg);
     let cause = last_error.map(|error| format!(" ({error})")).unwrap_or_default();
     Reply::timed_out(format!("{}: not acknowledged in {time}{cause}", produce.topic))
@@ -116,16 +127,21 @@ pub fn append_new_topic_note(reply: Reply, command: &ProduceOrStopCommand) -> Re
 }
 
 /// Executes `produce …` and `produce stop`. It does not wait for a load.
-pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrStopCommand) -> Reply {
+pub fn execute_produce(
+    clients: &mut dyn WorkloadLauncher,
+    command: &ProduceOrStopCommand,
+) -> Reply {
     match command {
-        ProduceOrStopCommand::Stop { name } => match (name, clients.stop_loads(name.as_deref()).as_slice()) {
-            (Some(name), []) => Reply::failed(format!("no load {name} runs")),
-            (None, []) => Reply::success("no load runs"),
-            (_, names) => Reply::success_with_data(
-                format!("stopped {}; the ledger stays", names.join(", ")),
-                json!({ "stopped": names }),
-            ),
-        },
+        ProduceOrStopCommand::Stop { name } => {
+            match (name, clients.stop_loads(name.as_deref()).as_slice()) {
+                (Some(name), []) => Reply::failed(format!("no load {name} runs")),
+                (None, []) => Reply::success("no load runs"),
+                (_, names) => Reply::success_with_data(
+                    format!("stopped {}; the ledger stays", names.join(", ")),
+                    json!({ "stopped": names }),
+                ),
+            }
+        }
         ProduceOrStopCommand::Control { name, action } => {
             if !clients.control_load(name, *action) {
                 return Reply::failed(format!("no load {name} runs"));
@@ -142,7 +158,8 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
             if let Err(reason) = produce.check_limits() {
                 return Reply::failed(reason);
             }
-            let is_idempotent = produce.records.acks == Acks::All && !produce.records.no_idempotence;
+            let is_idempotent =
+                produce.records.acks == Acks::All && !produce.records.no_idempotence;
             if is_idempotent && produce.records.max_in_flight > Some(1) {
                 return Reply::failed(
                     "--max-in-flight needs --no-idempotence or --acks 1: our idempotent producer sends one request at a time",
@@ -153,7 +170,9 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
             let name = produce.workload_name();
             let topic = &produce.topic;
             if !clients.start_load(produce) {
-                return Reply::failed(format!("a load {name} runs already: stop it, or choose another --name"));
+                return Reply::failed(format!(
+                    "a load {name} runs already: stop it, or choose another --name"
+                ));
             }
             let text = format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
             Reply::success_with_data(text, json!({ "load": name, "topic": topic }))
@@ -173,7 +192,9 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
     }
     let (name, action, done) = match command {
         ConsumeCommand::Join(join) if join.consume.condition.is_some() => {
-            return Reply::failed("--where has no effect with --name: a background consumer shows no records");
+            return Reply::failed(
+                "--where has no effect with --name: a background consumer shows no records",
+            );
         }
         ConsumeCommand::Records(consume) if consume.follow && consume.max.is_none() => {
             return Reply::failed(
@@ -184,7 +205,9 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
         ConsumeCommand::Join(join) => {
             if !clients.start_consumer(join) {
                 let name = &join.name;
-                return Reply::failed(format!("a reader {name} runs already: stop it, or choose another --name"));
+                return Reply::failed(format!(
+                    "a reader {name} runs already: stop it, or choose another --name"
+                ));
             }
             return Reply::success_with_data(
                 join.started_message(),
@@ -192,10 +215,15 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
             );
         }
         ConsumeCommand::Stop { name } => {
-            return ConsumeCommand::stopped_reply(name.as_deref(), &clients.stop_consumers(name.as_deref()));
+            return ConsumeCommand::stopped_reply(
+                name.as_deref(),
+                &clients.stop_consumers(name.as_deref()),
+            );
         }
         ConsumeCommand::Kill { name } => (name, ConsumerControlAction::Kill, "is dead"),
-        ConsumeCommand::Resume { name } => (name, ConsumerControlAction::RemoveRateLimit, "reads again"),
+        ConsumeCommand::Resume { name } => {
+            (name, ConsumerControlAction::RemoveRateLimit, "reads again")
+        }
         ConsumeCommand::Pause { name } | ConsumeCommand::Slow { name, .. } => {
             return match clients.consumer_group(name) {
                 Some(_) => consumer_fault_reply(command),

@@ -36,7 +36,12 @@ pub struct LedgerConsumer {
 
 impl LedgerConsumer {
     /// A reader of partitions of topics (of all if none is named), from some place on.
-    pub fn new(topics: Vec<String>, partitions: Vec<i32>, start: StartOffset, client_id: String) -> LedgerConsumer {
+    pub fn new(
+        topics: Vec<String>,
+        partitions: Vec<i32>,
+        start: StartOffset,
+        client_id: String,
+    ) -> LedgerConsumer {
         let options = ConsumerOptions {
             start,
             partitions,
@@ -45,11 +50,21 @@ impl LedgerConsumer {
             ..ConsumerOptions::default()
         };
         let reader = Consumer::new(&topics, options);
-        LedgerConsumer { topics, client_id, consumer: reader, positions: LedgerConsumerPositionTracker::default() }
+        LedgerConsumer {
+            topics,
+            client_id,
+            consumer: reader,
+            positions: LedgerConsumerPositionTracker::default(),
+        }
     }
 
     /// Reports its records and positions to the ledger, and errors to `log`.
-    pub fn report_records(&mut self, now_ms: u64, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
+    pub fn report_records(
+        &mut self,
+        now_ms: u64,
+        ledger: &mut Ledger,
+        log: &mut dyn FnMut(Arguments),
+    ) {
         let records = self.consumer.take_records();
         self.positions.on_records(ledger, &records);
         for (partition, next, high_watermark) in self.consumer.positions() {
@@ -101,7 +116,12 @@ pub struct RateLimitedConsumer {
 
 impl RateLimitedConsumer {
     /// A member that is about to join.
-    pub fn new(name: &str, group: &str, consumer: AnyConsumer, now: Instant) -> RateLimitedConsumer {
+    pub fn new(
+        name: &str,
+        group: &str,
+        consumer: AnyConsumer,
+        now: Instant,
+    ) -> RateLimitedConsumer {
         RateLimitedConsumer {
             name: name.to_owned(),
             group: group.to_owned(),
@@ -117,7 +137,11 @@ impl RateLimitedConsumer {
     }
 
     /// The member for a `consume --name` command.
-    pub fn from_command(join: &BackgroundConsumerSpec, consumer: AnyConsumer, now: Instant) -> RateLimitedConsumer {
+    pub fn from_command(
+        join: &BackgroundConsumerSpec,
+        consumer: AnyConsumer,
+        now: Instant,
+    ) -> RateLimitedConsumer {
         let group = join.consume.membership.group.clone().unwrap_or_default();
         let mut reader = RateLimitedConsumer::new(&join.name, &group, consumer, now);
         reader.command = Some(join.clone());
@@ -129,7 +153,9 @@ impl RateLimitedConsumer {
     /// Limits how many records it processes from now on; `None`: no limit.
     pub fn set_rate(&mut self, rate: Option<RecordRate>, now: Instant) {
         self.rate_limit = rate.map(|rate| (rate, RecordPacer::new(rate.interval())));
-        let per_s = |rate: RecordRate| (1_000 / rate.interval().as_millis().max(1)).try_into().unwrap_or(u32::MAX);
+        let per_s = |rate: RecordRate| {
+            (1_000 / rate.interval().as_millis().max(1)).try_into().unwrap_or(u32::MAX)
+        };
         self.consumer.set_rate(rate.map(per_s));
         self.last_polled_at = now;
         self.process_at = now;
@@ -172,13 +198,20 @@ impl RateLimitedConsumer {
     }
 
     /// Processes the records that are due; `log` gets the events of its group.
-    pub fn process_due_records(&mut self, now: Instant, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
+    pub fn process_due_records(
+        &mut self,
+        now: Instant,
+        ledger: &mut Ledger,
+        log: &mut dyn FnMut(Arguments),
+    ) {
         let limit = match &mut self.rate_limit {
             None => usize::MAX,
             Some((rate, pacer)) => {
-                let due = pacer.take_due_count(now.duration_since(self.last_polled_at), ClockSpeed::default());
+                let due = pacer
+                    .take_due_count(now.duration_since(self.last_polled_at), ClockSpeed::default());
                 let tick = TICK.min(rate.interval());
-                self.process_at = now + pacer.next_delay(tick, ClockSpeed::default()).max(Duration::from_millis(1));
+                self.process_at = now
+                    + pacer.next_delay(tick, ClockSpeed::default()).max(Duration::from_millis(1));
                 usize::try_from(due).unwrap_or(usize::MAX)
             }
         };
@@ -196,7 +229,9 @@ impl RateLimitedConsumer {
                 ledger.processed.on_processed(&self.group, &run[0].partition, positions);
             }
             if let Some(audit) = &mut ledger.audit {
-                records.iter().for_each(|read| audit.on_read(&self.group, &read.partition, read.record.offset, false));
+                records.iter().for_each(|read| {
+                    audit.on_read(&self.group, &read.partition, read.record.offset, false)
+                });
             }
             self.processed_count += records.len() as u64;
             self.consumer.mark_processed();

@@ -33,7 +33,8 @@ const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
 /// The settings of its topics: 48 MiB before the active segment, and 16 MiB in it. Every version has set the same, so they
 /// also identify the topics.
-const TOPIC_CONFIGS: [(&str, u64); 2] = [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
+const TOPIC_CONFIGS: [(&str, u64); 2] =
+    [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
 /// Kafka's `ConfigResource.Type.TOPIC`.
 const TOPIC_RESOURCE: i8 = 2;
 /// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about 30 MB a minute.
@@ -69,18 +70,24 @@ pub fn is_own_topic(
     has_config: impl Fn(&str, &str) -> bool,
     read_records: impl FnOnce() -> Vec<DisplayRecord>,
 ) -> bool {
-    let matching = TOPIC_CONFIGS.iter().filter(|(name, value)| has_config(name, &value.to_string())).count();
+    let matching =
+        TOPIC_CONFIGS.iter().filter(|(name, value)| has_config(name, &value.to_string())).count();
     // Earlier versions also wrote into the topics of users, so records alone prove nothing.
     if matching == 0 {
         return false;
     }
     let is_own_record = |record: &DisplayRecord| {
-        let names_key = |(key, value): (&String, &String)| value.contains(&format!(r#""customer":"{key}""#));
+        let names_key =
+            |(key, value): (&String, &String)| value.contains(&format!(r#""customer":"{key}""#));
         record.headers.iter().any(|(name, _)| name == TAG_HEADER)
             && record.key.as_ref().zip(record.value.as_ref()).is_some_and(names_key)
     };
     let records = read_records();
-    if records.is_empty() { matching == TOPIC_CONFIGS.len() } else { records.iter().any(is_own_record) }
+    if records.is_empty() {
+        matching == TOPIC_CONFIGS.len()
+    } else {
+        records.iter().any(is_own_record)
+    }
 }
 
 /// The name of reader `number`, from 1: what `consume pause` calls it.
@@ -99,7 +106,10 @@ pub fn new_consumer(scope: &DemoScope, session_timeout_ms: u32, is_new: bool) ->
         ..GroupMemberClientOptions::new(scope.group, &scope.topics)
     };
     let reset = if is_new { OffsetResetStrategy::Earliest } else { OffsetResetStrategy::Latest };
-    AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..ConsumerOptions::default() })))
+    AnyConsumer::Group(Box::new(GroupConsumer::new(
+        member,
+        ConsumerOptions { reset, ..ConsumerOptions::default() },
+    )))
 }
 
 /// The request that creates the topics. Existing ones stay as they are.
@@ -109,7 +119,10 @@ pub fn create_topics_request() -> Request {
 
 /// The same for a simulated cluster, with a short retention.
 pub fn create_sim_topics_request() -> Request {
-    create_topics_with_configs(&[("retention.ms", SIM_RETENTION_MS), ("segment.ms", SIM_SEGMENT_MS)])
+    create_topics_with_configs(&[
+        ("retention.ms", SIM_RETENTION_MS),
+        ("segment.ms", SIM_SEGMENT_MS),
+    ])
 }
 
 fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
@@ -126,15 +139,19 @@ fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
             .with_configs(TOPIC_CONFIGS.iter().chain(extra).map(config).collect())
     };
     let topics = TOPICS.iter().map(topic).collect();
-    Request::CreateTopics(CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics))
+    Request::CreateTopics(
+        CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics),
+    )
 }
 
 /// The request for [`has_own_config`].
 pub fn describe_configs_request(topic: &StrBytes) -> Request {
-    let resource =
-        DescribeConfigsResource::default().with_resource_type(TOPIC_RESOURCE).with_resource_name(topic.clone());
+    let resource = DescribeConfigsResource::default()
+        .with_resource_type(TOPIC_RESOURCE)
+        .with_resource_name(topic.clone());
     Request::DescribeConfigs(
-        DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]),
+        DescribeConfigsRequest::default()
+            .with_resources(vec![resource.with_configuration_keys(None)]),
     )
 }
 
@@ -142,8 +159,9 @@ pub fn describe_configs_request(topic: &StrBytes) -> Request {
 pub fn has_own_config(response: &Response) -> Option<bool> {
     let Response::DescribeConfigs(response) = response else { return None };
     let configs = &response.results.first().filter(|result| result.error_code == 0)?.configs;
-    let mut numbers =
-        configs.iter().filter_map(|config| Some((config.name.as_str(), config.value.as_ref()?.parse().ok()?)));
+    let mut numbers = configs
+        .iter()
+        .filter_map(|config| Some((config.name.as_str(), config.value.as_ref()?.parse().ok()?)));
     Some(numbers.any(|config| TOPIC_CONFIGS.contains(&config)))
 }
 
@@ -151,7 +169,11 @@ pub fn has_own_config(response: &Response) -> Option<bool> {
 pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
     let mut rng = Prng::new(number);
     let customer = rng.next_below(CUSTOMERS);
-    let key = format!("{}-{}", REGIONS[usize::try_from(customer % 4).expect("below 4")], 4_400 + customer);
+    let key = format!(
+        "{}-{}",
+        REGIONS[usize::try_from(customer % 4).expect("below 4")],
+        4_400 + customer
+    );
     let order = 88_000 + number;
     let total = 500 + rng.next_below(40_000);
     let topic = topic_for_record(number);
@@ -212,13 +234,21 @@ mod tests {
         let mut counts: BTreeMap<String, u64> = BTreeMap::new();
         for number in 1..=2_000 {
             let record = generate_record(number, 0);
-            let partitions = TOPICS.iter().find(|(name, _)| *name == record.topic).expect("a known topic").1;
+            let partitions =
+                TOPICS.iter().find(|(name, _)| *name == record.topic).expect("a known topic").1;
             let key = record.key.expect("every record has a key");
-            partitions_used.entry(record.topic.clone()).or_default().insert(partition_for_key(&key, partitions));
+            partitions_used
+                .entry(record.topic.clone())
+                .or_default()
+                .insert(partition_for_key(&key, partitions));
             *counts.entry(record.topic).or_default() += 1;
         }
         for (topic, partitions) in TOPICS {
-            assert_eq!(partitions_used[topic].len(), usize::try_from(partitions).expect("positive"), "{topic}");
+            assert_eq!(
+                partitions_used[topic].len(),
+                usize::try_from(partitions).expect("positive"),
+                "{topic}"
+            );
         }
         assert_eq!((counts["clicks"], counts["orders"], counts["payments"]), (1_100, 600, 300));
     }

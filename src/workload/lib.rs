@@ -24,7 +24,8 @@ mod share_member;
 pub mod source;
 
 pub use one_shot::{
-    OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_display_record, to_start_offset,
+    OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_display_record,
+    to_start_offset,
 };
 pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;

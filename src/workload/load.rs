@@ -119,7 +119,10 @@ impl LoadProducer {
             last_number: 0,
             in_flight: BTreeMap::new(),
             missing_topics: BTreeMap::new(),
-            status: BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() },
+            status: BackgroundProducerStatus {
+                is_running: true,
+                ..BackgroundProducerStatus::default()
+            },
         }
     }
 
@@ -151,17 +154,26 @@ impl LoadProducer {
     /// Whether all records that it has sent are done, or it has waited long enough.
     pub fn is_done(&self, now: Instant) -> bool {
         self.stopped_at.is_some_and(|stopped_at| {
-            self.is_killed || self.producer.pending_count() == 0 || now >= stopped_at.plus_millis(DRAIN_TIMEOUT_MS)
+            self.is_killed
+                || self.producer.pending_count() == 0
+                || now >= stopped_at.plus_millis(DRAIN_TIMEOUT_MS)
         })
     }
 
     /// When it has to be polled next.
     pub fn next_poll_at(&self) -> Instant {
-        self.stopped_at.map_or(self.next_send_at, |stopped_at| stopped_at.plus_millis(DRAIN_TIMEOUT_MS))
+        self.stopped_at
+            .map_or(self.next_send_at, |stopped_at| stopped_at.plus_millis(DRAIN_TIMEOUT_MS))
     }
 
     /// Sends the records that are due. `positions`: in how many partitions its reader has a position.
-    pub fn send_due_records(&mut self, now: Instant, wall_ms: i64, speed: ClockSpeed, positions: usize) {
+    pub fn send_due_records(
+        &mut self,
+        now: Instant,
+        wall_ms: i64,
+        speed: ClockSpeed,
+        positions: usize,
+    ) {
         if self.stopped_at.is_some() || now < self.next_send_at {
             return;
         }
@@ -178,7 +190,8 @@ impl LoadProducer {
         self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
         let due = self.pacer.take_due_count(elapsed, speed);
         self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
-        let due = due.min(self.source.record_limit().map_or(u64::MAX, |count| count - self.last_number));
+        let due =
+            due.min(self.source.record_limit().map_or(u64::MAX, |count| count - self.last_number));
         let last_due = self.last_number + due;
 
         let limit = in_flight_limit(self.record_bytes());
@@ -215,7 +228,9 @@ impl LoadProducer {
 
     /// Returns whether it has sent the record.
     fn send_next_record(&mut self, now: Instant, wall_ms: i64) -> bool {
-        let Some(mut record) = self.source.generate_record(self.last_number, wall_ms) else { return false };
+        let Some(mut record) = self.source.generate_record(self.last_number, wall_ms) else {
+            return false;
+        };
         if self.missing_topics.contains_key(&record.topic) {
             self.status.skipped += 1;
             return false;
@@ -231,7 +246,12 @@ impl LoadProducer {
     }
 
     /// Reports the results of records to the ledger, and failed records to `log`.
-    pub fn report_deliveries(&mut self, now: Instant, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
+    pub fn report_deliveries(
+        &mut self,
+        now: Instant,
+        ledger: &mut Ledger,
+        log: &mut dyn FnMut(Arguments),
+    ) {
         for delivery in self.producer.take_delivery_reports() {
             let Some((number, topic)) = self.in_flight.remove(&delivery.record) else { continue };
             match (&delivery.partition, &delivery.outcome) {

@@ -17,7 +17,9 @@ use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::limits::REPLY_BYTES;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
-use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceRecordsCommandArgs, Reply};
+use kafkarium_command::{
+    Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceRecordsCommandArgs, Reply,
+};
 use kafkarium_command::{NULL_ESCAPE, RawRecordFields, decode_byte_escapes};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -33,9 +35,15 @@ const REPLY_OVERHEAD_BYTES: u64 = 256;
 const CHECK_INTERVAL_MS: u64 = 100;
 
 /// Record `number` of a command.
-pub fn generate_record(produce: &ProduceRecordsCommandArgs, number: u64, timestamp_ms: i64) -> ProducerRecord {
-    let to_bytes = |text: String| if produce.escapes { decode_byte_escapes(&text) } else { text.into_bytes() };
-    let expand = |template: &str| Bytes::from(to_bytes(template.replace("%n", &number.to_string())));
+pub fn generate_record(
+    produce: &ProduceRecordsCommandArgs,
+    number: u64,
+    timestamp_ms: i64,
+) -> ProducerRecord {
+    let to_bytes =
+        |text: String| if produce.escapes { decode_byte_escapes(&text) } else { text.into_bytes() };
+    let expand =
+        |template: &str| Bytes::from(to_bytes(template.replace("%n", &number.to_string())));
     let mut value = match &produce.records.value {
         Some(value) => Some(expand(value)),
         None => (!produce.records.tombstone).then(|| Bytes::from(format!("record {number}"))),
@@ -75,7 +83,11 @@ impl OneShotError {
 
     /// The reply of the command for a topic.
     pub fn to_reply(&self, topic: &str) -> Reply {
-        Reply::Failed { reason: format!("{topic}: {}", self.reason), exit_code: Reply::FAILED, error_code: self.code }
+        Reply::Failed {
+            reason: format!("{topic}: {}", self.reason),
+            exit_code: Reply::FAILED,
+            error_code: self.code,
+        }
     }
 }
 
@@ -132,13 +144,15 @@ impl OneShotProducer {
             is_idempotent: !job.template.records.no_idempotence,
             retries: job.template.records.retries,
             max_in_flight: job.template.records.max_in_flight.map_or(1, |count| count as usize),
-            delivery_timeout_ms: u64::try_from(super::COMMAND_TIMEOUT.as_millis()).expect("seconds"),
+            delivery_timeout_ms: u64::try_from(super::COMMAND_TIMEOUT.as_millis())
+                .expect("seconds"),
             ..ProducerOptions::default()
         };
         let producer = match &job.transaction {
-            Some(name) => {
-                PlainOrHangingProducer::Hanging(Box::new(OpenTxnProducer::new(name, job.template.transaction_timeout)))
-            }
+            Some(name) => PlainOrHangingProducer::Hanging(Box::new(OpenTxnProducer::new(
+                name,
+                job.template.transaction_timeout,
+            ))),
             None => PlainOrHangingProducer::Plain(Box::new(Producer::new(options))),
         };
         OneShotProducer { job, producer, sent: 0, summary: ProduceSummary::default() }
@@ -170,7 +184,8 @@ impl OneShotProducer {
             PlainOrHangingProducer::Hanging(hanging) => {
                 if self.sent == 0 {
                     self.sent = self.job.count;
-                    let records = (1..=self.sent).map(|number| encode(self.job.generate_record(number, wall_ms)));
+                    let records = (1..=self.sent)
+                        .map(|number| encode(self.job.generate_record(number, wall_ms)));
                     hanging.begin(now_ms, records.collect::<Result<Vec<_>, E>>()?.into_iter());
                 }
                 hanging.check_timeout(now_ms);
@@ -258,7 +273,10 @@ impl ProduceSummary {
             }
             (1, Some((partition, _))) => format!("Sent 1 record to {partition}"),
             (count, _) => {
-                format!("Sent {count} records to {} of {topic}", format_partition_count(self.partitions.len()))
+                format!(
+                    "Sent {count} records to {} of {topic}",
+                    format_partition_count(self.partitions.len())
+                )
             }
         }
     }
@@ -269,7 +287,10 @@ impl ProduceSummary {
             json!({"topic": partition.topic, "partition": partition.partition, "records": count, "last_offset": last})
         };
         let partitions: Vec<Value> = self.partitions.iter().map(entry).collect();
-        Reply::success_with_data(self.to_text(topic), json!({ "records": self.count, "partitions": partitions }))
+        Reply::success_with_data(
+            self.to_text(topic),
+            json!({ "records": self.count, "partitions": partitions }),
+        )
     }
 }
 
@@ -287,7 +308,9 @@ pub fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset 
         ConsumeStartPosition::Latest => StartOffset::Latest,
         ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
         ConsumeStartPosition::Last(count) => StartOffset::LastRecords(count),
-        ConsumeStartPosition::Time(time) => StartOffset::Timestamp(time.to_epoch_ms_in_utc(wall_ms)),
+        ConsumeStartPosition::Time(time) => {
+            StartOffset::Timestamp(time.to_epoch_ms_in_utc(wall_ms))
+        }
     }
 }
 
@@ -310,7 +333,12 @@ pub struct OneShotConsumer {
 
 impl OneShotConsumer {
     /// A reader that has read nothing. `wall_ms` is the time that a condition such as `time > -5m` refers to.
-    pub fn new(reader: AnyConsumer, consume: ConsumeOptions, now: Instant, wall_ms: i64) -> OneShotConsumer {
+    pub fn new(
+        reader: AnyConsumer,
+        consume: ConsumeOptions,
+        now: Instant,
+        wall_ms: i64,
+    ) -> OneShotConsumer {
         let filter = consume.parse_filter(wall_ms);
         OneShotConsumer {
             reader,
@@ -357,19 +385,26 @@ impl OneShotConsumer {
     pub fn take_fetched(&mut self, now: Instant) -> Option<Vec<ConsumerRecord>> {
         let wanted = self.consume.records_to_take(self.max_records() - self.records.len());
         let is_reading = self.outcome.is_none() && !self.is_reply_full();
-        let fetched = is_reading.then(|| self.reader.take_records(wanted)).filter(|all| !all.is_empty())?;
+        let fetched =
+            is_reading.then(|| self.reader.take_records(wanted)).filter(|all| !all.is_empty())?;
         self.last_record_at = now;
         Some(fetched)
     }
 
     /// Adds a record to the result if its text matches the filter.
-    pub fn keep_if_matching(&mut self, record: ConsumerRecord, to_text: impl FnOnce(&ConsumerRecord) -> DisplayRecord) {
+    pub fn keep_if_matching(
+        &mut self,
+        record: ConsumerRecord,
+        to_text: impl FnOnce(&ConsumerRecord) -> DisplayRecord,
+    ) {
         let is_needed = self.records.len() < self.max_records();
         if is_needed && (self.filter.is_match_all() || self.filter.matches(&to_text(&record))) {
             let fields = &record.record;
             let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-            let headers: usize = fields.headers.iter().map(|(name, value)| name.len() + length(value)).sum();
-            self.reply_bytes += (length(&fields.key) + length(&fields.value) + headers) as u64 + REPLY_OVERHEAD_BYTES;
+            let headers: usize =
+                fields.headers.iter().map(|(name, value)| name.len() + length(value)).sum();
+            self.reply_bytes += (length(&fields.key) + length(&fields.value) + headers) as u64
+                + REPLY_OVERHEAD_BYTES;
             self.records.push(record);
         }
     }
@@ -391,23 +426,34 @@ impl OneShotConsumer {
         self.reader.mark_processed();
         let silence = now.duration_since(self.last_record_at);
         // Finding the coordinator may have taken long: only then it is a member, and waits for partitions.
-        self.unassigned_since = self.reader.has_empty_assignment().then(|| self.unassigned_since.unwrap_or(now));
-        let has_nothing_long =
-            self.unassigned_since.is_some_and(|since| now.duration_since(since) > NO_ASSIGNMENT_TIMEOUT);
+        self.unassigned_since =
+            self.reader.has_empty_assignment().then(|| self.unassigned_since.unwrap_or(now));
+        let has_nothing_long = self
+            .unassigned_since
+            .is_some_and(|since| now.duration_since(since) > NO_ASSIGNMENT_TIMEOUT);
         let is_idle = has_nothing_long && !self.consume.follow;
         let is_at_end = !self.consume.follow && self.reader.is_at_end();
         self.outcome = match self.reader.take_errors().into_iter().next() {
             Some(error) => Some(Err(OneShotError { code: error.code(), reason: error.message })),
-            None if self.records.len() >= self.max_records() || is_at_end || is_idle => Some(Ok(())),
+            None if self.records.len() >= self.max_records() || is_at_end || is_idle => {
+                Some(Ok(()))
+            }
             // A member has committed its records, so it has to return them. The group's next reader continues there.
             None if self.is_reply_full() && self.consume.membership.group.is_some() => Some(Ok(())),
             None if self.is_reply_full() => {
-                let reason = format!("{}: use --max, or `kafkarium consume`", REPLY_BYTES.refusal());
+                let reason =
+                    format!("{}: use --max, or `kafkarium consume`", REPLY_BYTES.refusal());
                 Some(Err(OneShotError::without_code(reason)))
             }
-            None if silence > super::COMMAND_TIMEOUT && self.records.is_empty() && !self.consume.follow => {
-                let reason = self.reader.stall_reason(&self.consume).or_else(|| failure.map(str::to_owned));
-                Some(Err(OneShotError::without_code(reason.unwrap_or_else(|| "no leader answers".to_owned()))))
+            None if silence > super::COMMAND_TIMEOUT
+                && self.records.is_empty()
+                && !self.consume.follow =>
+            {
+                let reason =
+                    self.reader.stall_reason(&self.consume).or_else(|| failure.map(str::to_owned));
+                Some(Err(OneShotError::without_code(
+                    reason.unwrap_or_else(|| "no leader answers".to_owned()),
+                )))
             }
             None if silence > super::COMMAND_TIMEOUT => Some(Ok(())),
             None => None,
@@ -443,8 +489,9 @@ fn escape_bytes(bytes: &Bytes) -> String {
 
 /// A record as the console shows it.
 pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
-    let header =
-        |(name, value): &(String, Option<Bytes>)| (name.clone(), value.as_ref().map(escape_bytes).unwrap_or_default());
+    let header = |(name, value): &(String, Option<Bytes>)| {
+        (name.clone(), value.as_ref().map(escape_bytes).unwrap_or_default())
+    };
     let is_utf8 = |bytes: &Bytes| std::str::from_utf8(bytes).is_ok();
     let is_text = read.record.key.iter().chain(&read.record.value).all(is_utf8)
         && read.record.headers.iter().all(|(_, value)| value.as_ref().is_some_and(is_utf8));
@@ -464,7 +511,8 @@ pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
 /// A copy, because a reference would keep the whole response in memory.
 pub fn copy_record_bytes(read: &ConsumerRecord) -> RawRecordFields {
     let copy = |bytes: &Option<Bytes>| bytes.as_deref().map(<[u8]>::to_vec);
-    let headers = read.record.headers.iter().map(|(name, value)| (name.clone(), copy(value))).collect();
+    let headers =
+        read.record.headers.iter().map(|(name, value)| (name.clone(), copy(value))).collect();
     RawRecordFields { key: copy(&read.record.key), value: copy(&read.record.value), headers }
 }
 
@@ -476,8 +524,11 @@ pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
         format!("{topic}-{}@{} {key}{value}", record.partition, record.offset)
     };
     let value = |record: &DisplayRecord| {
-        let headers: Vec<Value> =
-            record.headers.iter().map(|(name, value)| json!({"key": name, "value": value})).collect();
+        let headers: Vec<Value> = record
+            .headers
+            .iter()
+            .map(|(name, value)| json!({"key": name, "value": value}))
+            .collect();
         json!({
             "partition": record.partition,
             "offset": record.offset,
@@ -516,18 +567,26 @@ mod tests {
 
     #[test]
     fn a_command_fills_numbers_in_and_pads_to_a_size() {
-        let record = generate_record(&produce("produce orders --key user-%n --value %n:%n --header a=b"), 7, 5);
+        let record = generate_record(
+            &produce("produce orders --key user-%n --value %n:%n --header a=b"),
+            7,
+            5,
+        );
         assert_eq!(record.key.as_deref(), Some(&b"user-7"[..]));
         assert_eq!(record.value.as_deref(), Some(&b"7:7"[..]));
         assert_eq!(record.headers, [("a".to_owned(), Some(Bytes::from_static(b"b")))]);
         let sized = generate_record(&produce("produce orders --size 1KiB --partition 2"), 1, 5);
-        assert_eq!(generate_record(&produce("produce orders --key a --tombstone"), 1, 5).value, None);
+        assert_eq!(
+            generate_record(&produce("produce orders --key a --tombstone"), 1, 5).value,
+            None
+        );
         assert_eq!((sized.value.map(|value| value.len()), sized.partition), (Some(1_024), Some(2)));
     }
 
     #[test]
     fn large_records_wait_until_earlier_ones_are_acknowledged() {
-        let job = OneShotProduceSpec::from_command(&produce("produce orders --size 30MiB --count 1000"));
+        let job =
+            OneShotProduceSpec::from_command(&produce("produce orders --size 30MiB --count 1000"));
         let mut producer = OneShotProducer::new(job);
         producer.queue_records(0, 0);
         assert_eq!(producer.sent, 2);
@@ -537,10 +596,15 @@ mod tests {
     fn a_reader_ends_at_the_limit_of_its_reply_and_a_member_keeps_its_records() {
         let value = Some(Bytes::from(vec![0; 1 << 20]));
         let record = Record { offset: 3, timestamp: 9, key: None, value, headers: Vec::new() };
-        let read = ConsumerRecord { partition: TopicPartition::new("orders", 1), record, leader_epoch: 0 };
-        for (line, is_success) in [("consume orders", false), ("consume orders --group mail", true)] {
-            let Ok(Command::Consume(ConsumeCommand::Records(consume))) = parse_line(line) else { panic!("{line}") };
-            let consumer = AnyConsumer::new(&consume, ConsumerOptions::default(), || "m-1".to_owned());
+        let read =
+            ConsumerRecord { partition: TopicPartition::new("orders", 1), record, leader_epoch: 0 };
+        for (line, is_success) in [("consume orders", false), ("consume orders --group mail", true)]
+        {
+            let Ok(Command::Consume(ConsumeCommand::Records(consume))) = parse_line(line) else {
+                panic!("{line}")
+            };
+            let consumer =
+                AnyConsumer::new(&consume, ConsumerOptions::default(), || "m-1".to_owned());
             let mut reader = OneShotConsumer::new(consumer, consume, Instant::ZERO, 0);
             for _ in 0..256 {
                 assert!(reader.outcome().is_none(), "{line}");
@@ -567,19 +631,32 @@ mod tests {
             (None, bytes(b"\x80\\x80"), odd),
         ] {
             let record = Record { offset: 3, timestamp: 9, key, value, headers };
-            let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
-            let draft =
-                ProduceFormInput { record: to_display_record(&read).original_bytes(), ..ProduceFormInput::default() };
+            let read =
+                ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
+            let draft = ProduceFormInput {
+                record: to_display_record(&read).original_bytes(),
+                ..ProduceFormInput::default()
+            };
             let sent = OneShotProduceSpec::from_form(&draft).generate_record(1, 5);
-            assert_eq!((sent.key, sent.value, sent.headers), (read.record.key, read.record.value, read.record.headers));
+            assert_eq!(
+                (sent.key, sent.value, sent.headers),
+                (read.record.key, read.record.value, read.record.headers)
+            );
         }
     }
 
     #[test]
     fn invalid_utf8_is_escaped_and_no_byte_is_lost() {
         assert_eq!(escape_bytes(&Bytes::from_static(b"a\xffb\xc3\xa9\x80")), "a\\xffb\u{e9}\\x80");
-        let record = Record { offset: 3, timestamp: 9, key: None, value: None, headers: vec![("h".to_owned(), None)] };
-        let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
+        let record = Record {
+            offset: 3,
+            timestamp: 9,
+            key: None,
+            value: None,
+            headers: vec![("h".to_owned(), None)],
+        };
+        let read =
+            ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
         let Reply::Done { text, data } = records_reply("t", &[to_display_record(&read)]) else {
             panic!("records were read")
         };
@@ -592,12 +669,16 @@ mod tests {
         let text = StrBytes::from_static_str;
         Some(match request {
             Request::FindCoordinator(_) => {
-                let found = Coordinator::default().with_key(text("mail")).with_node_id(messages::BrokerId(1));
+                let found = Coordinator::default()
+                    .with_key(text("mail"))
+                    .with_node_id(messages::BrokerId(1));
                 let found = found.with_host(text("localhost")).with_port(9_092);
                 messages::FindCoordinatorResponse::default().with_coordinators(vec![found]).into()
             }
             Request::JoinGroup(_) => {
-                let joined = messages::JoinGroupResponse::default().with_generation_id(4).with_member_id(text("m-1"));
+                let joined = messages::JoinGroupResponse::default()
+                    .with_generation_id(4)
+                    .with_member_id(text("m-1"));
                 joined.with_protocol_name(Some(text("range"))).with_leader(text("another")).into()
             }
             Request::SyncGroup(_) => {
@@ -610,7 +691,8 @@ mod tests {
 
     /// When a member ends, and how, if each request is answered from a moment in milliseconds on.
     fn run_until_done(responds_from_ms: impl Fn(&Request) -> u64) -> (u64, Result<usize, String>) {
-        let line = parse_line("consume orders --group mail --max 1").expect("a line of the language");
+        let line =
+            parse_line("consume orders --group mail --max 1").expect("a line of the language");
         let Command::Consume(ConsumeCommand::Records(consume)) = line else { panic!("{line:?}") };
         let consumer = AnyConsumer::new(&consume, ConsumerOptions::default(), || "m-1".to_owned());
         let mut reader = OneShotConsumer::new(consumer, consume, Instant::ZERO, 0);
@@ -620,14 +702,21 @@ mod tests {
             for call in std::mem::take(&mut pending) {
                 match coordinator_response(&call.request) {
                     Some(response) if now_ms >= responds_from_ms(&call.request) => {
-                        reader.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
+                        reader.on_result(
+                            now_ms,
+                            call.id,
+                            ClientRequestResult::Response(Box::new(response)),
+                        );
                     }
                     _ => pending.push(call),
                 }
             }
             reader.collect_records(Instant::from_millis(now_ms), None);
             if let Some(outcome) = reader.outcome() {
-                return (now_ms, outcome.map(<[ConsumerRecord]>::len).map_err(|error| error.reason.clone()));
+                return (
+                    now_ms,
+                    outcome.map(<[ConsumerRecord]>::len).map_err(|error| error.reason.clone()),
+                );
             }
         }
         panic!("it waits for ever")
@@ -637,14 +726,27 @@ mod tests {
     fn a_member_waits_for_its_assignment_however_long_joining_took() {
         let (at_ms, outcome) = run_until_done(|_| 9_000);
         assert_eq!(outcome, Ok(0), "the others have everything");
-        assert!((14_000..15_000).contains(&at_ms), "another coordinator took over after nine seconds: {at_ms}");
+        assert!(
+            (14_000..15_000).contains(&at_ms),
+            "another coordinator took over after nine seconds: {at_ms}"
+        );
         let (at_ms, outcome) =
-            run_until_done(|request| if matches!(request, Request::SyncGroup(_)) { 20_000 } else { 0 });
+            run_until_done(
+                |request| if matches!(request, Request::SyncGroup(_)) { 20_000 } else { 0 },
+            );
         assert_eq!(outcome, Ok(0));
-        assert!((25_000..26_000).contains(&at_ms), "its assignment came after twenty seconds: {at_ms}");
+        assert!(
+            (25_000..26_000).contains(&at_ms),
+            "its assignment came after twenty seconds: {at_ms}"
+        );
         let (_, outcome) =
-            run_until_done(|request| if matches!(request, Request::JoinGroup(_)) { u64::MAX } else { 0 });
-        assert_eq!(outcome, Err("mail still waits for its other members (REBALANCE_IN_PROGRESS)".to_owned()));
+            run_until_done(
+                |request| if matches!(request, Request::JoinGroup(_)) { u64::MAX } else { 0 },
+            );
+        assert_eq!(
+            outcome,
+            Err("mail still waits for its other members (REBALANCE_IN_PROGRESS)".to_owned())
+        );
     }
 
     #[test]

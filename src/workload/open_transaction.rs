@@ -43,20 +43,35 @@ impl OpenTxnProducer {
             retry_backoff_ms: RETRY_BACKOFF_MS,
         };
         let producer = TransactionalProducer::new(options);
-        OpenTxnProducer { producer, counts: BTreeMap::new(), deadline_ms: u64::MAX, is_timed_out: false }
+        OpenTxnProducer {
+            producer,
+            counts: BTreeMap::new(),
+            deadline_ms: u64::MAX,
+            is_timed_out: false,
+        }
     }
 
     /// Begins its transaction. Records without a partition go to partition 0.
     pub(crate) fn begin(&mut self, now_ms: u64, records: impl Iterator<Item = ProducerRecord>) {
         let mut parts: BTreeMap<TopicPartition, Vec<ProducerRecord>> = BTreeMap::new();
         for record in records {
-            parts.entry(TopicPartition::new(&record.topic, record.partition.unwrap_or(0))).or_default().push(record);
+            parts
+                .entry(TopicPartition::new(&record.topic, record.partition.unwrap_or(0)))
+                .or_default()
+                .push(record);
         }
-        self.counts = parts.iter().map(|(partition, records)| (partition.clone(), records.len() as u64)).collect();
-        let batches = |records: Vec<ProducerRecord>| records.chunks(BATCH_RECORDS_MAX).map(build_batch).collect();
-        self.producer
-            .begin_with_batches(parts.into_iter().map(|(partition, records)| (partition, batches(records))).collect());
-        self.deadline_ms = now_ms.saturating_add(u64::try_from(COMMAND_TIMEOUT.as_millis()).unwrap_or(u64::MAX));
+        self.counts = parts
+            .iter()
+            .map(|(partition, records)| (partition.clone(), records.len() as u64))
+            .collect();
+        let batches = |records: Vec<ProducerRecord>| {
+            records.chunks(BATCH_RECORDS_MAX).map(build_batch).collect()
+        };
+        self.producer.begin_with_batches(
+            parts.into_iter().map(|(partition, records)| (partition, batches(records))).collect(),
+        );
+        self.deadline_ms =
+            now_ms.saturating_add(u64::try_from(COMMAND_TIMEOUT.as_millis()).unwrap_or(u64::MAX));
     }
 
     /// Checks its timeout.
@@ -73,7 +88,8 @@ impl OpenTxnProducer {
             let entry = |(partition, bases): (TopicPartition, Vec<i64>)| {
                 let count = self.counts.get(&partition).copied().unwrap_or(0);
                 let in_last = (count.max(1) - 1) % BATCH_RECORDS_MAX as u64;
-                let last = bases.last().map_or(-1, |base| base + i64::try_from(in_last).unwrap_or(0));
+                let last =
+                    bases.last().map_or(-1, |base| base + i64::try_from(in_last).unwrap_or(0));
                 (partition, (count, last))
             };
             return Ok(Some(offsets.into_iter().map(entry).collect()));
@@ -91,7 +107,12 @@ impl OpenTxnProducer {
 fn build_batch(records: &[ProducerRecord]) -> Batch {
     let mut builder = BatchBuilder::new().with_producer(0, 0, 0).mark_transactional();
     for record in records {
-        builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
+        builder.push(
+            record.timestamp_ms,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &record.headers,
+        );
     }
     builder.build().expect("an uncompressed batch")
 }

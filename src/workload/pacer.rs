@@ -79,7 +79,10 @@ mod tests {
     #[test]
     fn slowed_time_sends_less_and_paused_time_nothing() {
         let mut pacer = RecordPacer::new(Duration::from_millis(10));
-        assert_eq!(pacer.take_due_count(Duration::from_millis(400), ClockSpeed { permille: 100 }), 5);
+        assert_eq!(
+            pacer.take_due_count(Duration::from_millis(400), ClockSpeed { permille: 100 }),
+            5
+        );
         assert_eq!(pacer.take_due_count(Duration::from_millis(400), ClockSpeed { permille: 0 }), 0);
         assert_eq!(
             pacer.next_delay(Duration::from_millis(100), ClockSpeed { permille: 0 }),

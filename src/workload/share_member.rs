@@ -30,7 +30,12 @@ pub struct WorkloadShareConsumer {
 
 impl WorkloadShareConsumer {
     /// The member that a command describes.
-    pub fn new(command: &ConsumeOptions, group: &str, member_id: String, max_wait_ms: u32) -> WorkloadShareConsumer {
+    pub fn new(
+        command: &ConsumeOptions,
+        group: &str,
+        member_id: String,
+        max_wait_ms: u32,
+    ) -> WorkloadShareConsumer {
         let options = ShareConsumerOptions {
             group: group.to_owned(),
             member_id,
@@ -41,7 +46,12 @@ impl WorkloadShareConsumer {
             keeps_records: true,
         };
         let consumer = ShareConsumer::new(options, 0);
-        WorkloadShareConsumer { consumer, ack_type: AcknowledgeType::Accept, taken: Vec::new(), has_unconfirmed: false }
+        WorkloadShareConsumer {
+            consumer,
+            ack_type: AcknowledgeType::Accept,
+            taken: Vec::new(),
+            has_unconfirmed: false,
+        }
     }
 
     /// How it acknowledges records from now on.
@@ -64,7 +74,11 @@ impl WorkloadShareConsumer {
         let mut records = Vec::new();
         let mut held: Vec<AcquiredOffsetRange> = self.consumer.unacknowledged_ranges().to_vec();
         held.sort_by(|left, right| {
-            (left.requested_ms, &left.partition, left.first).cmp(&(right.requested_ms, &right.partition, right.first))
+            (left.requested_ms, &left.partition, left.first).cmp(&(
+                right.requested_ms,
+                &right.partition,
+                right.first,
+            ))
         });
         for range in held {
             let left = i64::try_from(limit - records.len()).unwrap_or(i64::MAX);
@@ -85,7 +99,8 @@ impl WorkloadShareConsumer {
             self.consumer.acknowledge(&range, self.ack_type);
         }
         let is_unconfirmed = |outcome: ShareAckOutcome| outcome != ShareAckOutcome::Stored;
-        self.has_unconfirmed |= self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
+        self.has_unconfirmed |=
+            self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
         // What it was given is in what it holds.
         self.consumer.take_acquired_ranges();
     }

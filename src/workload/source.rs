@@ -22,10 +22,11 @@ impl LoadRecordSource {
     /// Record `number`, from 1; `None` if it is for a topic that the demo workload leaves out.
     pub fn generate_record(&self, number: u64, timestamp_ms: i64) -> Option<ProducerRecord> {
         match self {
-            LoadRecordSource::Demo(scope) => {
-                Some(demo::generate_record(number, timestamp_ms)).filter(|record| scope.topics.contains(&record.topic))
+            LoadRecordSource::Demo(scope) => Some(demo::generate_record(number, timestamp_ms))
+                .filter(|record| scope.topics.contains(&record.topic)),
+            LoadRecordSource::Command(produce) => {
+                Some(generate_record(produce, number, timestamp_ms))
             }
-            LoadRecordSource::Command(produce) => Some(generate_record(produce, number, timestamp_ms)),
         }
     }
 

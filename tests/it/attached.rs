@@ -7,13 +7,16 @@ use kafkarium_command::parse_line;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::LiveBackend;
 use kafkarium_view::{
-    BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, PartitionDetailRequest, PartitionName,
-    ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView, ViewRequest,
+    BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, PartitionDetailRequest,
+    PartitionName, ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView, ViewRequest,
 };
 
 /// The facts that both can know, a line each.
 fn summarize(view: &ClusterView) -> Vec<String> {
-    let mut lines = vec![format!("{:?}", (view.totals.partitions, view.totals.no_leader, view.totals.missing_copy))];
+    let mut lines = vec![format!(
+        "{:?}",
+        (view.totals.partitions, view.totals.no_leader, view.totals.missing_copy)
+    )];
     lines.extend(view.brokers.iter().map(|card| {
         format!(
             "broker {} port {} up {} {:?} leads {} of {}",
@@ -30,35 +33,63 @@ fn summarize(view: &ClusterView) -> Vec<String> {
         isr.sort_unstable();
         lines.push(format!(
             "{} {:?} led by {:?} epoch {} isr {isr:?} min {} from {} hw {:?}",
-            row.name, row.severity, row.leader, row.leader_epoch, row.min_isr, row.log_start, row.high_watermark
+            row.name,
+            row.severity,
+            row.leader,
+            row.leader_epoch,
+            row.min_isr,
+            row.log_start,
+            row.high_watermark
         ));
         let copy = |copy: &kafkarium_view::ReplicaView| {
             // No client can ask a dead broker for its log end offset: the known one is older.
-            let known = (copy.role != ReplicaSyncStatus::Dead).then_some((copy.log_end, copy.behind));
+            let known =
+                (copy.role != ReplicaSyncStatus::Dead).then_some((copy.log_end, copy.behind));
             format!("  {} {:?} end and behind {known:?}", copy.broker, copy.role)
         };
         lines.extend(row.replicas.iter().map(copy));
     }
     for row in view.groups.iter().flat_map(|groups| &groups.rows) {
-        lines.push(format!("group {} {:?} {:?} members, {:?} behind", row.name, row.state, row.members, row.lag));
+        lines.push(format!(
+            "group {} {:?} {:?} members, {:?} behind",
+            row.name, row.state, row.members, row.lag
+        ));
     }
     for group in view.groups.iter().flat_map(|groups| &groups.detail) {
-        lines.push(format!("  {} {:?} on {}, {:?}", group.name, group.state, group.coordinator, group.assignor));
-        lines.extend(group.members.iter().map(|member| format!("  {} reads {:?}", member.client, member.owns)));
+        lines.push(format!(
+            "  {} {:?} on {}, {:?}",
+            group.name, group.state, group.coordinator, group.assignor
+        ));
+        lines.extend(
+            group
+                .members
+                .iter()
+                .map(|member| format!("  {} reads {:?}", member.client, member.owns)),
+        );
         let partition = |one: &GroupPartitionView| {
-            format!("  {} at {:?} of {:?}, read by {:?}", one.name, one.committed, one.end, one.owner)
+            format!(
+                "  {} at {:?} of {:?}, read by {:?}",
+                one.name, one.committed, one.end, one.owner
+            )
         };
         lines.extend(group.partitions.iter().map(partition));
     }
     for row in view.topics.iter().flat_map(|topics| &topics.rows) {
         lines.push(format!(
             "topic {} {} × {} min {} {} {:?} B, {} of its own",
-            row.name, row.partitions, row.replicas, row.min_isr, row.cleanup, row.bytes, row.changed
+            row.name,
+            row.partitions,
+            row.replicas,
+            row.min_isr,
+            row.cleanup,
+            row.bytes,
+            row.changed
         ));
     }
     let detail = view.topics.iter().flat_map(|topics| &topics.detail);
-    for setting in
-        detail.flat_map(|detail| &detail.settings).filter(|setting| setting.set_by == TopicConfigSourceView::Topic)
+    for setting in detail
+        .flat_map(|detail| &detail.settings)
+        .filter(|setting| setting.set_by == TopicConfigSourceView::Topic)
     {
         lines.push(format!("  {} = {:?}", setting.name, setting.value));
     }
@@ -87,7 +118,10 @@ impl Drop for DiffOnPanic {
 fn wait_until_equal(live: &mut LiveBackend, attached: &mut AttachedBackend) -> Vec<String> {
     let mut last = DiffOnPanic::default();
     eventually("both tell the same", || {
-        last = DiffOnPanic(summarize(&live.view(&view_request())), summarize(&attached.view(&view_request())));
+        last = DiffOnPanic(
+            summarize(&live.view(&view_request())),
+            summarize(&attached.view(&view_request())),
+        );
         (last.0 == last.1).then(|| last.0.clone())
     })
 }
@@ -96,8 +130,14 @@ fn wait_until_equal(live: &mut LiveBackend, attached: &mut AttachedBackend) -> V
 fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
-    execute_ok(&cluster, "topic create orders --partitions 3 --replicas 3 --config retention.ms=3600000");
-    execute_ok(&cluster, "topic create audit --partitions 2 --replicas 2 --config min.insync.replicas=1");
+    execute_ok(
+        &cluster,
+        "topic create orders --partitions 3 --replicas 3 --config retention.ms=3600000",
+    );
+    execute_ok(
+        &cluster,
+        "topic create audit --partitions 2 --replicas 2 --config min.insync.replicas=1",
+    );
     execute_ok(&cluster, "produce orders --count 300");
     execute_ok(&cluster, "consume orders --group billing --max 120");
     execute_ok(&cluster, "consume orders --group shop --name ann");
@@ -118,20 +158,32 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
             partition_detail: Some(PartitionDetailRequest { partition, from: 0, to: 100 }),
             ..view_request()
         };
-        let producer_count = |view: &ClusterView| view.partition_detail.as_ref().and_then(|xray| xray.producer_count);
+        let producer_count = |view: &ClusterView| {
+            view.partition_detail.as_ref().and_then(|xray| xray.producer_count)
+        };
         let known = eventually("its producers", || producer_count(&attached.view(&request)));
         assert_eq!(known > 0, has_producers, "{topic}");
-        assert_eq!(eventually("its producers", || producer_count(&live.view(&request))), known, "{topic}");
+        assert_eq!(
+            eventually("its producers", || producer_count(&live.view(&request))),
+            known,
+            "{topic}"
+        );
     }
     execute_ok(&cluster, "kill 2");
     execute_ok(&cluster, "wait leaderless = 0 --within 60s");
     let broken = wait_until_equal(&mut live, &mut attached);
     assert_ne!(healthy, broken);
     let view = attached.view(&view_request());
-    assert!(matches!(view.brokers[1].state, BrokerState::Silent { .. }), "{:?}", view.brokers[1].state);
-    let kinds: Vec<TimelineEventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
     assert!(
-        kinds.contains(&TimelineEventKind::BrokerDied) && kinds.contains(&TimelineEventKind::LeaderElected),
+        matches!(view.brokers[1].state, BrokerState::Silent { .. }),
+        "{:?}",
+        view.brokers[1].state
+    );
+    let kinds: Vec<TimelineEventKind> =
+        view.timeline.events.iter().map(|event| event.kind).collect();
+    assert!(
+        kinds.contains(&TimelineEventKind::BrokerDied)
+            && kinds.contains(&TimelineEventKind::LeaderElected),
         "{kinds:?}"
     );
     assert_eq!(watched.status().0, ClusterHealth::Degraded);
@@ -159,8 +211,10 @@ fn an_attached_cluster_is_changed_only_with_operate() {
         let refused = run_line(backend, "kill 1").expect_err("nobody outside can");
         assert!(refused.contains("machines"), "{refused}");
         eventually("the new topics", || {
-            let names: Vec<String> = backend.topics("", 10).into_iter().map(|topic| topic.name.to_string()).collect();
-            (names.contains(&"invoices".to_owned()) && !names.contains(&"orders".to_owned())).then_some(())
+            let names: Vec<String> =
+                backend.topics("", 10).into_iter().map(|topic| topic.name.to_string()).collect();
+            (names.contains(&"invoices".to_owned()) && !names.contains(&"orders".to_owned()))
+                .then_some(())
         });
     }
     cluster.shut_down();
@@ -169,7 +223,8 @@ fn an_attached_cluster_is_changed_only_with_operate() {
 /// The exit code and output of `kafkarium status`.
 fn run_status(servers: &str) -> (Option<i32>, String) {
     let mut command = client_command();
-    let output = command.args(["status", "--output", "json", "-b", servers]).output().expect("it starts");
+    let output =
+        command.args(["status", "--output", "json", "-b", servers]).output().expect("it starts");
     (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -197,15 +252,21 @@ fn a_longer_retention_is_harmless_and_a_paused_consumer_is_listed() {
     let attached = attach(&cluster, true);
     let mut backend = AttachedBackend::new(&attached);
     let is_harmless = |backend: &mut AttachedBackend, change: &str| {
-        let effect = backend.predict_effect(&format!("config alter topic orders {change}")).expect("an effect");
+        let effect = backend
+            .predict_effect(&format!("config alter topic orders {change}"))
+            .expect("an effect");
         effect.severity == kafkarium_view::CommandEffectSeverity::Harmless
     };
-    assert!(!is_harmless(&mut backend, "--set retention.ms=7200000"), "the present value is not known");
+    assert!(
+        !is_harmless(&mut backend, "--set retention.ms=7200000"),
+        "the present value is not known"
+    );
     eventually("the topic's settings", || {
         backend.view(&view_request());
         is_harmless(&mut backend, "--set retention.ms=7200000").then_some(())
     });
-    for change in ["--set retention.ms=1000", "--set retention.bytes=1000", "--delete retention.ms"] {
+    for change in ["--set retention.ms=1000", "--set retention.bytes=1000", "--delete retention.ms"]
+    {
         assert!(!is_harmless(&mut backend, change), "{change}");
     }
     for (line, faults) in [
@@ -215,7 +276,10 @@ fn a_longer_retention_is_harmless_and_a_paused_consumer_is_listed() {
         ("consume slow ann 1/s", 1),
         ("consume stop", 0),
     ] {
-        assert!(attached.execute_command(parse_line(line).expect("a command")).is_success(), "{line}");
+        assert!(
+            attached.execute_command(parse_line(line).expect("a command")).is_success(),
+            "{line}"
+        );
         assert_eq!(backend.view(&view_request()).faults.len(), faults, "{line}");
     }
 }

@@ -13,16 +13,19 @@ use std::process::{Command, Stdio};
 fn a_correct_service_passes_with_input_from_a_schema() {
     run_service_if_started();
     let home = tempfile::tempdir().expect("a folder");
-    let schema =
-        r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"int"},{"name":"item","type":"string"}]}"#;
+    let schema = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"int"},{"name":"item","type":"string"}]}"#;
     fs::write(home.path().join("order.avsc"), schema).expect("written");
     let options = "--schema=order.avsc --match=id --scenario=lost-response --scenario=kill-before-commit --output=json";
     let (code, report) = check_service(home.path(), "correct", options);
     assert_eq!(code, Some(0), "{report}");
     let report: Value = serde_json::from_str(&report).expect("JSON");
-    let verdicts: Vec<_> = report["scenarios"].as_array().expect("a list").iter().map(|it| &it["verdict"]).collect();
+    let verdicts: Vec<_> =
+        report["scenarios"].as_array().expect("a list").iter().map(|it| &it["verdict"]).collect();
     assert_eq!(verdicts, ["passed"; 3], "{report}");
-    assert_eq!((&report["client"], &report["findings"]), (&"librdkafka".into(), &Value::Array(Vec::new())));
+    assert_eq!(
+        (&report["client"], &report["findings"]),
+        (&"librdkafka".into(), &Value::Array(Vec::new()))
+    );
 }
 
 #[test]
@@ -30,7 +33,12 @@ fn no_process_remains_after_an_interrupt_or_a_kill() {
     for signal in [Signal::INT, Signal::TERM, Signal::KILL] {
         let home = tempfile::tempdir().expect("a folder");
         // The pipe ends when the last process that has it open ends.
-        assert!(Command::new("mkfifo").arg(home.path().join("pipe")).status().is_ok_and(|status| status.success()));
+        assert!(
+            Command::new("mkfifo")
+                .arg(home.path().join("pipe"))
+                .status()
+                .is_ok_and(|status| status.success())
+        );
         let mut command = check(home.path(), "--stuck-after=1h --junit=report.xml");
         // `timeout` leads a new group. Its child has no variables, like one that starts just after the search for them.
         command.env("TMPDIR", home.path()).args([

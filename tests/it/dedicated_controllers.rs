@@ -18,6 +18,9 @@ fn the_port_of_a_broker_is_closed_when_the_command_that_ends_it_returns() {
     let server = ServerProcess::start(&["--dedicated-controllers", "1", "--durability=memory"]);
     for (verb, broker) in [("stop", 1), ("kill", 2), ("kill", 3)] {
         server.ctl(&format!("{verb} {broker}"));
-        assert!(std::net::TcpStream::connect(("127.0.0.1", server.port(broker))).is_err(), "{verb} {broker}");
+        assert!(
+            std::net::TcpStream::connect(("127.0.0.1", server.port(broker))).is_err(),
+            "{verb} {broker}"
+        );
     }
 }

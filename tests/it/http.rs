@@ -30,7 +30,10 @@ fn commands_state_and_metrics_are_served() {
         (&first["topic"], &first["high_watermark"], &first["log_start"]),
         (&json!("orders"), &json!(10), &json!(0))
     );
-    assert_eq!((partitions.as_array().map(Vec::len), first["replicas"].as_array().map(Vec::len)), (Some(2), Some(3)));
+    assert_eq!(
+        (partitions.as_array().map(Vec::len), first["replicas"].as_array().map(Vec::len)),
+        (Some(2), Some(3))
+    );
     assert_eq!(get_json(&url, "/topics")[0]["records"], json!(10));
     let status = get_json(&url, "/status");
     assert_eq!((&status["partitions"]["leaderless"], &status["http"]), (&json!(0), &json!(url)));
@@ -38,24 +41,41 @@ fn commands_state_and_metrics_are_served() {
     assert_eq!(http_request(&url, "GET /readyz", &[], "").0, 200);
     let leader = first["leader"].as_i64().expect("somebody leads");
     assert_eq!(metric(&url, "kafka_brokers"), Some(3.0));
-    assert_eq!(metric(&url, r#"kafka_topic_partition_current_offset{partition="0",topic="orders"}"#), Some(10.0));
     assert_eq!(
-        metric(&url, &format!(r#"kafka_server_brokertopicmetrics_messagesin_total{{broker="{leader}"}}"#)),
+        metric(&url, r#"kafka_topic_partition_current_offset{partition="0",topic="orders"}"#),
         Some(10.0)
     );
-    let produce = |name: &str| metric(&url, &format!(r#"{name}{{broker="{leader}",request="Produce"}}"#));
-    let counts =
-        ["requests_total", "totaltimems_count"].map(|name| produce(&format!("kafka_network_requestmetrics_{name}")));
+    assert_eq!(
+        metric(
+            &url,
+            &format!(r#"kafka_server_brokertopicmetrics_messagesin_total{{broker="{leader}"}}"#)
+        ),
+        Some(10.0)
+    );
+    let produce =
+        |name: &str| metric(&url, &format!(r#"{name}{{broker="{leader}",request="Produce"}}"#));
+    let counts = ["requests_total", "totaltimems_count"]
+        .map(|name| produce(&format!("kafka_network_requestmetrics_{name}")));
     assert!(counts[0] >= Some(1.0) && counts[0] == counts[1], "{counts:?}");
     assert!(
-        metric(&url, &format!(r#"kafka_network_requestmetrics_requests_total{{broker="{leader}",request="Produce"}}"#))
-            >= Some(1.0)
+        metric(
+            &url,
+            &format!(
+                r#"kafka_network_requestmetrics_requests_total{{broker="{leader}",request="Produce"}}"#
+            )
+        ) >= Some(1.0)
     );
     // The next request sees the change.
     assert_eq!(post_command(&url, &format!("kill {leader}"))["ok"], json!(true));
-    assert_eq!(get_json(&url, "/brokers")[usize::try_from(leader).expect("small") - 1]["state"], json!("Killed"));
+    assert_eq!(
+        get_json(&url, "/brokers")[usize::try_from(leader).expect("small") - 1]["state"],
+        json!("Killed")
+    );
     assert_eq!(metric(&url, "kafka_brokers"), Some(2.0));
-    assert_eq!(metric(&url, &format!(r#"kafka_server_replicamanager_leadercount{{broker="{leader}"}}"#)), None);
+    assert_eq!(
+        metric(&url, &format!(r#"kafka_server_replicamanager_leadercount{{broker="{leader}"}}"#)),
+        None
+    );
 }
 
 #[test]
@@ -95,8 +115,14 @@ pub fn assert_responses(url: &str, headers: Headers, cases: &[(&str, u16, &str)]
     for (line, status, part) in cases {
         let mut response = String::new();
         send(url, line, headers, "").read_to_string(&mut response).expect("text");
-        assert!(response.starts_with(&format!("HTTP/1.1 {status} ")) && response.contains(part), "{line}: {response}");
-        assert!(!line.starts_with("HEAD") || response.ends_with("\r\n\r\n"), "{line} has a body: {response}");
+        assert!(
+            response.starts_with(&format!("HTTP/1.1 {status} ")) && response.contains(part),
+            "{line}: {response}"
+        );
+        assert!(
+            !line.starts_with("HEAD") || response.ends_with("\r\n\r\n"),
+            "{line} has a body: {response}"
+        );
         assert_eq!(response.contains("\r\nallow: "), *status == 405, "{line}: {response}");
     }
 }
@@ -115,11 +141,19 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
         ("POST /status", 405, "allow: GET,HEAD\r\n"),
         ("POST /readyz", 405, r#"{"error":"this page has only GET,HEAD"}"#),
         ("GET /groups?group=a&group=b", 400, "the parameter `group` is there twice"),
-        ("GET /events?from=1", 400, "there is no parameter `from`: this page has `from_ms`, `after`"),
+        (
+            "GET /events?from=1",
+            400,
+            "there is no parameter `from`: this page has `from_ms`, `after`",
+        ),
         ("GET /events?from_ms=x", 400, "from_ms=x is not a number"),
     ];
     assert_responses(&server.http(), &[], &cases);
-    let cases = [("GET /nothing", 403, "cross-site"), ("PUT /status", 403, "cross-site"), ("GET /healthz", 200, "ok")];
+    let cases = [
+        ("GET /nothing", 403, "cross-site"),
+        ("PUT /status", 403, "cross-site"),
+        ("GET /healthz", 200, "ok"),
+    ];
     assert_responses(&server.http(), &[("origin", "https://example.org")], &cases);
 }
 
@@ -130,11 +164,20 @@ fn a_page_in_a_browser_sends_no_command() {
     let body = r#"{"line":"kill 2"}"#;
     let post = |headers: Headers, body: &str| http_request(&url, "POST /command", headers, body).0;
     assert_eq!(post(&[JSON, ("origin", "https://example.org")], body), 403, "another site");
-    assert_eq!(post(&[JSON, ("host", "rebound.example.org")], body), 403, "a name that was made to lead here");
-    for kind in ["text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x"] {
+    assert_eq!(
+        post(&[JSON, ("host", "rebound.example.org")], body),
+        403,
+        "a name that was made to lead here"
+    );
+    for kind in
+        ["text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x"]
+    {
         assert_eq!(post(&[("content-type", kind)], body), 415, "{kind}: what a form can send");
     }
-    assert_eq!((post(&[], body), post(&[JSON], "{"), post(&[JSON], r#"{"line":"status","x":1}"#)), (415, 400, 400));
+    assert_eq!(
+        (post(&[], body), post(&[JSON], "{"), post(&[JSON], r#"{"line":"status","x":1}"#)),
+        (415, 400, 400)
+    );
     assert_eq!(post(&[JSON], &format!(r#"{{"line":"{}"}}"#, "x".repeat(2 << 20))), 413);
     assert_eq!(get_json(&url, "/brokers")[1]["state"], json!("Running"), "nobody died of all this");
 }
@@ -154,7 +197,10 @@ fn an_unusable_address_is_reported_before_anything_starts() {
         &["play", "--live", "leader-failover"],
     ] {
         let (code, stderr) = refused(&[verb, &["--http", &port]].concat());
-        assert!(code == Some(69) && stderr.contains("--http 127.0.0.1:0"), "{verb:?}: {code:?} {stderr}");
+        assert!(
+            code == Some(69) && stderr.contains("--http 127.0.0.1:0"),
+            "{verb:?}: {code:?} {stderr}"
+        );
     }
     let (code, stderr) = refused(&["serve", "--ephemeral", "--port=0", "--http", "0.0.0.0:0"]);
     assert!(code == Some(2) && stderr.contains("--http-token"), "{code:?} {stderr}");
@@ -167,11 +213,17 @@ fn with_a_token_requests_without_it_are_rejected() {
     let server = ServerProcess::start(&["--ephemeral", "--http", "0", "--http-token", "hunter2"]);
     let url = server.http();
     assert_eq!(
-        (http_request(&url, "GET /metrics", &[], "").0, http_request(&url, "GET /readyz", &[], "").0),
+        (
+            http_request(&url, "GET /metrics", &[], "").0,
+            http_request(&url, "GET /readyz", &[], "").0
+        ),
         (401, 200)
     );
     let token = ("authorization", "Bearer hunter2");
-    assert_eq!(http_request(&url, "GET /metrics", &[token, ("host", "lab.example.org")], "").0, 200);
+    assert_eq!(
+        http_request(&url, "GET /metrics", &[token, ("host", "lab.example.org")], "").0,
+        200
+    );
     assert!(!(server.events() + &server.stderr()).contains("hunter2"));
 }
 
@@ -185,7 +237,8 @@ fn metric_names(text: &str) -> BTreeSet<&str> {
 fn dashboards_and_alerts_name_only_existing_metrics() {
     let known: BTreeSet<&str> = METRICS.iter().map(|metric| metric.name).collect();
     for file in ["contrib/grafana/kafka.json", "contrib/prometheus/alerts.yml"] {
-        let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(file);
+        let text =
+            fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(file);
         let metric_names = metric_names(&text);
         assert!(metric_names.len() > 5, "{file}: {metric_names:?}");
         let unknown: Vec<_> = metric_names.difference(&known).collect();

@@ -45,12 +45,17 @@ fn assert_shows_kill(file: &Path) {
     let mut backend = PlaybackBackend::open(recording, "a test");
     let now = backend.view(&ViewRequest::default());
     assert_eq!((now.brokers.len(), dead_brokers(&now), now.recorded.is_some()), (3, 0, true));
-    let killed = first_view_where(&mut backend, |view| dead_brokers(view) == 1).expect("the kill is in it");
-    assert!(killed.at_ms < now.at_ms && killed.timeline.events.iter().any(|event| event.text.contains("kill −9")));
+    let killed =
+        first_view_where(&mut backend, |view| dead_brokers(view) == 1).expect("the kill is in it");
+    assert!(
+        killed.at_ms < now.at_ms
+            && killed.timeline.events.iter().any(|event| event.text.contains("kill −9"))
+    );
     let of_orders = killed.rows.rows.iter().filter(|row| &*row.name.topic == "orders");
     assert_eq!(of_orders.count(), 3);
     assert!(
-        first_view_where(&mut backend, |view| dead_brokers(view) == 0).is_some_and(|view| view.at_ms < killed.at_ms)
+        first_view_where(&mut backend, |view| dead_brokers(view) == 0)
+            .is_some_and(|view| view.at_ms < killed.at_ms)
     );
 }
 
@@ -69,9 +74,12 @@ fn a_recording_is_saved_and_opened_again() {
     let again = server.try_ctl("keep crash.krec").expect_err("it is there");
     assert!(again.contains("there already"), "{again}");
 
-    let mut stream = TcpStream::connect(server.http().trim_start_matches("http://")).expect("connected");
+    let mut stream =
+        TcpStream::connect(server.http().trim_start_matches("http://")).expect("connected");
     stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
-    stream.write_all(b"GET /recording HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").expect("asked");
+    stream
+        .write_all(b"GET /recording HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
+        .expect("asked");
     let mut response = Vec::new();
     stream.read_to_end(&mut response).expect("answered");
     let begin = response.windows(4).position(|end| end == b"\r\n\r\n").expect("a head") + 4;
@@ -80,7 +88,10 @@ fn a_recording_is_saved_and_opened_again() {
 
     let Output { status, stdout, .. } = open_recording(&file, "partitions orders\nkill 1\n");
     let output = String::from_utf8_lossy(&stdout);
-    assert!(output.contains("orders-0") && output.contains("this is a recording") && !status.success(), "{output}");
+    assert!(
+        output.contains("orders-0") && output.contains("this is a recording") && !status.success(),
+        "{output}"
+    );
     let recorded = zstd::decode_all(&fs::read(&file).expect("there")[8..]).expect("whole");
     let has = |text: &[u8]| recorded.windows(text.len()).any(|part| part == text);
     assert!(has(b"orders") && !has(b"a-secret-of-somebody"), "no record is in it");
@@ -109,7 +120,8 @@ fn a_file_that_cannot_be_shown_is_refused_with_the_reason() {
 fn recordings_of_every_format_open() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats");
     let files = fs::read_dir(folder).expect("there").map(|entry| entry.expect("readable").path());
-    let recordings: Vec<PathBuf> = files.filter(|path| path.extension().is_some_and(|end| end == "krec")).collect();
+    let recordings: Vec<PathBuf> =
+        files.filter(|path| path.extension().is_some_and(|end| end == "krec")).collect();
     assert!(!recordings.is_empty(), "a recording of each format");
     recordings.iter().for_each(|file| assert_shows_kill(file));
 }

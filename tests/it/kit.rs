@@ -25,7 +25,8 @@ fn fault_count(kafka: &Cluster) -> Result<u64, Error> {
 /// The id of the cluster that listens at an address, if any does.
 fn cluster_id_at(address: &str) -> Option<String> {
     TcpStream::connect(address).ok()?;
-    let client: BaseConsumer = ClientConfig::new().set("bootstrap.servers", address).create().expect("a client");
+    let client: BaseConsumer =
+        ClientConfig::new().set("bootstrap.servers", address).create().expect("a client");
     client.client().fetch_cluster_id(TIMEOUT)
 }
 
@@ -62,7 +63,10 @@ fn the_ledger_reports_a_loss() -> Result<(), Error> {
     kafka.run("start killed")?;
     kafka.wait("leader orders-0 != none", TIMEOUT)?;
     assert_eq!(kafka.ledger("orders")?, Ledger { acked: 3, lost: 3 });
-    assert_eq!(kafka.losses("orders")?, [LostOffsetRange { partition: 0, first_offset: 0, last_offset: 2 }]);
+    assert_eq!(
+        kafka.losses("orders")?,
+        [LostOffsetRange { partition: 0, first_offset: 0, last_offset: 2 }]
+    );
     Ok(())
 }
 
@@ -70,19 +74,30 @@ fn the_ledger_reports_a_loss() -> Result<(), Error> {
 fn records_are_read_as_they_were_written() -> Result<(), Error> {
     let kafka = kit_builder().start()?;
     kafka.topic_with("orders", 2, &[("cleanup.policy", "compact, delete")])?;
-    let order = NewRecord::new(r#"{"total": 120}"#).key("zoë %n").header("source", "web").partition(1);
-    let others = [NewRecord::new([255, 0]).key("bob").header("attempts", [255]), NewRecord::tombstone("eve")]
-        .map(|record| record.partition(0));
+    let order =
+        NewRecord::new(r#"{"total": 120}"#).key("zoë %n").header("source", "web").partition(1);
+    let others = [
+        NewRecord::new([255, 0]).key("bob").header("attempts", [255]),
+        NewRecord::tombstone("eve"),
+    ]
+    .map(|record| record.partition(0));
     let earlier_ms = kafkarium_net::wall_ms() - 60_000;
-    let positions = kafka.produce("orders", [order.timestamp_ms(earlier_ms)].into_iter().chain(others))?;
-    assert_eq!(positions, [(1, 0), (0, 0), (0, 1)].map(|(partition, offset)| RecordPosition { partition, offset }));
+    let positions =
+        kafka.produce("orders", [order.timestamp_ms(earlier_ms)].into_iter().chain(others))?;
+    assert_eq!(
+        positions,
+        [(1, 0), (0, 0), (0, 1)].map(|(partition, offset)| RecordPosition { partition, offset })
+    );
     let all = kafka.consume("orders", "")?;
     assert_eq!((all[0].value_bytes.as_deref(), &all[1].value), (Some(&[255, 0][..]), &None));
     assert_eq!((all[2].key.as_deref(), all[2].timestamp_ms), (Some("zoë %n"), earlier_ms));
     assert_eq!(all[0].header_bytes, [("attempts".to_owned(), Some(vec![255]))]);
     assert_eq!(all[2].headers, [("source".to_owned(), "web".to_owned())]);
     assert_eq!(kafka.consume("orders", "value.total > 100")?, all[2..]);
-    assert!(matches!(kafka.produce("orders", ["a compacted topic needs a key"]), Err(Error::Refused { .. })));
+    assert!(matches!(
+        kafka.produce("orders", ["a compacted topic needs a key"]),
+        Err(Error::Refused { .. })
+    ));
     Ok(())
 }
 
@@ -96,14 +111,22 @@ fn a_read_returns_all_committed_records_or_fails() -> Result<(), Error> {
     kafka.produce("orders", ["tea", "coffee"])?;
     kafka.run("produce orders --value tea --open-transaction shop")?;
     assert_eq!(kafka.wait_for_records("orders", "", 1, TIMEOUT)?.len(), 2);
-    assert!(failure("orders", "value = tea", 2, Duration::ZERO).contains("1 of 2 records match `value = tea`"));
+    assert!(
+        failure("orders", "value = tea", 2, Duration::ZERO)
+            .contains("1 of 2 records match `value = tea`")
+    );
     assert!(failure("odrers", "", 0, TIMEOUT).ends_with("there is no topic odrers"));
     assert!(failure("orders", "value >", 0, TIMEOUT).contains("`value >`: "));
     assert!(failure("orders", "", 1, Duration::MAX).contains("for up to 1h"));
     kafka.run("kill 2")?;
     // Each takes the time of a first read.
     std::thread::scope(|scope| {
-        scope.spawn(|| assert!(failure("odrers", "", 1, Duration::ZERO).ends_with("there is still no topic odrers")));
+        scope.spawn(|| {
+            assert!(
+                failure("odrers", "", 1, Duration::ZERO)
+                    .ends_with("there is still no topic odrers")
+            )
+        });
         assert!(failure("orders", "", 0, Duration::ZERO).contains("orders is not read"));
     });
     Ok(())
@@ -113,13 +136,17 @@ fn a_read_returns_all_committed_records_or_fails() -> Result<(), Error> {
 fn records_are_decoded_with_the_schemas_of_the_registry() -> Result<(), Error> {
     let kafka = kit_builder().brokers(1).schema_registry().start()?;
     let url = kafka.schema_registry().expect("it has one");
-    let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "total", "type": "int"}]}"#;
+    let schema =
+        r#"{"type": "record", "name": "Order", "fields": [{"name": "total", "type": "int"}]}"#;
     let body = serde_json::json!({ "schema": schema }).to_string();
     let json = ("content-type", "application/json");
     assert_eq!(http_request(url, "POST /subjects/orders-value/versions", &[json], &body).0, 200);
     // The first schema has the id 1, and Avro writes 7 as 14.
     kafka.produce("orders", [NewRecord::new([0, 0, 0, 0, 1, 14])])?;
-    assert_eq!(kafka.consume("orders", "value.total = 7")?[0].value_bytes, Some(vec![0, 0, 0, 0, 1, 14]));
+    assert_eq!(
+        kafka.consume("orders", "value.total = 7")?[0].value_bytes,
+        Some(vec![0, 0, 0, 0, 1, 14])
+    );
     Ok(())
 }
 
@@ -151,14 +178,20 @@ fn errors_carry_the_reason_of_the_cluster() -> Result<(), Error> {
     assert_eq!(refused.to_string(), "`kill 9`: there is no broker 9");
     assert!(matches!(kafka.run("kil 2"), Err(Error::Refused { .. })));
     let late = kafka.wait("alive = 4", Duration::from_millis(100)).expect_err("there are three");
-    assert!(matches!(&late, Error::TimedOut { reason, .. } if reason.contains("alive is 3")), "{late}");
+    assert!(
+        matches!(&late, Error::TimedOut { reason, .. } if reason.contains("alive is 3")),
+        "{late}"
+    );
     assert_eq!(kafka.ledger("odrers").expect_err("a typo").to_string(), "there is no topic odrers");
     for (wrong, expected) in [
         (kit_builder().brokers(99), "99 brokers"),
         (kit_builder().setting("min.insync.replicsa", 2), "min.insync.replicsa"),
     ] {
         let error = wrong.start().expect_err("a mistake");
-        assert!(matches!(error, Error::Start(_)) && error.to_string().contains(expected), "{error}");
+        assert!(
+            matches!(error, Error::Start(_)) && error.to_string().contains(expected),
+            "{error}"
+        );
     }
     Ok(())
 }
@@ -169,7 +202,8 @@ fn a_cluster_reports_its_events_and_leaves_nothing_behind() -> Result<(), Error>
     drop(kafka.killed("2")?);
     let events = kafka.facts().join("\n");
     assert!(
-        events.contains("broker_ended  how=killed subject=2\n") && events.contains("broker_running  subject=2"),
+        events.contains("broker_ended  how=killed subject=2\n")
+            && events.contains("broker_running  subject=2"),
         "{events}"
     );
     let addresses: Vec<String> = kafka.bootstrap().split(',').map(str::to_owned).collect();
@@ -191,7 +225,10 @@ fn the_report_begins_with_the_faults_and_omits_internal_topics() -> Result<(), E
     kafka.killed("leader of orders-0")?.end()?;
     let events = kafka.facts();
     let position = |text: &str| events.iter().position(|line| line.contains(text));
-    assert!(position("broker_ended").is_some() && position("broker_ended") < position("orders-0"), "{events:#?}");
+    assert!(
+        position("broker_ended").is_some() && position("broker_ended") < position("orders-0"),
+        "{events:#?}"
+    );
     assert_eq!(position("__consumer_offsets"), None, "{events:#?}");
     Ok(())
 }
@@ -216,7 +253,8 @@ fn lost_counts_the_records_of_other_programs_beside_a_load() -> Result<(), Error
     let leader = kafka.bootstrap().split(',').next().expect("a broker");
     let home = tempfile::tempdir().expect("a folder");
     let mut produce = crate::support::kafkarium_command(home.path());
-    let written = produce.args(["produce", "invoices", "-b", leader, "--acks=1", "--count=10"]).output();
+    let written =
+        produce.args(["produce", "invoices", "-b", leader, "--acks=1", "--count=10"]).output();
     assert!(written.is_ok_and(|output| output.status.success()));
     kafka.run("kill 1")?;
     kafka.wait("leader invoices-0 = 2", TIMEOUT)?;
@@ -250,18 +288,25 @@ fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
     if std::env::var_os("HAS_OWN_TMPDIR").is_none() {
         let home = tempfile::tempdir().expect("a folder");
         let temporary = tempfile::tempdir().expect("a folder");
-        let mut command = isolated_command(&std::env::current_exe().expect("this program"), home.path());
+        let mut command =
+            isolated_command(&std::env::current_exe().expect("this program"), home.path());
         command.env("HAS_OWN_TMPDIR", "1").env("TMPDIR", temporary.path());
-        let output = command.args(["--exact", "kit::a_recording_is_saved_under_any_test_name"]).output();
+        let output =
+            command.args(["--exact", "kit::a_recording_is_saved_under_any_test_name"]).output();
         assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
-        assert_eq!(std::fs::read_dir(temporary.path().join("kafkarium")).expect("the recordings").count(), 2);
+        assert_eq!(
+            std::fs::read_dir(temporary.path().join("kafkarium")).expect("the recordings").count(),
+            2
+        );
         return Ok(());
     }
 
     let kafka = kit_builder().start()?;
     let first = kafka.keep("shop/süß: 5 €")?;
     let second = kafka.keep(&"試".repeat(300))?;
-    assert!(first.file_name().is_some_and(|name| name.to_string_lossy().starts_with("shop-süß--5---")));
+    assert!(
+        first.file_name().is_some_and(|name| name.to_string_lossy().starts_with("shop-süß--5---"))
+    );
     for path in [first, second] {
         assert!(std::fs::metadata(&path).is_ok_and(|kept| kept.len() > 0));
     }
@@ -277,7 +322,8 @@ fn clusters_that_start_together_are_isolated() {
             kafka.run(&format!("produce orders --count {number}"))?;
             kafka.ledger("orders")
         };
-        let started: Vec<_> = (1..=4).map(|number| (number, scope.spawn(move || start(number)))).collect();
+        let started: Vec<_> =
+            (1..=4).map(|number| (number, scope.spawn(move || start(number)))).collect();
         for (number, thread) in started {
             let ledger = thread.join().expect("no panic").expect("no refusal");
             assert_eq!(ledger, Ledger { acked: number as u64, lost: 0 });

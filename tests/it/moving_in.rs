@@ -10,8 +10,11 @@ use std::path::Path;
 
 /// Runs a command, and returns its exit code with all that it prints.
 fn run(home: &Path, variables: &[(&str, &str)], line: &str) -> (i32, String) {
-    let output =
-        kafkarium_command(home).envs(variables.iter().copied()).args(line.split(' ')).output().expect("it starts");
+    let output = kafkarium_command(home)
+        .envs(variables.iter().copied())
+        .args(line.split(' '))
+        .output()
+        .expect("it starts");
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     (output.status.code().expect("it exits"), printed)
 }
@@ -39,21 +42,30 @@ fn a_server_properties_gives_mapped_ports_users_and_a_key_store() {
     };
     let server = ServerProcess::start_with(plain, 1, &["--config=server.properties"], |folder| {
         let store = format!("{}{}", key.signing_key.serialize_pem(), key.cert.pem());
-        let files = [("server.properties", properties), ("broker.pem", store), ("ca.pem", key.cert.pem())];
-        for (name, text) in files.into_iter().chain([("right", client("ann-secret")), ("wrong", client("other"))]) {
+        let files =
+            [("server.properties", properties), ("broker.pem", store), ("ca.pem", key.cert.pem())];
+        for (name, text) in
+            files.into_iter().chain([("right", client("ann-secret")), ("wrong", client("other"))])
+        {
             fs::write(folder.join(name), text).expect("written");
         }
     });
     assert!(server.stderr().contains("no effect here: num.io.threads\n"), "{}", server.stderr());
     assert!(!format!("{}{}", server.stderr(), server.events()).contains("ann-secret"));
 
-    let consumer: BaseConsumer =
-        ClientConfig::new().set("bootstrap.servers", format!("127.0.0.1:{mapped}")).create().expect("a consumer");
+    let consumer: BaseConsumer = ClientConfig::new()
+        .set("bootstrap.servers", format!("127.0.0.1:{mapped}"))
+        .create()
+        .expect("a consumer");
     let metadata = consumer.fetch_metadata(None, TIMEOUT).expect("a response");
     assert_eq!((metadata.brokers()[0].host(), metadata.brokers()[0].port()), ("localhost", 29_092));
 
     let create = |file: &str| {
-        run(server.folder(), &[], &format!("topics create t -b localhost:{secured} --command-config {file}"))
+        run(
+            server.folder(),
+            &[],
+            &format!("topics create t -b localhost:{secured} --command-config {file}"),
+        )
     };
     assert_ne!(create("wrong").0, 0);
     let (code, printed) = create("right");
@@ -65,11 +77,17 @@ fn a_port_in_use_is_changed_where_it_was_set() {
     let home = tempfile::tempdir().expect("a folder");
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = taken.local_addr().expect("its address").port();
-    let serve = |option: String| run(home.path(), &[], &format!("serve --ephemeral --brokers 1 {option}"));
+    let serve =
+        |option: String| run(home.path(), &[], &format!("serve --ephemeral --brokers 1 {option}"));
     let (code, printed) = serve(format!("--port {port}"));
     assert!(code == 69 && printed.contains(": --port "), "{printed}");
     let (code, printed) = serve(format!("--set listeners=PLAINTEXT://127.0.0.1:{port}"));
-    assert!(code == 69 && printed.contains("change the port in listeners") && !printed.contains("--port"), "{printed}");
+    assert!(
+        code == 69
+            && printed.contains("change the port in listeners")
+            && !printed.contains("--port"),
+        "{printed}"
+    );
 }
 
 #[test]
@@ -92,11 +110,16 @@ fn init_commands_run_once_and_before_the_cluster_is_ready() {
     let commands = "topics create orders --partitions 1\nschemas register orders-value order.avsc\n\
                     produce orders --schema orders-value <<END\n{\"id\": 7}\nEND\nusers add ann <<END\nann-secret\nEND\n";
     let registry = format!("127.0.0.1:{}", free_ports(1));
-    let mut server = ServerProcess::start_on(1, &["--init=shop.init", "--schema-registry", &registry], |folder| {
-        let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "int"}]}"#;
-        fs::write(folder.join("order.avsc"), schema).expect("written");
-        fs::write(folder.join("shop.init"), commands).expect("written");
-    });
+    let mut server = ServerProcess::start_on(
+        1,
+        &["--init=shop.init", "--schema-registry", &registry],
+        |folder| {
+            let schema =
+                r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "int"}]}"#;
+            fs::write(folder.join("order.avsc"), schema).expect("written");
+            fs::write(folder.join("shop.init"), commands).expect("written");
+        },
+    );
     let ask = |server: &ServerProcess, line: &str| {
         let variables = [
             ("KAFKARIUM_BOOTSTRAP", &*server.bootstrap()),
@@ -116,8 +139,10 @@ fn init_commands_run_once_and_before_the_cluster_is_ready() {
 #[test]
 fn a_new_block_of_init_runs_and_one_of_an_earlier_version_does_not() {
     let block = |value: &str| format!("produce orders <<END\n{value}\nEND\n");
-    let write = |folder: &Path, text: String| fs::write(folder.join("init"), text).expect("written");
-    let mut server = ServerProcess::start_on(1, &["--init=init"], |folder| write(folder, block("old")));
+    let write =
+        |folder: &Path, text: String| fs::write(folder.join("init"), text).expect("written");
+    let mut server =
+        ServerProcess::start_on(1, &["--init=init"], |folder| write(folder, block("old")));
     server.stop_process();
     let earlier = format!(r#"{{"checksums": [{}]}}"#, crc32c::crc32c(b"produce\0orders"));
     for name in ["data/init.json", "data/init.json.copy"] {
@@ -133,9 +158,13 @@ fn a_new_block_of_init_runs_and_one_of_an_earlier_version_does_not() {
 #[test]
 fn a_failed_init_command_ends_the_start_with_its_line() {
     let home = tempfile::tempdir().expect("a folder");
-    fs::write(home.path().join("init"), "# The shop\ntopics create orders --replicas 5\n").expect("written");
-    let (code, printed) =
-        run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init --ready-file ready");
+    fs::write(home.path().join("init"), "# The shop\ntopics create orders --replicas 5\n")
+        .expect("written");
+    let (code, printed) = run(
+        home.path(),
+        &[],
+        "serve --ephemeral --brokers 1 --port 0 --init init --ready-file ready",
+    );
     assert!(code != 0 && printed.contains("init, line 2: "), "{printed}");
     assert!(!home.path().join("ready").exists());
 }
@@ -145,8 +174,12 @@ fn init_accepts_a_topic_that_exists_as_its_line_wants_it() {
     let home = tempfile::tempdir().expect("a folder");
     let lines = "topics create orders --partitions 2\ntopics create orders --partitions=2\ntopics create orders --partitions 5\n";
     fs::write(home.path().join("init"), lines).expect("written");
-    let (code, printed) = run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init");
-    assert!(code == 1 && printed.contains("line 3: orders already exists, and has 2 partitions"), "{printed}");
+    let (code, printed) =
+        run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init");
+    assert!(
+        code == 1 && printed.contains("line 3: orders already exists, and has 2 partitions"),
+        "{printed}"
+    );
 }
 
 #[cfg(target_os = "linux")]
@@ -156,9 +189,12 @@ fn a_client_that_waits_for_the_port_finds_the_topics_of_init() {
     let client = std::thread::spawn(move || {
         eventually("the port", || std::net::TcpStream::connect(("127.0.0.1", port)).ok());
         let mut config = ClientConfig::new();
-        config.set("bootstrap.servers", format!("127.0.0.1:{port}")).set("allow.auto.create.topics", "true");
+        config
+            .set("bootstrap.servers", format!("127.0.0.1:{port}"))
+            .set("allow.auto.create.topics", "true");
         let consumer: BaseConsumer = config.create().expect("a consumer");
-        let metadata = eventually("metadata", || consumer.fetch_metadata(Some("orders"), TIMEOUT).ok());
+        let metadata =
+            eventually("metadata", || consumer.fetch_metadata(Some("orders"), TIMEOUT).ok());
         metadata.topics()[0].partitions().len()
     });
     let _server = ServerProcess::start_with(port, 1, &["--init=init"], |folder| {
@@ -187,38 +223,61 @@ fn compose_file(first_id: u16, first_port: u16) -> String {
 #[test]
 fn a_compose_file_gives_a_broker_0_that_fails_over_and_a_data_folder_keeps_its_ids() {
     let port = free_ports(3);
-    let write = |folder: &Path, first_id| fs::write(folder.join("compose.yaml"), compose_file(first_id, port));
-    let mut server = ServerProcess::start_with(port, 3, &["--compose=."], |folder| write(folder, 0).expect("written"));
-    assert!(server.stderr().contains("has the brokers 0 (kafka0), 1 (kafka1), 2 (kafka2)"), "{}", server.stderr());
+    let write = |folder: &Path, first_id| {
+        fs::write(folder.join("compose.yaml"), compose_file(first_id, port))
+    };
+    let mut server = ServerProcess::start_with(port, 3, &["--compose=."], |folder| {
+        write(folder, 0).expect("written")
+    });
+    assert!(
+        server.stderr().contains("has the brokers 0 (kafka0), 1 (kafka1), 2 (kafka2)"),
+        "{}",
+        server.stderr()
+    );
     assert!(!server.folder().join("executed").exists());
     let ports_by_id = |server: &ServerProcess| {
-        let consumer: BaseConsumer =
-            ClientConfig::new().set("bootstrap.servers", server.bootstrap()).create().expect("a consumer");
+        let consumer: BaseConsumer = ClientConfig::new()
+            .set("bootstrap.servers", server.bootstrap())
+            .create()
+            .expect("a consumer");
         let metadata = consumer.fetch_metadata(Some("orders"), TIMEOUT).expect("a response");
         assert_eq!(metadata.topics()[0].partitions().len(), 3);
-        metadata.brokers().iter().map(|broker| (broker.id(), broker.port() - i32::from(port))).collect::<BTreeSet<_>>()
+        metadata
+            .brokers()
+            .iter()
+            .map(|broker| (broker.id(), broker.port() - i32::from(port)))
+            .collect::<BTreeSet<_>>()
     };
     assert_eq!(ports_by_id(&server), [(0, 0), (1, 1), (2, 2)].into());
-    for line in ["kill 0", "produce orders --count 30", "start 0", "wait isr orders-0 = 0,1,2 --within 60s"] {
+    for line in
+        ["kill 0", "produce orders --count 30", "start 0", "wait isr orders-0 = 0,1,2 --within 60s"]
+    {
         server.ctl(line);
     }
     server.stop_process();
     write(server.folder(), 5).expect("written");
     server.start_process();
     assert_eq!(ports_by_id(&server), [(0, 0), (1, 1), (2, 2)].into());
-    let (_, records) = run(server.folder(), &[], &format!("consume orders -b {}", server.bootstrap()));
+    let (_, records) =
+        run(server.folder(), &[], &format!("consume orders -b {}", server.bootstrap()));
     assert_eq!(records.lines().count(), 30, "{records}");
 }
 
 #[test]
 fn a_simulated_cluster_ignores_the_variables_of_the_users_own_cluster() {
     let home = tempfile::tempdir().expect("a folder");
-    let variables = [("KAFKARIUM_DATA", "data"), ("KAFKARIUM_INIT", "init"), ("KAFKARIUM_TIMING", "kafka")];
-    let output =
-        run_with_input(kafkarium_command(home.path()).envs(variables).args(["up", "--sim", "--plain"]), "status\n");
+    let variables =
+        [("KAFKARIUM_DATA", "data"), ("KAFKARIUM_INIT", "init"), ("KAFKARIUM_TIMING", "kafka")];
+    let output = run_with_input(
+        kafkarium_command(home.path()).envs(variables).args(["up", "--sim", "--plain"]),
+        "status\n",
+    );
     assert!(output.status.success() && !home.path().join("data").exists(), "{output:?}");
     assert_eq!(run(home.path(), &variables, "up --sim --plain --data data").0, 2);
 
     let (_, printed) = run(home.path(), &variables, "serve --incident no-such-incident");
-    assert!(printed.contains("no-such-incident") && !printed.contains("cannot be used"), "{printed}");
+    assert!(
+        printed.contains("no-such-incident") && !printed.contains("cannot be used"),
+        "{printed}"
+    );
 }

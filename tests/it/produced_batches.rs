@@ -38,7 +38,12 @@ impl LeaderConnection {
         })
     }
 
-    fn produce(&mut self, topic: &str, records: Option<Bytes>, id: Option<&str>) -> PartitionProduceResponse {
+    fn produce(
+        &mut self,
+        topic: &str,
+        records: Option<Bytes>,
+        id: Option<&str>,
+    ) -> PartitionProduceResponse {
         self.try_produce(topic, records, id).expect("an answer")
     }
 
@@ -51,7 +56,9 @@ impl LeaderConnection {
     ) -> std::io::Result<PartitionProduceResponse> {
         let text = |text: &str| StrBytes::from_string(text.to_owned());
         let data = PartitionProduceData::default().with_index(0).with_records(records);
-        let topic = TopicProduceData::default().with_name(TopicName(text(topic))).with_partition_data(vec![data]);
+        let topic = TopicProduceData::default()
+            .with_name(TopicName(text(topic)))
+            .with_partition_data(vec![data]);
         let request = ProduceRequest::default()
             .with_transactional_id(id.map(|id| TransactionalId(text(id))))
             .with_acks(-1)
@@ -72,7 +79,8 @@ impl LeaderConnection {
         let mut response = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("short")];
         self.0.read_exact(&mut response).expect("a whole answer");
         let (_, response) =
-            codec::decode_response(header.api, PRODUCE_VERSION, Bytes::from(response)).expect("readable");
+            codec::decode_response(header.api, PRODUCE_VERSION, Bytes::from(response))
+                .expect("readable");
         let Response::Produce(mut response) = response else { panic!("the answer to Produce") };
         Ok(response.responses.remove(0).partition_responses.remove(0))
     }
@@ -84,7 +92,8 @@ fn batch(records: usize) -> Batch {
 }
 
 fn compressed_batch(codec: Compression, records: usize) -> Batch {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("after 1970");
+    let now =
+        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("after 1970");
     let now = i64::try_from(now.as_millis()).expect("far ahead");
     let builder = BatchBuilder::new().with_compression(codec);
     (0..records)
@@ -124,7 +133,8 @@ fn same_as_kafka(name: &'static str, bytes: Bytes, code: ErrorCode) -> BatchCase
 
 fn malformed_batches() -> Vec<BatchCase> {
     use ErrorCode::{
-        CorruptMessage, InvalidRecord, None, TransactionalIdAuthorizationFailed, UnsupportedCompressionType,
+        CorruptMessage, InvalidRecord, None, TransactionalIdAuthorizationFailed,
+        UnsupportedCompressionType,
     };
     let good = batch(2).to_bytes();
     let mut wrong_crc = good.to_vec();
@@ -154,12 +164,28 @@ fn malformed_batches() -> Vec<BatchCase> {
         same_as_kafka("count 0", with_header(2, |header| header.record_count = 0), InvalidRecord),
         same_as_kafka("count -1", with_header(2, |header| header.record_count = -1), InvalidRecord),
         same_as_kafka("no records", with_body(&batch(1), Bytes::new()), InvalidRecord),
-        same_as_kafka("delta too high", with_header(2, |header| header.last_offset_delta = 5), InvalidRecord),
-        same_as_kafka("delta too low", with_header(2, |header| header.last_offset_delta = 0), InvalidRecord),
-        same_as_kafka("delta negative", with_header(2, |header| header.last_offset_delta = -1), InvalidRecord),
+        same_as_kafka(
+            "delta too high",
+            with_header(2, |header| header.last_offset_delta = 5),
+            InvalidRecord,
+        ),
+        same_as_kafka(
+            "delta too low",
+            with_header(2, |header| header.last_offset_delta = 0),
+            InvalidRecord,
+        ),
+        same_as_kafka(
+            "delta negative",
+            with_header(2, |header| header.last_offset_delta = -1),
+            InvalidRecord,
+        ),
         same_as_kafka("length too high", with_patched_bytes(8, &[0, 0, 0x10, 0]), InvalidRecord),
         same_as_kafka("length 5", with_patched_bytes(8, &[0, 0, 0, 5]), CorruptMessage),
-        same_as_kafka("base offset 5", with_header(2, |header| header.base_offset = 5), InvalidRecord),
+        same_as_kafka(
+            "base offset 5",
+            with_header(2, |header| header.base_offset = 5),
+            InvalidRecord,
+        ),
         same_as_kafka("leader epoch 9", with_header(1, |header| header.leader_epoch = 9), None),
         same_as_kafka("control", with_header(1, |header| header.attributes |= 0x20), InvalidRecord),
         same_as_kafka(
@@ -170,12 +196,39 @@ fn malformed_batches() -> Vec<BatchCase> {
         same_as_kafka("append time", with_header(1, |header| header.attributes |= 0x08), None),
         same_as_kafka("delete horizon", with_header(1, |header| header.attributes |= 0x40), None),
         same_as_kafka("attribute 0x80", with_header(1, |header| header.attributes |= 0x80), None),
-        same_as_kafka("pid without epoch", with_header(1, |header| header.producer_id = 5), InvalidRecord),
-        same_as_kafka("sequence without pid", with_header(1, |header| header.base_sequence = 5), None),
-        same_as_kafka("epoch without pid", with_header(1, |header| header.producer_epoch = 5), None),
-        ("codec 5", with_header(1, |header| header.attributes |= 5), unknown, UnsupportedCompressionType),
-        ("codec 7", with_header(1, |header| header.attributes |= 7), unknown, UnsupportedCompressionType),
-        ("record garbage", with_body(&batch(1), Bytes::from(vec![0xFF; 40])), unknown, InvalidRecord),
+        same_as_kafka(
+            "pid without epoch",
+            with_header(1, |header| header.producer_id = 5),
+            InvalidRecord,
+        ),
+        same_as_kafka(
+            "sequence without pid",
+            with_header(1, |header| header.base_sequence = 5),
+            None,
+        ),
+        same_as_kafka(
+            "epoch without pid",
+            with_header(1, |header| header.producer_epoch = 5),
+            None,
+        ),
+        (
+            "codec 5",
+            with_header(1, |header| header.attributes |= 5),
+            unknown,
+            UnsupportedCompressionType,
+        ),
+        (
+            "codec 7",
+            with_header(1, |header| header.attributes |= 7),
+            unknown,
+            UnsupportedCompressionType,
+        ),
+        (
+            "record garbage",
+            with_body(&batch(1), Bytes::from(vec![0xFF; 40])),
+            unknown,
+            InvalidRecord,
+        ),
     ]
 }
 
@@ -208,10 +261,16 @@ fn malformed_batches_get_kafkas_error_code_or_a_documented_one() {
     let compressed = Compression::ALL[1..].iter().flat_map(|codec| compressed_batches(*codec));
     for (name, bytes, kafkas, ours) in malformed_batches().into_iter().chain(compressed) {
         let response = leader.produce("odd", Some(bytes.clone()), None);
-        assert_eq!(ErrorCode::from_code(response.error_code), ours, "{name}: {:?}", response.error_message);
+        assert_eq!(
+            ErrorCode::from_code(response.error_code),
+            ours,
+            "{name}: {:?}",
+            response.error_message
+        );
         if ours == ErrorCode::None {
             assert_eq!(response.base_offset, next_offset, "{name}");
-            let count = bytes[HEADER_SIZE - 4..HEADER_SIZE].try_into().expect("the header's last field");
+            let count =
+                bytes[HEADER_SIZE - 4..HEADER_SIZE].try_into().expect("the header's last field");
             next_offset += i64::from(i32::from_be_bytes(count));
         }
         if kafkas != ours.code() {
@@ -223,14 +282,24 @@ fn malformed_batches_get_kafkas_error_code_or_a_documented_one() {
     expected.extend(["garbage", "cut"]);
     assert_eq!(deviations, expected);
     let response = leader.produce("odd", None, None);
-    assert_eq!(ErrorCode::from_code(response.error_code), ErrorCode::InvalidRecord, "Kafka never answers to null");
+    assert_eq!(
+        ErrorCode::from_code(response.error_code),
+        ErrorCode::InvalidRecord,
+        "Kafka never answers to null"
+    );
     // What the log refuses is answered with its start, what is no batch is not (`ReplicaManager.appendToLocalLog`).
-    let log_start = |leader: &mut LeaderConnection, bytes| leader.produce("odd", Some(bytes), None).log_start_offset;
+    let log_start = |leader: &mut LeaderConnection, bytes| {
+        leader.produce("odd", Some(bytes), None).log_start_offset
+    };
     assert_eq!(log_start(&mut leader, with_header(2, |header| header.record_count = 0)), 0);
     assert_eq!(log_start(&mut leader, batch(2).to_bytes().slice(..60)), -1);
     let in_no_transaction = with_header(1, |header| header.attributes |= 0x10);
     let response = leader.produce("odd", Some(in_no_transaction), Some("t"));
-    assert_eq!(ErrorCode::from_code(response.error_code), ErrorCode::InvalidRecord, "it has no producer");
+    assert_eq!(
+        ErrorCode::from_code(response.error_code),
+        ErrorCode::InvalidRecord,
+        "it has no producer"
+    );
 }
 
 #[test]
@@ -256,7 +325,11 @@ fn epochs_and_sequences_are_checked_against_the_producer_state() {
     assert_eq!(send(0, 2, 1), (OutOfOrderSequenceNumber, -1), "a part of an old one");
     assert_eq!(send(-1, 4, 1), (InvalidProducerEpoch, -1), "a negative epoch");
     assert_eq!(send(0, -1, 1), (InvalidRecord, -1), "a negative sequence number");
-    assert_eq!(send(1, 4, 1), (OutOfOrderSequenceNumber, -1), "a newer epoch that does not begin with 0");
+    assert_eq!(
+        send(1, 4, 1),
+        (OutOfOrderSequenceNumber, -1),
+        "a newer epoch that does not begin with 0"
+    );
     assert_eq!(send(1, 0, 1), (Taken, 5));
     assert_eq!(send(0, 4, 1), (InvalidProducerEpoch, -1), "then the old one");
 }
@@ -266,8 +339,9 @@ fn what_a_new_leader_acknowledges_for_the_dead_one_counts_once() {
     let server = ServerProcess::start(&["--durability=memory", "--http", "127.0.0.1:0"]);
     server.ctl("topic create orders --partitions 1 --replicas 3");
     let mut leader = LeaderConnection::connect(&server, "orders");
-    let order =
-        with_header(2, |header| (header.producer_id, header.producer_epoch, header.base_sequence) = (900, 0, 0));
+    let order = with_header(2, |header| {
+        (header.producer_id, header.producer_epoch, header.base_sequence) = (900, 0, 0)
+    });
     server.ctl("drop next response of Produce");
     leader.try_produce("orders", Some(order.clone()), None).expect_err("nobody was told");
     let acked = || get_json(&server.http(), "/ledger?topic=orders")["acked"].clone();

@@ -11,7 +11,12 @@ use std::time::Duration;
 const REGISTRY_FLAG: &str = "--schema-registry=127.0.0.1:0";
 
 /// The status of an answer, and its body.
-fn http_request(method: &str, url: &str, body: Option<&Value>, headers: &[(&str, &str)]) -> (u16, Value) {
+fn http_request(
+    method: &str,
+    url: &str,
+    body: Option<&Value>,
+    headers: &[(&str, &str)],
+) -> (u16, Value) {
     let agent: ureq::Agent = ureq::Agent::config_builder()
         .http_status_as_error(false)
         .timeout_global(Some(Duration::from_secs(60)))
@@ -22,10 +27,14 @@ fn http_request(method: &str, url: &str, body: Option<&Value>, headers: &[(&str,
         request = request.header(*name, *value);
     }
     let body = body.map(Value::to_string).unwrap_or_default();
-    let mut response =
-        agent.run(request.body(body).expect("a request")).unwrap_or_else(|error| panic!("{url}: {error}"));
+    let mut response = agent
+        .run(request.body(body).expect("a request"))
+        .unwrap_or_else(|error| panic!("{url}: {error}"));
     let text = response.body_mut().read_to_string().expect("text");
-    (response.status().as_u16(), serde_json::from_str(&text).unwrap_or_else(|_| panic!("{method} {url}: {text}")))
+    (
+        response.status().as_u16(),
+        serde_json::from_str(&text).unwrap_or_else(|_| panic!("{method} {url}: {text}")),
+    )
 }
 
 fn get(url: &str) -> (u16, Value) {
@@ -34,26 +43,31 @@ fn get(url: &str) -> (u16, Value) {
 
 /// An order with these fields, all of them numbers.
 fn order_schema(fields: &[&str]) -> Value {
-    let fields: Vec<Value> = fields.iter().map(|name| json!({"name": name, "type": "long"})).collect();
+    let fields: Vec<Value> =
+        fields.iter().map(|name| json!({"name": name, "type": "long"})).collect();
     json!({"schema": json!({"type": "record", "name": "Order", "fields": fields}).to_string()})
 }
 
 #[test]
 fn schemas_survive_whatever_the_cluster_survives() {
     let mut server = ServerProcess::start(&[REGISTRY_FLAG]);
-    let orders = |server: &ServerProcess| format!("{}/subjects/orders-value/versions", server.http());
-    let (status, first) = http_request("POST", &orders(&server), Some(&order_schema(&["id", "total"])), &[]);
+    let orders =
+        |server: &ServerProcess| format!("{}/subjects/orders-value/versions", server.http());
+    let (status, first) =
+        http_request("POST", &orders(&server), Some(&order_schema(&["id", "total"])), &[]);
     assert_eq!((status, &first["id"], &first["version"]), (200, &json!(1), &json!(1)), "{first}");
     // The topic has three replicas: one broker less changes nothing.
     server.ctl("kill leader of _schemas-0");
-    let (status, second) = http_request("POST", &orders(&server), Some(&order_schema(&["id"])), &[]);
+    let (status, second) =
+        http_request("POST", &orders(&server), Some(&order_schema(&["id"])), &[]);
     assert_eq!((status, &second["id"]), (200, &json!(2)), "{second}");
     server.kill_process();
     server.start_process();
     assert_eq!(get(&orders(&server)), (200, json!([1, 2])));
     let (_, last) = get(&format!("{}/latest", orders(&server)));
     assert_eq!((&last["id"], &last["schema"]), (&json!(2), &second["schema"]));
-    let (status, error) = http_request("POST", &orders(&server), Some(&order_schema(&["number"])), &[]);
+    let (status, error) =
+        http_request("POST", &orders(&server), Some(&order_schema(&["number"])), &[]);
     assert_eq!((status, &error["error_code"]), (409, &json!(40901)), "{error}");
     assert!(error["message"].as_str().expect("a sentence").contains("number"), "{error}");
 }
@@ -62,12 +76,17 @@ fn schemas_survive_whatever_the_cluster_survives() {
 fn the_rest_api_responds_like_the_confluent_registry() {
     let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let url = server.http();
-    let put = |path: &str, body: Value| http_request("PUT", &format!("{url}{path}"), Some(&body), &[]);
-    let post = |path: &str, body: &Value| http_request("POST", &format!("{url}{path}"), Some(body), &[]);
+    let put =
+        |path: &str, body: Value| http_request("PUT", &format!("{url}{path}"), Some(&body), &[]);
+    let post =
+        |path: &str, body: &Value| http_request("POST", &format!("{url}{path}"), Some(body), &[]);
     let get = |path: &str| get(&format!("{url}{path}"));
     let delete = |path: &str| http_request("DELETE", &format!("{url}{path}"), None, &[]);
     assert_eq!(get("/config"), (200, json!({"compatibilityLevel": "BACKWARD"})));
-    assert_eq!(put("/config/a%2Fb", json!({"compatibility": "full"})), (200, json!({"compatibility": "FULL"})));
+    assert_eq!(
+        put("/config/a%2Fb", json!({"compatibility": "full"})),
+        (200, json!({"compatibility": "FULL"}))
+    );
     assert_eq!(get("/config/a%2Fb"), (200, json!({"compatibilityLevel": "FULL"})));
     assert_eq!(post("/subjects/a%2Fb/versions", &order_schema(&["id"])).0, 200);
     assert_eq!(get("/subjects"), (200, json!(["a/b"])));
@@ -75,9 +94,14 @@ fn the_rest_api_responds_like_the_confluent_registry() {
     assert_eq!(get("/schemas/types"), (200, json!(["AVRO", "JSON", "PROTOBUF"])));
     let (status, found) = post("/subjects/a%2Fb", &order_schema(&["id"]));
     assert_eq!((status, &found["version"], &found["subject"]), (200, &json!(1), &json!("a/b")));
-    let (_, verdict) =
-        post("/compatibility/subjects/a%2Fb/versions/latest?verbose=true", &order_schema(&["id", "total"]));
-    assert_eq!((&verdict["is_compatible"], verdict["messages"].as_array().map(Vec::len)), (&json!(false), Some(2)));
+    let (_, verdict) = post(
+        "/compatibility/subjects/a%2Fb/versions/latest?verbose=true",
+        &order_schema(&["id", "total"]),
+    );
+    assert_eq!(
+        (&verdict["is_compatible"], verdict["messages"].as_array().map(Vec::len)),
+        (&json!(false), Some(2))
+    );
     assert_eq!(delete("/subjects/a%2Fb"), (200, json!([1])));
     assert_eq!(delete("/subjects/a%2Fb?permanent=true"), (200, json!([1])));
     for (response, expected) in [
@@ -94,7 +118,12 @@ fn the_rest_api_responds_like_the_confluent_registry() {
         (get("/subjects/%FF/versions"), (400, 400)),
         (post("/subjects/x/versions", &json!({"schema": "x".repeat(2 << 20)})), (413, 413)),
     ] {
-        assert_eq!((response.0, response.1["error_code"].as_u64()), (expected.0, Some(expected.1)), "{}", response.1);
+        assert_eq!(
+            (response.0, response.1["error_code"].as_u64()),
+            (expected.0, Some(expected.1)),
+            "{}",
+            response.1
+        );
     }
 }
 
@@ -103,7 +132,12 @@ fn a_schema_can_be_larger_than_the_default_record() {
     let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let register = |subject: &str| {
         let body = json!({"schemaType": "PROTOBUF", "schema": format!("// {}\nmessage A {{}}", "x".repeat(1_500_000))});
-        http_request("POST", &format!("{}/subjects/{subject}/versions", server.http()), Some(&body), &[])
+        http_request(
+            "POST",
+            &format!("{}/subjects/{subject}/versions", server.http()),
+            Some(&body),
+            &[],
+        )
     };
     assert_eq!(register("a").0, 200);
     // As in a topic that another program has created.
@@ -116,7 +150,8 @@ fn a_schema_can_be_larger_than_the_default_record() {
 fn a_registration_inside_a_query_does_not_wait_for_it() {
     let server = ServerProcess::start(&["--ephemeral"]);
     let registry = SchemaRegistry::open(&server.bootstrap(), 1).expect("a registry");
-    let request = RegisterSchemaRequest::from_json(&Json::from_fields([("schema", "\"int\"".into())]), false);
+    let request =
+        RegisterSchemaRequest::from_json(&Json::from_fields([("schema", "\"int\"".into())]), false);
     let ids = registry.query(|snapshot| {
         registry.register("a", request?)?;
         Ok((snapshot.max_schema_id(), registry.query(|state| Ok(state.max_schema_id()))?))
@@ -142,8 +177,16 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
     ];
     assert_responses(&server.http(), &[], &cases);
     let unknown = ["GET /Subjects", "GET /subjects//versions/1", "GET //subjects", "GET /config//"];
-    assert_responses(&server.http(), &[], &unknown.map(|line| (line, 404, "the schema registry has no such page")));
-    assert_responses(&server.http(), &[("origin", "https://example.org")], &[("PUT /subjects", 403, "cross-site")]);
+    assert_responses(
+        &server.http(),
+        &[],
+        &unknown.map(|line| (line, 404, "the schema registry has no such page")),
+    );
+    assert_responses(
+        &server.http(),
+        &[("origin", "https://example.org")],
+        &[("PUT /subjects", 403, "cross-site")],
+    );
 }
 
 /// What a verb prints.
@@ -153,7 +196,11 @@ fn run(server: &ServerProcess, args: &[&str]) -> String {
 
 fn run_with_registry(server: &ServerProcess, url: &str, args: &[&str]) -> String {
     let registry = format!("--schema-registry={url}");
-    let output = kafkarium_command(server.folder()).args(args).arg(registry).args(["-b", &server.bootstrap()]).output();
+    let output = kafkarium_command(server.folder())
+        .args(args)
+        .arg(registry)
+        .args(["-b", &server.bootstrap()])
+        .output();
     let output = output.expect("it starts");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{args:?}: {stderr}");
@@ -166,26 +213,54 @@ fn records_are_written_and_read_by_their_schemas() {
     let schema = json!({"type": "record", "name": "Order", "fields": [
         {"name": "id", "type": "long"}, {"name": "city", "type": ["null", "string"], "default": null}]});
     let body = json!({"schema": schema.to_string()});
-    let registered =
-        http_request("POST", &format!("{}/subjects/orders-value/versions", server.http()), Some(&body), &[]);
+    let registered = http_request(
+        "POST",
+        &format!("{}/subjects/orders-value/versions", server.http()),
+        Some(&body),
+        &[],
+    );
     assert_eq!(registered.0, 200, "{}", registered.1);
     server.ctl("topic create orders --partitions 1 --replicas 3");
     let csv = server.folder().join("orders.csv");
     std::fs::write(&csv, "key,id,city\na,1,Bern\nb,2,\n").expect("written");
-    run(&server, &["produce", "orders", "--schema=orders-value", "--format=csv", "--file", "orders.csv"]);
-    run(&server, &["produce", "orders", "--schema=orders-value", "--value", r#"{"id":3,"city":"Olten"}"#]);
+    run(
+        &server,
+        &["produce", "orders", "--schema=orders-value", "--format=csv", "--file", "orders.csv"],
+    );
+    run(
+        &server,
+        &["produce", "orders", "--schema=orders-value", "--value", r#"{"id":3,"city":"Olten"}"#],
+    );
     // Bytes that name the schema, and are no order.
-    std::fs::write(server.folder().join("wrong"), r#"{"value_hex":"0000000001"}"#).expect("written");
+    std::fs::write(server.folder().join("wrong"), r#"{"value_hex":"0000000001"}"#)
+        .expect("written");
     run(&server, &["produce", "orders", "--format=json", "--file=wrong"]);
     let read = run(&server, &["consume", "orders", "--from=earliest"]);
     let lines: Vec<&str> = read.lines().collect();
-    assert_eq!(lines[..3], [r#"{"id":1,"city":"Bern"}"#, r#"{"id":2,"city":null}"#, r#"{"id":3,"city":"Olten"}"#]);
-    assert!(lines[3].starts_with("(schema 1: id: it needs 1 byte, and 0 are left)"), "{}", lines[3]);
+    assert_eq!(
+        lines[..3],
+        [r#"{"id":1,"city":"Bern"}"#, r#"{"id":2,"city":null}"#, r#"{"id":3,"city":"Olten"}"#]
+    );
+    assert!(
+        lines[3].starts_with("(schema 1: id: it needs 1 byte, and 0 are left)"),
+        "{}",
+        lines[3]
+    );
     let last = run(&server, &["consume", "orders", "--from=earliest", "--output=json"]);
     let last: Value = serde_json::from_str(last.lines().last().expect("a line")).expect("JSON");
-    assert_eq!((&last["value_hex"], last["value_error"].is_string()), (&json!("0000000001"), true), "{last}");
-    let sum =
-        run(&server, &["sql", "select sum(value->>'id') from orders where value->>'city' is not null", "--output=csv"]);
+    assert_eq!(
+        (&last["value_hex"], last["value_error"].is_string()),
+        (&json!("0000000001"), true),
+        "{last}"
+    );
+    let sum = run(
+        &server,
+        &[
+            "sql",
+            "select sum(value->>'id') from orders where value->>'city' is not null",
+            "--output=csv",
+        ],
+    );
     assert_eq!(sum.lines().last(), Some("4"), "{sum}");
     // The cluster's own readers know its registry without a word.
     assert!(server.ctl("consume orders").contains(r#"{"id":3,"city":"Olten"}"#));
@@ -207,20 +282,28 @@ fn a_file_is_registered_with_its_neighbours_and_a_header_names_its_guid() {
     run(&["schemas", "register", "orders-value", "order.proto"]);
     let (_, order) = get(&format!("{registry}/subjects/orders-value/versions/1"));
     assert_eq!(order["references"][0]["name"], "city.proto", "{order}");
-    let guid =
-        u128::from_str_radix(&order["guid"].as_str().expect("a GUID").replace('-', ""), 16).expect("hexadecimal");
+    let guid = u128::from_str_radix(&order["guid"].as_str().expect("a GUID").replace('-', ""), 16)
+        .expect("hexadecimal");
     // The version of the header, the GUID, and the index of the first message.
     let id = BASE64_STANDARD.encode([&[1][..], &guid.to_be_bytes(), &[0]].concat());
     let headers = json!([{"key": "__value_schema_id", "value_base64": id}, {"key": "none", "value_base64": null}]);
     let record = json!({"value_base64": BASE64_STANDARD.encode(b"\x0a\x06\x0a\x048001"), "headers": headers});
     let post = |path: &str, body: Value| {
-        http_request("POST", &format!("{}{path}", server.http()), Some(&body), &[("content-type", "application/json")])
+        http_request(
+            "POST",
+            &format!("{}{path}", server.http()),
+            Some(&body),
+            &[("content-type", "application/json")],
+        )
     };
     server.ctl("topic create orders --partitions 1");
     assert_eq!(post("/produce", json!({"topic": "orders", "records": [record]})).0, 200);
     let decoded = r#"{"city":{"zip":"8001"}}"#;
     assert_eq!(run(&["consume", "orders"]).trim(), decoded);
-    assert_eq!(run(&["sql", "select value->>'$.city.zip' z from orders", "--output=csv"]), "z\n8001\n");
+    assert_eq!(
+        run(&["sql", "select value->>'$.city.zip' z from orders", "--output=csv"]),
+        "z\n8001\n"
+    );
     let read = &post("/consume", json!({"topic": "orders"})).1[0];
     let bytes = |index: usize| &read["headers"][index]["value_base64"];
     assert_eq!((&read["value"], bytes(0), bytes(1)), (&json!(decoded), &json!(id), &Value::Null));
@@ -231,11 +314,15 @@ fn the_reason_for_an_invalid_record_stays_on_one_line() {
     let server = ServerProcess::start_on(1, &["--ephemeral", REGISTRY_FLAG], |_| ());
     let body = json!({"schemaType": "JSON", "schema": r#"{"additionalProperties":false}"#});
     http_request("POST", &format!("{}/subjects/t-value/versions", server.http()), Some(&body), &[]);
-    std::fs::write(server.folder().join("wrong"), b"\0\0\0\0\x01{\"a\\n\\u001b[2J\":1}").expect("written");
+    std::fs::write(server.folder().join("wrong"), b"\0\0\0\0\x01{\"a\\n\\u001b[2J\":1}")
+        .expect("written");
     server.ctl("topic create t --partitions 1");
     run(&server, &["produce", "t", "--file=wrong"]);
     let read = run(&server, &["consume", "t"]);
-    assert!(read.starts_with("(schema 1: ") && read.lines().count() == 1 && !read.contains('\x1b'), "{read:?}");
+    assert!(
+        read.starts_with("(schema 1: ") && read.lines().count() == 1 && !read.contains('\x1b'),
+        "{read:?}"
+    );
 }
 
 #[test]
@@ -250,19 +337,31 @@ fn protobuf_and_json_schemas_work_as_well() {
         let topic = kind.to_lowercase();
         let subject = format!("{kind}-value");
         let versions = format!("{}/subjects/{subject}/versions", server.http());
-        let (status, response) =
-            http_request("POST", &versions, Some(&json!({"schemaType": kind, "schema": schema})), &[]);
+        let (status, response) = http_request(
+            "POST",
+            &versions,
+            Some(&json!({"schemaType": kind, "schema": schema})),
+            &[],
+        );
         assert_eq!((status, &response["schemaType"]), (200, &json!(kind)), "{response}");
-        let (status, response) =
-            http_request("POST", &versions, Some(&json!({"schemaType": kind, "schema": wrong})), &[]);
+        let (status, response) = http_request(
+            "POST",
+            &versions,
+            Some(&json!({"schemaType": kind, "schema": wrong})),
+            &[],
+        );
         assert_eq!((status, &response["error_code"]), (409, &json!(40901)), "{response}");
         run(&server, &["produce", &topic, "--schema", &subject, "--value", r#"{"id":7}"#]);
         let read = run(&server, &["consume", &topic, "--from=earliest"]);
-        let read: Value = serde_json::from_str(read.trim()).unwrap_or_else(|_| panic!("{kind}: {read}"));
+        let read: Value =
+            serde_json::from_str(read.trim()).unwrap_or_else(|_| panic!("{kind}: {read}"));
         assert_eq!(read["id"], json!(7), "{kind}: {read}");
     }
     let serialized = format!("{}/schemas/ids/1?format=serialized", server.http());
-    assert!(get(&serialized).1["schema"].as_str().is_some_and(|text| !text.contains(' ')), "for who has no parser");
+    assert!(
+        get(&serialized).1["schema"].as_str().is_some_and(|text| !text.contains(' ')),
+        "for who has no parser"
+    );
 }
 
 /// A page as it comes, which is no JSON.
@@ -278,11 +377,13 @@ fn a_schema_and_its_values_stay_as_they_were_written() {
     let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let url = server.http();
     let versions = |subject: &str, body: Value| {
-        let (status, response) = http_request("POST", &format!("{url}/subjects/{subject}/versions"), Some(&body), &[]);
+        let (status, response) =
+            http_request("POST", &format!("{url}/subjects/{subject}/versions"), Some(&body), &[]);
         assert_eq!(status, 200, "{response}");
         response
     };
-    let source = "syntax = \"proto3\";\n// Of the till.\nmessage Receipt {\n  int64 no = 1; // counted\n}\n";
+    let source =
+        "syntax = \"proto3\";\n// Of the till.\nmessage Receipt {\n  int64 no = 1; // counted\n}\n";
     versions(
         "receipts-value",
         json!({"schemaType": "PROTOBUF", "schema": source, "metadata": {"properties": {"owner": "till"}}}),
@@ -290,10 +391,14 @@ fn a_schema_and_its_values_stay_as_they_were_written() {
     for path in ["/subjects/receipts-value/versions/latest/schema", "/schemas/ids/1/schema"] {
         assert_eq!(get_text(&format!("{url}{path}")), source);
     }
-    let (status, found) = get(&format!("{url}/subjects/receipts-value/metadata?key=owner&value=till"));
+    let (status, found) =
+        get(&format!("{url}/subjects/receipts-value/metadata?key=owner&value=till"));
     assert_eq!((status, &found["version"], &found["schema"]), (200, &json!(1), &json!(source)));
     let (_, response) = get(&format!("{url}/v1/metadata/id"));
-    assert!(response["scope"]["clusters"]["kafka-cluster"].as_str().is_some_and(|id| !id.is_empty()), "{response}");
+    assert!(
+        response["scope"]["clusters"]["kafka-cluster"].as_str().is_some_and(|id| !id.is_empty()),
+        "{response}"
+    );
     let numbers = json!({"type": "object", "properties": {"no": {"type": "integer"}, "sum": {"type": "number"}}});
     versions("sums-value", json!({"schemaType": "JSON", "schema": numbers.to_string()}));
     let value = r#"{"no": 98765432109876543210, "sum":7.50}"#;

@@ -7,10 +7,14 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
 /// The brokers' addresses that a client gets from this address.
 fn advertised_brokers(address: &str) -> Option<Vec<String>> {
-    let consumer: BaseConsumer = ClientConfig::new().set("bootstrap.servers", address).create().expect("a consumer");
+    let consumer: BaseConsumer =
+        ClientConfig::new().set("bootstrap.servers", address).create().expect("a consumer");
     let metadata = consumer.fetch_metadata(None, TIMEOUT).ok()?;
-    let mut brokers: Vec<String> =
-        metadata.brokers().iter().map(|broker| format!("{}:{}", broker.host(), broker.port())).collect();
+    let mut brokers: Vec<String> = metadata
+        .brokers()
+        .iter()
+        .map(|broker| format!("{}:{}", broker.host(), broker.port()))
+        .collect();
     brokers.sort();
     Some(brokers)
 }
@@ -27,9 +31,14 @@ fn each_port_advertises_its_own_name_across_restarts() {
     server.ctl("topic create orders --partitions 3 --replicas 3");
     server.ctl("kill 2");
     server.ctl("start 2");
-    eventually("broker 2 is told again", || (advertised_brokers(&second[1]).as_ref() == Some(&second)).then_some(()));
-    let producer: BaseProducer =
-        ClientConfig::new().set("bootstrap.servers", &second[1]).set("acks", "all").create().expect("a producer");
+    eventually("broker 2 is told again", || {
+        (advertised_brokers(&second[1]).as_ref() == Some(&second)).then_some(())
+    });
+    let producer: BaseProducer = ClientConfig::new()
+        .set("bootstrap.servers", &second[1])
+        .set("acks", "all")
+        .create()
+        .expect("a producer");
     for partition in 0..3 {
         let record = BaseRecord::<(), str>::to("orders").partition(partition).payload("an order");
         producer.send(record).expect("there is room");

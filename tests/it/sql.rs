@@ -7,7 +7,9 @@ fn a_query_runs_on_the_command_line() {
     let server = server_with_orders();
     let (out, err) = sql_command(
         &server,
-        &["select value->>'city' city, count(*), sum(value->>'total') from orders group by 1 order by 2 desc, 1"],
+        &[
+            "select value->>'city' city, count(*), sum(value->>'total') from orders group by 1 order by 2 desc, 1",
+        ],
     );
     let table = [
         "city    count(*)  sum(value->>'total')",
@@ -17,7 +19,10 @@ fn a_query_runs_on_the_command_line() {
         "null           1                  null",
     ];
     assert_eq!(out.lines().collect::<Vec<_>>(), table);
-    assert_eq!(err, "1 value of 101 is not JSON: -> and ->> give null for it, and json_each no rows.\n");
+    assert_eq!(
+        err,
+        "1 value of 101 is not JSON: -> and ->> give null for it, and json_each no rows.\n"
+    );
     let each = "select count(*) from orders o, json_each(o.value) each where each.key = 'city'";
     assert_eq!(sql_command(&server, &["--output", "csv", each]).0, "count(*)\n100\n");
     let (out, _) = sql_command(
@@ -25,10 +30,17 @@ fn a_query_runs_on_the_command_line() {
         &["--output", "json", "select headers->>'n' n, key from orders where value->>'total' = 7"],
     );
     assert_eq!(out, "{\"n\":\"7\",\"key\":\"c2\"}\n");
-    let (out, err) = sql_command(&server, &["--output", "csv", "select 1 a, 'x,y' b; select count(*) from order"]);
+    let (out, err) = sql_command(
+        &server,
+        &["--output", "csv", "select 1 a, 'x,y' b; select count(*) from order"],
+    );
     assert_eq!(out, "a,b\n1,\"x,y\"\n");
     assert!(err.contains("near \"order\": syntax error"), "{err}");
-    assert!(sql_command(&server, &["select * from oders"]).1.contains("there is no topic oders: did you mean orders?"));
+    assert!(
+        sql_command(&server, &["select * from oders"])
+            .1
+            .contains("there is no topic oders: did you mean orders?")
+    );
     assert!(
         sql_command(&server, &["select o.city from orders o"])
             .1
@@ -36,28 +48,54 @@ fn a_query_runs_on_the_command_line() {
     );
     let misspelt = sql_command(&server, &["select \"vaule\" from orders"]).1;
     assert!(misspelt.ends_with("no such column: \"vaule\": did you mean value?\n"), "{misspelt}");
-    assert!(sql_command(&server, &["select * from orders where timestamp > ago(5)"]).1.contains("ago('5 min')"));
+    assert!(
+        sql_command(&server, &["select * from orders where timestamp > ago(5)"])
+            .1
+            .contains("ago('5 min')")
+    );
     assert!(sql_command(&server, &[" "]).1.contains("no query"));
-    assert!(sql_command(&server, &["--chart", "select key, value from orders"]).1.contains("is not a number"));
+    assert!(
+        sql_command(&server, &["--chart", "select key, value from orders"])
+            .1
+            .contains("is not a number")
+    );
     assert!(
         sql_command(&server, &["select * from big-orders"])
             .1
             .contains("put a name with dots or dashes in double quotes: \"big-orders\"")
     );
-    assert!(sql_command(&server, &["select * from orders where timestamp > '2026-01-31'"]).1.contains("unixepoch("));
+    assert!(
+        sql_command(&server, &["select * from orders where timestamp > '2026-01-31'"])
+            .1
+            .contains("unixepoch(")
+    );
 
     let insert = "insert into \"big-orders\" (key, value) select key, value from orders where value->>'total' >= 90";
     assert!(sql_command(&server, &[insert]).1.contains("10 records written."));
-    std::fs::write(server.folder().join("cities.csv"), "city,country\nBerlin,DE\nRome,IT\nBern,CH\n").expect("written");
+    std::fs::write(
+        server.folder().join("cities.csv"),
+        "city,country\nBerlin,DE\nRome,IT\nBern,CH\n",
+    )
+    .expect("written");
     let join = "select country, count(*) n from \"big-orders\" b join 'cities.csv' c on c.city = b.value->>'city' group by 1 order by 1";
     assert_eq!(sql_command(&server, &["--output", "csv", join]).0, "country,n\nCH,3\nDE,4\nIT,3\n");
-    assert!(sql_command(&server, &["--db", "orders.db", "create table kept as select * from orders"]).1.is_empty());
-    let kept = rusqlite::Connection::open(server.folder().join("orders.db")).expect("a file that every tool opens");
-    let count: i64 = kept.query_row("select count(*) from kept", [], |row| row.get(0)).expect("a table");
+    assert!(
+        sql_command(&server, &["--db", "orders.db", "create table kept as select * from orders"])
+            .1
+            .is_empty()
+    );
+    let kept = rusqlite::Connection::open(server.folder().join("orders.db"))
+        .expect("a file that every tool opens");
+    let count: i64 =
+        kept.query_row("select count(*) from kept", [], |row| row.get(0)).expect("a table");
     assert_eq!(count, 101);
     let (out, err) = sql_command(
         &server,
-        &["--output", "csv", "select sum(high_watermark) from kafkarium_partitions where topic = 'orders'"],
+        &[
+            "--output",
+            "csv",
+            "select sum(high_watermark) from kafkarium_partitions where topic = 'orders'",
+        ],
     );
     assert_eq!((out.as_str(), err.as_str()), ("sum(high_watermark)\n101\n", ""));
     let (out, err) = sql_command(

@@ -24,15 +24,18 @@ impl Action {
     /// `None` for a block that is only read, such as one of JSON.
     fn parse(info: &str) -> Option<Action> {
         let words: Vec<&str> = info.split_whitespace().collect();
-        let value = |key: &str| words.iter().find_map(|word| word.strip_prefix(key)).map(str::to_owned);
-        value("needs=").map(Action::Needs).or(value("file=").map(Action::Save)).or(match words[..] {
-            ["sh"] => Some(Action::Script),
-            ["sh", "terminal"] => Some(Action::Terminal),
-            ["console"] => Some(Action::Examples { varies: false }),
-            ["console", "varies"] => Some(Action::Examples { varies: true }),
-            ["sh" | "console" | "bash" | "shell", ..] => Some(Action::Unknown(info.to_owned())),
-            _ => None,
-        })
+        let value =
+            |key: &str| words.iter().find_map(|word| word.strip_prefix(key)).map(str::to_owned);
+        value("needs=").map(Action::Needs).or(value("file=").map(Action::Save)).or(
+            match words[..] {
+                ["sh"] => Some(Action::Script),
+                ["sh", "terminal"] => Some(Action::Terminal),
+                ["console"] => Some(Action::Examples { varies: false }),
+                ["console", "varies"] => Some(Action::Examples { varies: true }),
+                ["sh" | "console" | "bash" | "shell", ..] => Some(Action::Unknown(info.to_owned())),
+                _ => None,
+            },
+        )
     }
 }
 
@@ -63,7 +66,9 @@ pub(crate) fn parse_blocks(page: &str) -> Vec<Block> {
     let mut events = Parser::new(page).into_offset_iter();
     while let Some((event, span)) = events.next() {
         match event {
-            Event::Start(Tag::Heading { .. }) => section = page[span].strip_prefix("## ").unwrap_or(section).trim(),
+            Event::Start(Tag::Heading { .. }) => {
+                section = page[span].strip_prefix("## ").unwrap_or(section).trim()
+            }
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(info))) => {
                 let Some(action) = Action::parse(&info) else { continue };
                 let mut text = String::new();
@@ -86,7 +91,12 @@ impl Block {
         for (text, line) in self.text.lines().zip(self.line..) {
             let below = line + 1..line + 1;
             if let Some(command) = text.strip_prefix("$ ") {
-                found.push(Example { command: command.to_owned(), line, output: Vec::new(), output_lines: below });
+                found.push(Example {
+                    command: command.to_owned(),
+                    line,
+                    output: Vec::new(),
+                    output_lines: below,
+                });
                 continue;
             }
             let example = found.last_mut()?;
@@ -106,7 +116,10 @@ impl Block {
 fn commands_are_found_with_their_output() {
     let page = "```console\n$ kafkarium one \\\n  two\nout\n\nput\n$ three\n```\n$ none\n";
     let examples = parse_blocks(page)[0].examples().expect("commands");
-    let found: Vec<_> = examples.iter().map(|one| (one.command.as_str(), one.line, one.output_lines.clone())).collect();
+    let found: Vec<_> = examples
+        .iter()
+        .map(|one| (one.command.as_str(), one.line, one.output_lines.clone()))
+        .collect();
     assert_eq!(found, [("kafkarium one \\\n  two", 2, 4..7), ("three", 7, 8..8)]);
     assert_eq!(examples[0].output, ["out", "", "put"]);
 }
@@ -116,7 +129,8 @@ fn tags_select_the_action() {
     let page = "## One\n```json\n{}\n```\n````markdown file=a.md\n```sh\nno\n```\n````\n### Two\n\
                 - item\n  ```sh terminal needs=docker\n  up\n  ```\n```sh termnial\n```\n";
     let blocks = parse_blocks(page);
-    let found: Vec<_> = blocks.iter().map(|block| (&block.action, block.line, block.text.as_str())).collect();
+    let found: Vec<_> =
+        blocks.iter().map(|block| (&block.action, block.line, block.text.as_str())).collect();
     let expected = [
         (&Action::Save("a.md".to_owned()), 6, "```sh\nno\n```\n"),
         (&Action::Needs("docker".to_owned()), 13, "up\n"),

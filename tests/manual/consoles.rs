@@ -53,21 +53,27 @@ pub(crate) fn check_consoles(home: &Home, pages: &str) -> Result<(), String> {
         let rest = text.strip_prefix("kafkarium ").unwrap_or_default();
         ["--", "up", "play", "attach", "open"].iter().any(|start| rest.starts_with(start))
     });
-    if let Some(command) = commands.find(|command| CONSOLES.iter().all(|(known, _)| known != command)) {
+    if let Some(command) =
+        commands.find(|command| CONSOLES.iter().all(|(known, _)| known != command))
+    {
         return Err(format!("tests/manual/consoles.rs lacks `{command}`."));
     }
     std::fs::write(home.inside("compose.yaml"), COMPOSE_FILE).map_err(|error| error.to_string())?;
     // The text describes a first start.
-    std::fs::remove_dir_all(home.inside(".local/share/kafkarium")).map_err(|error| error.to_string())?;
+    std::fs::remove_dir_all(home.inside(".local/share/kafkarium"))
+        .map_err(|error| error.to_string())?;
     let mut terminals = Vec::new();
     for (line, promises) in CONSOLES {
-        let command = CommandLine::parse(&line.replace("HOST:PORT", "localhost:9092")).expect("one command");
+        let command =
+            CommandLine::parse(&line.replace("HOST:PORT", "localhost:9092")).expect("one command");
         if command.starts_cluster() {
             terminals.drain(..).rev().try_for_each(Terminal::end)?;
         }
         let terminal = Terminal::start(home, &command)?;
         for (keys, expected) in promises {
-            terminal.press_and_expect(keys, expected).map_err(|screen| format!("{line}\n{screen}"))?;
+            terminal
+                .press_and_expect(keys, expected)
+                .map_err(|screen| format!("{line}\n{screen}"))?;
         }
         terminals.push(terminal);
     }

@@ -30,8 +30,10 @@ impl Home {
         for folder in ["home", "bin", "run"] {
             fs::create_dir(home.beside(folder)).expect("a folder");
         }
-        let program = std::env::var_os("KAFKARIUM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into());
-        let program = fs::canonicalize(&program).unwrap_or_else(|error| panic!("{}: {error}", program.display()));
+        let program =
+            std::env::var_os("KAFKARIUM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into());
+        let program = fs::canonicalize(&program)
+            .unwrap_or_else(|error| panic!("{}: {error}", program.display()));
         std::os::unix::fs::symlink(program, home.beside("bin/kafkarium")).expect("a link");
         home
     }
@@ -51,7 +53,9 @@ impl Home {
         let mut bash = Command::new("bash");
         bash.args(["--noprofile", "--norc"]).env_clear().current_dir(self.beside("home"));
         bash.env("PATH", format!("{}:/usr/local/bin:/usr/bin:/bin", self.beside("bin").display()));
-        bash.env("HOME", self.beside("home")).env("XDG_RUNTIME_DIR", self.beside("run")).env("LANG", "C.UTF-8");
+        bash.env("HOME", self.beside("home"))
+            .env("XDG_RUNTIME_DIR", self.beside("run"))
+            .env("LANG", "C.UTF-8");
         bash
     }
 }

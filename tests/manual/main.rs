@@ -41,7 +41,9 @@ const DEFAULT_PORTS: [u16; 3] = [9092, 9093, 9094];
 
 /// The checkout, from Cargo's variable at run time.
 fn root() -> PathBuf {
-    std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into()).into()
+    std::env::var_os("CARGO_MANIFEST_DIR")
+        .unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into())
+        .into()
 }
 
 struct Page {
@@ -54,7 +56,8 @@ struct Page {
 impl Page {
     fn read(name: &str) -> Page {
         let text = fs::read_to_string(root().join(name)).expect("a page");
-        let commands = if name == README { text.replace("\ncargo run", "\nkafkarium") } else { text.clone() };
+        let commands =
+            if name == README { text.replace("\ncargo run", "\nkafkarium") } else { text.clone() };
         Page { name: name.to_owned(), blocks: parse_blocks(&commands), text }
     }
 
@@ -71,10 +74,14 @@ impl Page {
 
 /// The selected pages, in groups that share a home folder.
 fn selected_pages() -> Vec<Vec<String>> {
-    let files = fs::read_dir(root().join("docs")).expect("a folder").map(|entry| entry.expect("an entry").file_name());
+    let files = fs::read_dir(root().join("docs"))
+        .expect("a folder")
+        .map(|entry| entry.expect("an entry").file_name());
     let names = files.map(|file| format!("docs/{}", file.display()));
-    let mut groups: Vec<_> =
-        names.filter(|name| name.ends_with(".md") && name != START).map(|name| vec![name]).collect();
+    let mut groups: Vec<_> = names
+        .filter(|name| name.ends_with(".md") && name != START)
+        .map(|name| vec![name])
+        .collect();
     groups.sort();
     groups.insert(0, vec![README.to_owned(), START.to_owned()]);
     let selection = std::env::var("MANUAL_PAGES").unwrap_or_default();
@@ -83,7 +90,10 @@ fn selected_pages() -> Vec<Vec<String>> {
         group.iter().any(|name| Path::new(name).file_stem() == Path::new(page).file_stem())
     };
     for page in &wanted {
-        assert!(groups.iter().any(|group| has(group, page)), "MANUAL_PAGES: the manual has no page {page}");
+        assert!(
+            groups.iter().any(|group| has(group, page)),
+            "MANUAL_PAGES: the manual has no page {page}"
+        );
     }
     groups.retain(|group| wanted.is_empty() || wanted.iter().any(|page| has(group, page)));
     groups
@@ -110,9 +120,13 @@ impl Report {
 
     fn summary(&self) -> String {
         let Report { ran, saved, marked, .. } = self;
-        let needs: Vec<String> = marked.iter().map(|(word, count)| format!("{word} {count}")).collect();
+        let needs: Vec<String> =
+            marked.iter().map(|(word, count)| format!("{word} {count}")).collect();
         let marked: usize = marked.values().sum();
-        format!("blocks that ran: {ran}; saved as files: {saved}; marked: {marked} ({})", needs.join(", "))
+        format!(
+            "blocks that ran: {ran}; saved as files: {saved}; marked: {marked} ({})",
+            needs.join(", ")
+        )
     }
 }
 
@@ -135,13 +149,22 @@ struct Reader {
 impl Reader {
     fn new() -> Reader {
         let home = Home::new();
-        Reader { shell: Shell::open(&home), terminals: Vec::new(), home, differences: Vec::new(), outputs: Vec::new() }
+        Reader {
+            shell: Shell::open(&home),
+            terminals: Vec::new(),
+            home,
+            differences: Vec::new(),
+            outputs: Vec::new(),
+        }
     }
 
     fn run_page(&mut self, page: &Page, report: &mut Report) -> Result<(), String> {
         if page.text.lines().any(|line| line == SHOP_MARKER) {
             let start = Page::read(START);
-            let mut shop = start.blocks.iter().filter(|block| ["", SHOP_SECTION].contains(&block.section.as_str()));
+            let mut shop = start
+                .blocks
+                .iter()
+                .filter(|block| ["", SHOP_SECTION].contains(&block.section.as_str()));
             shop.try_for_each(|block| self.run_block(&start, block))?;
         }
         self.outputs.clear();
@@ -158,17 +181,24 @@ impl Reader {
     fn run_block(&mut self, page: &Page, block: &Block) -> Result<(), String> {
         let fail = |output: &str| format_failure(page, block.line, &block.text, output);
         match &block.action {
-            Action::Script => self.shell.run(&block.text, block.line, false).map(drop).map_err(|output| fail(&output)),
+            Action::Script => self
+                .shell
+                .run(&block.text, block.line, false)
+                .map(drop)
+                .map_err(|output| fail(&output)),
             Action::Examples { varies } => {
-                let examples = block.examples().ok_or_else(|| fail("A console block begins with `$ `."))?;
+                let examples =
+                    block.examples().ok_or_else(|| fail("A console block begins with `$ `."))?;
                 examples.iter().try_for_each(|example| self.run_example(page, example, *varies))
             }
             Action::Terminal => {
-                let command = CommandLine::parse(&block.text).ok_or_else(|| fail("A terminal runs one command."))?;
+                let command = CommandLine::parse(&block.text)
+                    .ok_or_else(|| fail("A terminal runs one command."))?;
                 if command.starts_cluster() {
                     self.end_terminals()?;
                 }
-                let terminal = Terminal::start(&self.home, &command).map_err(|output| fail(&output))?;
+                let terminal =
+                    Terminal::start(&self.home, &command).map_err(|output| fail(&output))?;
                 self.terminals.push((terminal, fail("")));
                 if command.starts_demo_workload() {
                     // A reader is slower than the workload's start.
@@ -179,7 +209,8 @@ impl Reader {
             }
             Action::Save(name) => {
                 let file = self.home.inside(name);
-                fs::create_dir_all(file.parent().expect("a folder")).expect("the folder is created");
+                fs::create_dir_all(file.parent().expect("a folder"))
+                    .expect("the folder is created");
                 fs::write(file, &block.text).map_err(|error| fail(&error.to_string()))
             }
             Action::Needs(_) => Ok(()),
@@ -191,10 +222,18 @@ impl Reader {
         let fail = |output: &str| format_failure(page, example.line, &example.command, output);
         // A page may show an error, but not hide one.
         let may_fail = example.output.iter().any(|line| line != "…");
-        let printed = self.shell.run(&example.command, example.line, may_fail).map_err(|output| fail(&output))?;
+        let printed = self
+            .shell
+            .run(&example.command, example.line, may_fail)
+            .map_err(|output| fail(&output))?;
         // A job in the background prints before or after the next prompt.
-        if !example.command.ends_with(" &") && !output::is_expected(&example.output, &printed, varies) {
-            self.differences.push(fail(&format!("{printed}\n--- the page shows:\n{}", example.output.join("\n"))));
+        if !example.command.ends_with(" &")
+            && !output::is_expected(&example.output, &printed, varies)
+        {
+            self.differences.push(fail(&format!(
+                "{printed}\n--- the page shows:\n{}",
+                example.output.join("\n")
+            )));
             self.outputs.push((example.output_lines.clone(), printed));
         }
         Ok(())
@@ -221,7 +260,9 @@ fn print_progress(line: &str) {
 #[test]
 fn every_page_works_from_its_top() {
     if let Some(port) = taken_port() {
-        panic!("port {port} is taken: the manual uses the default ports, so stop the program that listens there");
+        panic!(
+            "port {port} is taken: the manual uses the default ports, so stop the program that listens there"
+        );
     }
     let mut report = Report::default();
     for names in selected_pages() {
@@ -241,7 +282,10 @@ fn every_page_works_from_its_top() {
         }
         drop(reader);
         let is_free = wait_for(|| taken_port().is_none().then_some(())).is_some();
-        failures.extend((!is_free).then(|| "A default port is still taken, so no further page runs.".to_owned()));
+        failures.extend(
+            (!is_free)
+                .then(|| "A default port is still taken, so no further page runs.".to_owned()),
+        );
         let verdict = if failures.is_empty() { "ok" } else { "FAILED" };
         print_progress(&format!("{name}: {verdict} in {} s", started.elapsed().as_secs()));
         report.failures.extend(failures.iter().map(|failure| format!("=== {name}: {failure}")));

@@ -6,8 +6,11 @@
 pub(crate) fn is_expected(expected: &[String], printed: &str, varies: bool) -> bool {
     let expected: Vec<String> = expected.iter().map(|line| normalize(line, varies)).collect();
     // On a busy machine any command may report that it waits.
-    let printed: Vec<String> =
-        printed.lines().filter(|line| !line.starts_with("Waiting: ")).map(|line| normalize(line, varies)).collect();
+    let printed: Vec<String> = printed
+        .lines()
+        .filter(|line| !line.starts_with("Waiting: "))
+        .map(|line| normalize(line, varies))
+        .collect();
     lines_match(&as_strs(&expected), &as_strs(&printed))
 }
 
@@ -18,15 +21,19 @@ fn as_strs(lines: &[String]) -> Vec<&str> {
 /// What of a line is compared: its words, with `#` for each number and id if they vary.
 fn normalize(line: &str, varies: bool) -> String {
     // A dash means a number that is not known yet.
-    let is_id = |word: &str| matches!(word, "–" | "-") || word.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+    let is_id = |word: &str| {
+        matches!(word, "–" | "-") || word.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+    };
     let is_digit = |letter: Option<char>| letter.is_some_and(|letter| letter.is_ascii_digit());
     let word = |word: &str| {
-        let letters: Vec<char> = if varies && is_id(word) { vec!['0'] } else { word.chars().collect() };
+        let letters: Vec<char> =
+            if varies && is_id(word) { vec!['0'] } else { word.chars().collect() };
         let mut normalized = String::new();
         for (at, letter) in letters.iter().copied().enumerate() {
             // A point or a comma between two digits is part of the number.
-            let is_inside =
-                matches!(letter, '.' | ',') && normalized.ends_with('#') && is_digit(letters.get(at + 1).copied());
+            let is_inside = matches!(letter, '.' | ',')
+                && normalized.ends_with('#')
+                && is_digit(letters.get(at + 1).copied());
             match varies && (is_inside || letter.is_ascii_digit()) {
                 true if normalized.ends_with('#') => {}
                 true => normalized.push('#'),
@@ -56,8 +63,12 @@ fn line_matches(expected: &str, line: &str) -> bool {
 fn lines_match(expected: &[&str], lines: &[&str]) -> bool {
     match (expected, lines) {
         ([], lines) => lines.is_empty(),
-        (["…", rest @ ..], _) => (0..=lines.len()).any(|skipped| lines_match(rest, &lines[skipped..])),
-        ([first, rest @ ..], [line, lines @ ..]) => line_matches(first, line) && lines_match(rest, lines),
+        (["…", rest @ ..], _) => {
+            (0..=lines.len()).any(|skipped| lines_match(rest, &lines[skipped..]))
+        }
+        ([first, rest @ ..], [line, lines @ ..]) => {
+            line_matches(first, line) && lines_match(rest, lines)
+        }
         _ => false,
     }
 }
@@ -72,9 +83,19 @@ fn numbers_and_ids_can_vary() {
 
 #[test]
 fn an_ellipsis_stands_for_any_text() {
-    assert!(line_matches("orders-0 3 ms", "orders-0 3 ms") && !line_matches("orders-0 3 ms", "orders-0 4 ms"));
-    assert!(line_matches("orders-0 … ms", "orders-0 4 ms") && !line_matches("orders-0 … ms", "orders-1 4 ms"));
-    assert!(line_matches("…: … records", "in all: 12 records") && !line_matches("a … b … c", "a b d"));
-    assert!(lines_match(&["a", "…", "z"], &["a", "b", "c", "z"]) && lines_match(&["a", "…"], &["a"]));
+    assert!(
+        line_matches("orders-0 3 ms", "orders-0 3 ms")
+            && !line_matches("orders-0 3 ms", "orders-0 4 ms")
+    );
+    assert!(
+        line_matches("orders-0 … ms", "orders-0 4 ms")
+            && !line_matches("orders-0 … ms", "orders-1 4 ms")
+    );
+    assert!(
+        line_matches("…: … records", "in all: 12 records") && !line_matches("a … b … c", "a b d")
+    );
+    assert!(
+        lines_match(&["a", "…", "z"], &["a", "b", "c", "z"]) && lines_match(&["a", "…"], &["a"])
+    );
     assert!(!lines_match(&["a", "…", "z"], &["a", "b"]) && !lines_match(&["a"], &["a", "b"]));
 }

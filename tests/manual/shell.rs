@@ -44,15 +44,24 @@ impl Shell {
     ///
     /// # Errors
     /// The output and the reason, after a timeout, or if a command fails without `may_fail`. The shell is then of no more use.
-    pub(crate) fn run(&mut self, commands: &str, line: usize, may_fail: bool) -> Result<String, String> {
+    pub(crate) fn run(
+        &mut self,
+        commands: &str,
+        line: usize,
+        may_fail: bool,
+    ) -> Result<String, String> {
         self.runs += 1;
-        let [script, output, done] = ["sh", "out", "done"].map(|end| self.folder.join(format!("{}.{end}", self.runs)));
+        let [script, output, done] =
+            ["sh", "out", "done"].map(|end| self.folder.join(format!("{}.{end}", self.runs)));
         // With the empty lines, bash counts lines as the page does.
         fs::write(&script, "\n".repeat(line - 1) + commands).expect("a script");
         let otherwise = if may_fail { "|| true" } else { "" };
-        self.send(&format!("source {script:?} < /dev/null &> {output:?} {otherwise}; : > {done:?}\n"));
+        self.send(&format!(
+            "source {script:?} < /dev/null &> {output:?} {otherwise}; : > {done:?}\n"
+        ));
         let has_ended = wait_for(|| (done.exists() || !self.is_running()).then_some(())).is_some();
-        let printed = String::from_utf8_lossy(&fs::read(output).unwrap_or_default()).trim_end().to_owned();
+        let printed =
+            String::from_utf8_lossy(&fs::read(output).unwrap_or_default()).trim_end().to_owned();
         match (has_ended, done.exists()) {
             (_, true) => Ok(printed),
             (true, false) => Err(printed),
@@ -81,9 +90,19 @@ impl Drop for Shell {
 fn variables_last_and_the_first_failure_ends_a_script() {
     let home = Home::new();
     let mut shell = Shell::open(&home);
-    assert_eq!(shell.run("sleep 1000 &\njob=$!; false; echo one >&2", 1, true), Ok("one".to_owned()));
+    assert_eq!(
+        shell.run("sleep 1000 &\njob=$!; false; echo one >&2", 1, true),
+        Ok("one".to_owned())
+    );
     let job = shell.run("echo $job", 1, false).expect("a process id").parse().expect("a number");
-    let failure = shell.run("echo two\nfalse | cat\necho three\n", 10, false).expect_err("a failure");
-    assert!(failure.starts_with("two\nline 11: exit code 1") && !failure.contains("three"), "{failure}");
-    assert!(rustix::process::test_kill_process(Pid::from_raw(job).expect("not 0")).is_err(), "the job has ended");
+    let failure =
+        shell.run("echo two\nfalse | cat\necho three\n", 10, false).expect_err("a failure");
+    assert!(
+        failure.starts_with("two\nline 11: exit code 1") && !failure.contains("three"),
+        "{failure}"
+    );
+    assert!(
+        rustix::process::test_kill_process(Pid::from_raw(job).expect("not 0")).is_err(),
+        "the job has ended"
+    );
 }

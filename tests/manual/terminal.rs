@@ -34,7 +34,10 @@ impl CommandLine {
 
     /// Whether it is `up` with real brokers, which is also the program without a command.
     fn is_up(&self) -> bool {
-        let is_up = self.words_after("kafkarium").next().is_none_or(|word| word == "up" || word.starts_with('-'));
+        let is_up = self
+            .words_after("kafkarium")
+            .next()
+            .is_none_or(|word| word == "up" || word.starts_with('-'));
         self.has("kafkarium") && is_up && !self.has("--sim")
     }
 
@@ -77,7 +80,9 @@ impl Terminal {
         let is_ready = |terminal: &Terminal| {
             !terminal.text().trim().is_empty() && (!command.has_ready_file() || ready_file.exists())
         };
-        match wait_for(|| terminal.exit_status().map(Err).or_else(|| is_ready(&terminal).then_some(Ok(())))) {
+        match wait_for(|| {
+            terminal.exit_status().map(Err).or_else(|| is_ready(&terminal).then_some(Ok(())))
+        }) {
             Some(Ok(())) => Ok(terminal),
             Some(Err(status)) => Err(terminal.failure(&format!("It has ended with {status}."))),
             None => Err(terminal.failure(&format!("It is not ready after {TIMEOUT:?}."))),
@@ -86,7 +91,8 @@ impl Terminal {
 
     fn spawn(home: &Home, line: &str) -> Terminal {
         let (pty, inside) = blocking::open().expect("a pseudo-terminal");
-        pty.resize(pty_process::Size::new(ROWS.get(), COLUMNS.get())).expect("a terminal of this size");
+        pty.resize(pty_process::Size::new(ROWS.get(), COLUMNS.get()))
+            .expect("a terminal of this size");
         let mut bash = home.bash();
         bash.args(["-c", line]).env("TERM", "xterm-256color");
         let child = blocking::Command::from(bash).spawn(inside).expect("bash starts");
@@ -110,8 +116,9 @@ impl Terminal {
     /// Presses keys, and waits until the screen has a text.
     pub(crate) fn press_and_expect(&self, keys: &str, expected: &str) -> Result<(), String> {
         (&*self.keyboard).write_all(keys.as_bytes()).map_err(|error| error.to_string())?;
-        wait_for(|| self.text().contains(expected).then_some(()))
-            .ok_or_else(|| format!("{}\nAfter the keys {keys:?}, the screen lacks {expected:?}.", self.text()))
+        wait_for(|| self.text().contains(expected).then_some(())).ok_or_else(|| {
+            format!("{}\nAfter the keys {keys:?}, the screen lacks {expected:?}.", self.text())
+        })
     }
 
     fn text(&self) -> String {
@@ -138,7 +145,12 @@ impl Terminal {
         let has_ended = self.exit_status().is_some();
         let _ = kill_process_group(Pid::from_child(&self.child), Signal::TERM);
         match wait_for(|| self.exit_status()) {
-            Some(status) if status.success() || !has_ended && status.code().is_none_or(|code| code > 128) => Ok(()),
+            Some(status)
+                if status.success()
+                    || !has_ended && status.code().is_none_or(|code| code > 128) =>
+            {
+                Ok(())
+            }
             Some(status) => Err(self.failure(&format!("It has ended with {status}."))),
             None => Err(self.failure(&format!("It still runs {TIMEOUT:?} after SIGTERM."))),
         }
@@ -161,7 +173,15 @@ impl Drop for Terminal {
 #[test]
 fn commands_that_start_a_cluster_are_recognized() {
     let starts = |block: &str| CommandLine::parse(block).expect("one command").starts_cluster();
-    assert!(starts("kafkarium  # attach") && starts("A=1 kafkarium --empty") && starts("kafkarium \\\n serve\n"));
-    assert!(!starts("kafkarium attach prod") && !starts("kafkarium up --sim") && !starts("curl localhost"));
+    assert!(
+        starts("kafkarium  # attach")
+            && starts("A=1 kafkarium --empty")
+            && starts("kafkarium \\\n serve\n")
+    );
+    assert!(
+        !starts("kafkarium attach prod")
+            && !starts("kafkarium up --sim")
+            && !starts("curl localhost")
+    );
     assert!(CommandLine::parse("kafkarium serve\nkafkarium status\n").is_none());
 }

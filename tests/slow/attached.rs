@@ -2,7 +2,9 @@
 
 use crate::support::attached::{attach, attach_to, execute_ok, run_line, view_request};
 use crate::support::child_process::{ChildProcess, run_with_input};
-use crate::support::{ServerProcess, client_command, eventually, free_ports, kafkarium_command, start_live_cluster};
+use crate::support::{
+    ServerProcess, client_command, eventually, free_ports, kafkarium_command, start_live_cluster,
+};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use kafkarium_attached::{AttachedBackend, ChangePermission, ClusterHealth};
@@ -22,15 +24,20 @@ fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
     execute_ok(&cluster, "produce orders --count 60 --size 100KB");
     let first = attach(&cluster, true);
     let mut backend = AttachedBackend::new(&first);
-    let output = run_line(&mut backend, "topic replicate orders 3 --throttle 100KB/s").expect("it may");
+    let output =
+        run_line(&mut backend, "topic replicate orders 3 --throttle 100KB/s").expect("it may");
     assert!(output.starts_with("2 partitions move: 2 new replicas"), "{output}");
     // The process that began the move has ended, and its throttles stay.
     drop((backend, first));
-    assert!(execute_ok(&cluster, "config describe topic orders").contains("leader.replication.throttled.replicas"));
+    assert!(
+        execute_ok(&cluster, "config describe topic orders")
+            .contains("leader.replication.throttled.replicas")
+    );
     let second = attach(&cluster, true);
     let mut backend = AttachedBackend::new(&second);
-    let moving =
-        eventually("the move", || Some(backend.view(&view_request())).filter(|view| view.totals.moving_bytes > 0));
+    let moving = eventually("the move", || {
+        Some(backend.view(&view_request())).filter(|view| view.totals.moving_bytes > 0)
+    });
     assert_eq!(moving.totals.missing_copy, 0, "a new copy is none that is missing");
     assert!(moving.totals.moving_copied < moving.totals.moving_bytes, "{:?}", moving.totals);
     assert!(run_line(&mut backend, "reassign list").expect("a question").contains("adding"));
@@ -38,7 +45,9 @@ fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
     for broker in 1..=3 {
         execute_ok(
             &cluster,
-            &format!("config alter broker {broker} --set leader.replication.throttled.rate=100000000"),
+            &format!(
+                "config alter broker {broker} --set leader.replication.throttled.rate=100000000"
+            ),
         );
     }
     eventually("its end", || (backend.view(&view_request()).totals.moving == 0).then_some(()));
@@ -57,7 +66,10 @@ fn run_binary(args: &[&str], lines: &str) -> (Option<i32>, String) {
     let mut command = client_command();
     command.args(args);
     let output = run_with_input(&mut command, lines);
-    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    (
+        output.status.code(),
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+    )
 }
 
 #[test]
@@ -69,7 +81,10 @@ fn plain_mode_confirms_deleting_a_group_that_was_not_polled_yet() {
     let servers = server.bootstrap();
     let operate = ["attach", "-b", &servers, "--operate", "--plain"];
     let (code, output) = run_binary(&operate, "group delete billing\n");
-    assert!(output.contains("Type billing to do it") && !output.contains("There is no group"), "{output}");
+    assert!(
+        output.contains("Type billing to do it") && !output.contains("There is no group"),
+        "{output}"
+    );
     assert_eq!(code, Some(1), "a script has to know that it was not done: {output}");
     assert!(server.ctl("group list").contains("billing"));
     let (code, output) = run_binary(&operate, "group delete billing\nno\n");
@@ -77,9 +92,12 @@ fn plain_mode_confirms_deleting_a_group_that_was_not_polled_yet() {
     let (code, output) = run_binary(&operate, "group delete billing\nbilling\n");
     assert!(code == Some(0) && output.contains("billing is deleted"), "{output}");
     // Scripts need no confirmation for another retention.
-    let (code, output) = run_binary(&operate, "config alter topic orders --set retention.ms=60000\n");
+    let (code, output) =
+        run_binary(&operate, "config alter topic orders --set retention.ms=60000\n");
     assert!(
-        code == Some(0) && output.contains("records beyond it are deleted") && output.contains("1 setting changed"),
+        code == Some(0)
+            && output.contains("records beyond it are deleted")
+            && output.contains("1 setting changed"),
         "{output}"
     );
 }
@@ -88,7 +106,11 @@ fn plain_mode_confirms_deleting_a_group_that_was_not_polled_yet() {
 fn all_configs(server: &ServerProcess, topics: &[&str], brokers: u16) -> Vec<String> {
     let topics = topics.iter().map(|topic| format!("config describe topic {topic} --all"));
     let brokers = (1..=brokers).map(|broker| format!("config describe broker {broker}"));
-    topics.chain(brokers).chain(["config describe brokers".to_owned()]).map(|line| server.ctl(&line)).collect()
+    topics
+        .chain(brokers)
+        .chain(["config describe brokers".to_owned()])
+        .map(|line| server.ctl(&line))
+        .collect()
 }
 
 #[test]
@@ -114,7 +136,10 @@ fn reassignments_leave_no_throttle_config_behind() {
     server.ctl("config alter topic orders --set follower.replication.throttled.replicas=0:3");
     server.ctl("config alter broker 1 --set leader.replication.throttled.rate=1000");
     let (code, output) = run_binary(&["topics", "list", "-b", &servers], "");
-    assert!(code == Some(0) && output.contains("an earlier move has left its throttles, on orders"), "{output}");
+    assert!(
+        code == Some(0) && output.contains("an earlier move has left its throttles, on orders"),
+        "{output}"
+    );
     let (code, output) = run_binary(&["drain", "3", "--leaders", "-b", &servers], "");
     assert!(code == Some(0) && output.contains("they are removed"), "{output}");
     assert_eq!(all_configs(&server, &["orders", "audit"], 3), before);
@@ -133,7 +158,9 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     let from = prod.bootstrap();
     let to = local.bootstrap();
     let topics = ["orders", "payments"];
-    topics.iter().for_each(|topic| _ = prod.ctl(&format!("topic create {topic} --partitions 2 --replicas 1")));
+    topics.iter().for_each(|topic| {
+        _ = prod.ctl(&format!("topic create {topic} --partitions 2 --replicas 1"))
+    });
     let args = |topic| ["copy", &from, &to, "--follow", "--topics", topic].map(str::to_owned);
     let follow = |topic| {
         let args = args(topic);
@@ -142,7 +169,8 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     let arrived = |topic: &str, count: usize| {
         eventually("every record in the copy", || {
             let (_, output) = run_binary(&["consume", topic, "-b", &to, "--read-committed"], "");
-            (output.lines().filter(|line| line.starts_with("record")).count() == count).then_some(())
+            (output.lines().filter(|line| line.starts_with("record")).count() == count)
+                .then_some(())
         });
     };
     let write = |count: usize| {
@@ -158,7 +186,10 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     topics.iter().for_each(|topic| arrived(topic, 100));
     assert!(copies.iter_mut().all(|copy| copy.exit_status().is_none()), "both go on");
     let (code, output) = run_binary(&["copy", &from, &to, "--topics", "orders"], "");
-    assert!(code == Some(1) && output.contains("another process runs the same copy on orders"), "{code:?} {output}");
+    assert!(
+        code == Some(1) && output.contains("another process runs the same copy on orders"),
+        "{code:?} {output}"
+    );
     // After the kill it sends no heartbeats.
     copies[0].kill().expect("it runs");
     write(50);
@@ -173,7 +204,8 @@ fn the_headline_is_the_same_on_a_screen_without_groups() {
     server.ctl("topic create t --partitions 1");
     server.ctl("produce t --rate 50/s");
     server.ctl("consume t --group app --name worker --rate 3/s");
-    let mut backend = AttachedBackend::new(&attach_to(&server.bootstrap(), ChangePermission::ReadOnly));
+    let mut backend =
+        AttachedBackend::new(&attach_to(&server.bootstrap(), ChangePermission::ReadOnly));
 
     eventually("the growing lag", || {
         let headline = cluster_headline(&backend.view(&ViewRequest::default()));
@@ -185,7 +217,8 @@ fn the_headline_is_the_same_on_a_screen_without_groups() {
 fn short_lived_token(subject: &str) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock").as_secs();
     let claims = json!({"sub": subject, "iat": now - 1, "exp": now + 8});
-    let [header, claims] = [json!({"alg": "none"}), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
+    let [header, claims] =
+        [json!({"alg": "none"}), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
     format!("{header}.{claims}.")
 }
 
@@ -193,9 +226,12 @@ fn short_lived_token(subject: &str) -> String {
 fn a_slow_token_command_that_returns_new_principals_kills_no_broker() {
     let plain = free_ports(3);
     let sasl = free_ports(3);
-    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{plain},SASL_PLAINTEXT://127.0.0.1:{sasl}");
-    let settings = [&listeners, "sasl.enabled.mechanisms=OAUTHBEARER", "connections.max.reauth.ms=3600000"];
-    let server = ServerProcess::start_at(plain, &settings.map(|setting| ["--set", setting]).concat());
+    let listeners =
+        format!("listeners=PLAINTEXT://127.0.0.1:{plain},SASL_PLAINTEXT://127.0.0.1:{sasl}");
+    let settings =
+        [&listeners, "sasl.enabled.mechanisms=OAUTHBEARER", "connections.max.reauth.ms=3600000"];
+    let server =
+        ServerProcess::start_at(plain, &settings.map(|setting| ["--set", setting]).concat());
 
     let path = |name: &str| server.folder().join(name);
     let read = |name: &str| fs::read_to_string(path(name)).unwrap_or_default();
@@ -208,15 +244,17 @@ fn a_slow_token_command_that_returns_new_principals_kills_no_broker() {
     // Each call of the command gets a fresh token with another principal.
     let wait_for = |what: &str, condition: &dyn Fn() -> bool| {
         eventually(what, || {
-            fs::write(path("next"), short_lived_token(&format!("app-{}", read("calls").len()))).expect("written");
+            fs::write(path("next"), short_lived_token(&format!("app-{}", read("calls").len())))
+                .expect("written");
             fs::rename(path("next"), path("token")).expect("renamed");
             condition().then_some(())
         });
     };
     let mut command = kafkarium_command(server.folder());
     command.args(["attach", "--command-config", "client.properties", "--output", "json"]);
-    let _console =
-        ChildProcess::spawn(command.stdin(Stdio::null()).stdout(fs::File::create(path("events")).expect("a file")));
+    let _console = ChildProcess::spawn(
+        command.stdin(Stdio::null()).stdout(fs::File::create(path("events")).expect("a file")),
+    );
 
     wait_for("three renewals", &|| read("calls").len() >= 4);
     assert!(!read("events").contains("broker_died"), "{}", read("events"));

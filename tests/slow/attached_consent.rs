@@ -4,7 +4,9 @@ use crate::support::attached::attach_to;
 use crate::support::cli::run_with_stdin;
 use crate::support::{ServerProcess, assert_contains, program_path};
 use kafkarium_attached::{AttachedCluster, ChangePermission};
-use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand, Reply, TopicCommand, command_docs, parse_line};
+use kafkarium_command::{
+    Command, ConsumeCommand, ProduceOrStopCommand, Reply, TopicCommand, command_docs, parse_line,
+};
 use kafkarium_lessons::lessons;
 use kafkarium_player::AttachedLessonHost;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
@@ -22,9 +24,17 @@ const SHARED_STATE: [&str; 6] = [
 ];
 
 fn start_with_authorizer() -> ServerProcess {
-    let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let authorizer =
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let no_timeout = "transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000";
-    ServerProcess::start(&["--set", authorizer, "--set", "super.users=User:ANONYMOUS", "--set", no_timeout])
+    ServerProcess::start(&[
+        "--set",
+        authorizer,
+        "--set",
+        "super.users=User:ANONYMOUS",
+        "--set",
+        no_timeout,
+    ])
 }
 
 /// Every example of every command. The description has the further ones, a paragraph each.
@@ -32,7 +42,12 @@ fn grammar_commands() -> Vec<Command> {
     let mut commands = Vec::new();
     for doc in command_docs() {
         commands.push(parse_line(&doc.example).expect("an example"));
-        commands.extend(doc.description.split("\n\n").skip(1).filter_map(|paragraph| parse_line(paragraph).ok()));
+        commands.extend(
+            doc.description
+                .split("\n\n")
+                .skip(1)
+                .filter_map(|paragraph| parse_line(paragraph).ok()),
+        );
     }
     commands
 }
@@ -56,7 +71,9 @@ impl Names {
         let mut names = Names::default();
         for command in commands {
             match command {
-                Command::Topic(TopicCommand::Create { name, .. }) => _ = names.topics.insert(name.clone()),
+                Command::Topic(TopicCommand::Create { name, .. }) => {
+                    _ = names.topics.insert(name.clone())
+                }
                 Command::Produce(ProduceOrStopCommand::Records(produce)) => {
                     names.topics.insert(produce.topic.clone());
                 }
@@ -85,12 +102,22 @@ impl Names {
 
     /// The output of each command that describes a part of the cluster.
     fn dump(&self, server: &ServerProcess) -> BTreeMap<String, String> {
-        let lists = ["topic list", "group list", "acl list", "quota list", "user list", "config describe brokers"];
+        let lists = [
+            "topic list",
+            "group list",
+            "acl list",
+            "quota list",
+            "user list",
+            "config describe brokers",
+        ];
         let mut lines: Vec<String> = lists.map(str::to_owned).into();
         lines.extend((1..=3).map(|broker| format!("config describe broker {broker}")));
         lines.extend(self.groups.iter().map(|group| format!("group describe {group}")));
         for topic in self.topics.iter().map(String::as_str).chain(["__consumer_offsets"]) {
-            lines.extend([format!("topic describe {topic}"), format!("config describe topic {topic}")]);
+            lines.extend([
+                format!("topic describe {topic}"),
+                format!("config describe topic {topic}"),
+            ]);
         }
 
         lines.into_iter().map(|line| (line.clone(), server.ctl(&line))).collect()
@@ -106,9 +133,14 @@ fn execute(cluster: &AttachedCluster, line: &str) -> Result<String, String> {
 
 /// Plays commands as a script with `kafkarium play --attached`. Returns the exit code and the output.
 fn play(server: &ServerProcess, commands: &str, options: &[&str]) -> (Option<i32>, String) {
-    fs::write(server.folder().join("demo.md"), format!("```kafkarium\n{commands}\n```\n")).expect("written");
+    fs::write(server.folder().join("demo.md"), format!("```kafkarium\n{commands}\n```\n"))
+        .expect("written");
     let servers = server.bootstrap();
-    run_with_stdin(server.folder(), &[&["play", "demo.md", "--attached", "-b", &servers], options].concat(), "")
+    run_with_stdin(
+        server.folder(),
+        &[&["play", "demo.md", "--attached", "-b", &servers], options].concat(),
+        "",
+    )
 }
 
 #[test]
@@ -123,14 +155,18 @@ fn no_command_and_no_lesson_changes_what_was_there_under_the_same_names() {
 
     let cluster = attach_to(&server.bootstrap(), ChangePermission::Lesson);
     for lesson in lessons() {
-        let creates_something = !Names::used_by(&Vec::from_iter(lesson_commands(lesson))).topics.is_empty();
+        let creates_something =
+            !Names::used_by(&Vec::from_iter(lesson_commands(lesson))).topics.is_empty();
         let is_refused = AttachedLessonHost::new(cluster.clone(), lesson).is_err();
         assert!(is_refused || !creates_something, "{} would begin", lesson.name);
     }
 
     // The commands run all the same, as if the user had typed them during a lesson. Those that only wait would take minutes.
-    commands.retain(|command| !matches!(command, Command::Wait { .. } | Command::Expect { .. } | Command::Run { .. }));
-    let distinct: BTreeMap<String, Command> = commands.into_iter().map(|one| (one.to_string(), one)).collect();
+    commands.retain(|command| {
+        !matches!(command, Command::Wait { .. } | Command::Expect { .. } | Command::Run { .. })
+    });
+    let distinct: BTreeMap<String, Command> =
+        commands.into_iter().map(|one| (one.to_string(), one)).collect();
     distinct.into_values().for_each(|command| drop(cluster.execute_command(command)));
 
     assert_eq!(cluster.remove_created(), Default::default());
@@ -153,8 +189,15 @@ fn a_script_is_refused_before_its_first_command_unless_it_may_operate() {
 
     let (code, text) = play(&server, script, &[]);
     assert_ne!(code, Some(0), "{text}");
-    assert_contains(&text, "has not created the topic orders, so changing it needs `play --operate`");
-    assert_eq!(play(&server, script, &["--check"]).0, Some(1), "a script that is not checked does not pass");
+    assert_contains(
+        &text,
+        "has not created the topic orders, so changing it needs `play --operate`",
+    );
+    assert_eq!(
+        play(&server, script, &["--check"]).0,
+        Some(1),
+        "a script that is not checked does not pass"
+    );
     assert!(!server.events().contains("mine"), "{}", server.events());
 
     let (code, text) = play(&server, script, &["--operate"]);
@@ -170,10 +213,14 @@ fn the_clean_up_names_and_removes_what_was_created_also_by_the_way() {
     server.ctl("topic create orders");
     server.ctl("produce orders --count 5");
 
-    let (code, text) = play(&server, "produce implicit --value x\nconsume orders --group readers --max 2", &[]);
+    let (code, text) =
+        play(&server, "produce implicit --value x\nconsume orders --group readers --max 2", &[]);
     assert_eq!(code, Some(0), "{text}");
     assert_contains(&text, "The clean-up has removed the group readers, the topic implicit.");
-    assert!(!server.ctl("group list").contains("readers") && !server.ctl("topic list").contains("implicit"));
+    assert!(
+        !server.ctl("group list").contains("readers")
+            && !server.ctl("topic list").contains("implicit")
+    );
     server.ctl("expect high-watermark orders-0 > 0");
 }
 
@@ -197,12 +244,21 @@ fn a_name_that_another_client_takes_during_the_lesson_is_not_the_lessons() {
     server.ctl("topic create late");
     server.ctl("group reset late theirs --to 2 --execute");
     execute(&cluster, "topic create late --if-not-exists").expect("it changes nothing");
-    for line in ["topic delete late", "produce late --value x", "consume theirs --group late", "group delete late"] {
+    for line in [
+        "topic delete late",
+        "produce late --value x",
+        "consume theirs --group late",
+        "group delete late",
+    ] {
         assert_contains(&execute(&cluster, line).expect_err(line), "play --operate");
     }
 
     // The other client is second.
-    for line in ["topic create replaced", "topic create mine", "group reset shared mine --to earliest --execute"] {
+    for line in [
+        "topic create replaced",
+        "topic create mine",
+        "group reset shared mine --to earliest --execute",
+    ] {
         execute(&cluster, line).expect(line);
     }
     server.ctl("topic delete replaced");
@@ -210,8 +266,16 @@ fn a_name_that_another_client_takes_during_the_lesson_is_not_the_lessons() {
     server.ctl("group reset shared theirs --to 3 --execute");
 
     let report = cluster.remove_created();
-    assert_eq!((report.removed, report.kept.len(), report.errors), (vec!["the topic mine".to_owned()], 2, vec![]));
-    for line in ["topic describe late", "topic describe replaced", "expect lag late = 3", "expect lag shared = 2"] {
+    assert_eq!(
+        (report.removed, report.kept.len(), report.errors),
+        (vec!["the topic mine".to_owned()], 2, vec![])
+    );
+    for line in [
+        "topic describe late",
+        "topic describe replaced",
+        "expect lag late = 3",
+        "expect lag shared = 2",
+    ] {
         server.ctl(line);
     }
 }
@@ -222,7 +286,8 @@ fn a_lesson_knows_the_log_ends_of_a_dead_broker_in_a_large_cluster() {
     server.ctl("topic create a-large-one --partitions 301 --replicas 1");
     let socket = server.folder().join("control");
     let program = program_path();
-    let node_command = format!("'{}' ctl --socket '{}' {{verb}} {{id}}", program.display(), socket.display());
+    let node_command =
+        format!("'{}' ctl --socket '{}' {{verb}} {{id}}", program.display(), socket.display());
 
     let script = "topic create t --assignment 1:2\ntopic create u --assignment 1:2\nproduce t --value x\n\
                   produce u --value x\nkill 2\nexpect log-end t-0 on 2 = 1\nexpect log-end u-0 on 2 = 1";

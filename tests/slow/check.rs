@@ -9,16 +9,24 @@ use std::path::Path;
 fn the_topics_of_a_service_are_found_and_a_table_gets_no_input() {
     run_service_if_started();
     let home = tempfile::tempdir().expect("a folder");
-    fs::write(home.path().join("init"), "topic create prices\nproduce prices --value 3\n").expect("written");
+    fs::write(home.path().join("init"), "topic create prices\nproduce prices --value 3\n")
+        .expect("written");
     let options = "--init=init --value=coffee --header=order={key} --scenario=new-partitions --scenario=repeated-input \
         --scenario=outage --scenario=zombie --skip=zombie --fail-on=repeated-input --client=sarama --output=json";
     let (code, report) = check_service(home.path(), "looks-up", options);
-    let report: Value = serde_json::Deserializer::from_str(&report).into_iter().flatten().next().expect(&report);
-    assert_eq!(report["learned"], serde_json::json!(["Each record of orders has 1 output in invoices."]), "{report}");
-    let verdicts: Vec<_> = report["scenarios"].as_array().expect("a list").iter().map(|it| &it["verdict"]).collect();
+    let report: Value =
+        serde_json::Deserializer::from_str(&report).into_iter().flatten().next().expect(&report);
+    assert_eq!(
+        report["learned"],
+        serde_json::json!(["Each record of orders has 1 output in invoices."]),
+        "{report}"
+    );
+    let verdicts: Vec<_> =
+        report["scenarios"].as_array().expect("a list").iter().map(|it| &it["verdict"]).collect();
     assert_eq!(verdicts, ["passed", "passed", "failed", "passed"], "{report}");
     assert_eq!((code, &report["client"]), (Some(1), &"Sarama".into()));
-    let log = fs::read_to_string(report["log"].as_str().expect("a path")).expect("the service's output");
+    let log =
+        fs::read_to_string(report["log"].as_str().expect("a path")).expect("the service's output");
     assert!(log.contains("running 1 test") && log.contains("instance 1 is killed"), "{log}");
 }
 
@@ -41,7 +49,11 @@ fn an_early_commit_fails_with_its_evidence_its_remedy_and_a_recording() {
     let recording = words.split(' ').find(|word| word.ends_with(".krec")).expect("a recording");
     assert!(Path::new(recording).is_file());
     let junit = fs::read_to_string(home.path().join("report.xml")).expect("written");
-    assert!(junit.contains(r#"tests="2" failures="1""#) && junit.contains("<failure message=\"1 record"), "{junit}");
+    assert!(
+        junit.contains(r#"tests="2" failures="1""#)
+            && junit.contains("<failure message=\"1 record"),
+        "{junit}"
+    );
 }
 
 #[test]
@@ -60,14 +72,27 @@ fn a_commit_after_a_timeout_fails_and_a_shorter_hold_is_stated() {
 fn a_service_that_does_not_work_is_not_checked() {
     let home = tempfile::tempdir().expect("a folder");
     let mut command = check(home.path(), "--junit=report.xml");
-    let output =
-        command.args(["sh", "-c", r"printf '<no \033 database {instance}>\n'; exit 3"]).output().expect("it runs");
-    let report = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+    let output = command
+        .args(["sh", "-c", r"printf '<no \033 database {instance}>\n'; exit 3"])
+        .output()
+        .expect("it runs");
+    let report =
+        String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(output.status.code(), Some(5), "{report}");
-    assert!(["no client connected", "exit code 3", "database 1>"].iter().all(|text| report.contains(text)), "{report}");
+    assert!(
+        ["no client connected", "exit code 3", "database 1>"]
+            .iter()
+            .all(|text| report.contains(text)),
+        "{report}"
+    );
     let junit = fs::read_to_string(home.path().join("report.xml")).expect("written");
     assert!(junit.contains("&lt;no ") && !junit.contains('\x1b'), "{junit}");
-    let missing = check(home.path(), "--junit=report.xml").arg("./missing").output().expect("it runs");
+    let missing =
+        check(home.path(), "--junit=report.xml").arg("./missing").output().expect("it runs");
     let junit = fs::read_to_string(home.path().join("report.xml")).expect("written");
-    assert!(missing.status.code() == Some(66) && junit.contains("<error message=\"cannot start ./missing"), "{junit}");
+    assert!(
+        missing.status.code() == Some(66)
+            && junit.contains("<error message=\"cannot start ./missing"),
+        "{junit}"
+    );
 }

@@ -64,7 +64,10 @@ fn play(script: &str, mut execute: impl FnMut(&str) -> Result<(), String>) {
             None => execute(line).unwrap_or_else(|reason| panic!("{line}: {reason}")),
             Some((command, expected)) => {
                 let result = execute(command);
-                assert!(result.as_ref().is_err_and(|reason| reason.contains(expected)), "{line}: {result:?}");
+                assert!(
+                    result.as_ref().is_err_and(|reason| reason.contains(expected)),
+                    "{line}: {result:?}"
+                );
             }
         }
     }
@@ -87,9 +90,11 @@ fn a_failed_request_has_an_effect_only_if_its_error_follows_the_write() {
 
 #[test]
 fn members_of_each_protocol_rejoin_after_a_rebalance_and_an_eviction() {
-    for (protocol, heartbeat) in
-        [("classic", "Heartbeat"), ("consumer", "ConsumerGroupHeartbeat"), ("share", "ShareGroupHeartbeat")]
-    {
+    for (protocol, heartbeat) in [
+        ("classic", "Heartbeat"),
+        ("consumer", "ConsumerGroupHeartbeat"),
+        ("share", "ShareGroupHeartbeat"),
+    ] {
         play_on_both_hosts(&GROUPS.replace("PROTOCOL", protocol).replace("HEARTBEAT", heartbeat));
     }
 }

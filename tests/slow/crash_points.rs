@@ -28,16 +28,22 @@ impl FileImage {
     /// Shares unchanged pages with the content `before`.
     fn new(bytes: &[u8], before: Option<&FileImage>) -> FileImage {
         let page = |(number, page): (usize, &[u8])| {
-            let known = before.and_then(|before| before.pages.get(&number)).filter(|known| ***known == *page);
+            let known = before
+                .and_then(|before| before.pages.get(&number))
+                .filter(|known| ***known == *page);
             (number, known.map_or_else(|| Arc::from(page), Arc::clone))
         };
-        let pages = bytes.chunks(PAGE_SIZE).enumerate().filter(|(_, page)| **page != [0; PAGE_SIZE][..page.len()]);
+        let pages = bytes
+            .chunks(PAGE_SIZE)
+            .enumerate()
+            .filter(|(_, page)| **page != [0; PAGE_SIZE][..page.len()]);
         FileImage { length: bytes.len(), pages: pages.map(page).collect() }
     }
 
     /// The contents between this one and the next, which one write has changed page by page.
     fn torn_states(&self, next: &FileImage) -> Vec<FileImage> {
-        let changed = next.pages.iter().filter(|(number, page)| self.pages.get(number) != Some(page));
+        let changed =
+            next.pages.iter().filter(|(number, page)| self.pages.get(number) != Some(page));
         let mut torn = self.clone();
         let mut contents: Vec<FileImage> = changed
             .map(|(number, page)| {
@@ -67,7 +73,10 @@ impl CrashPoint {
         let mut entries = BTreeMap::new();
         let mut folders = vec![PathBuf::new()];
         while let Some(below) = folders.pop() {
-            for entry in fs::read_dir(folder.join(&below)).expect("a folder").map(|entry| entry.expect("an entry")) {
+            for entry in fs::read_dir(folder.join(&below))
+                .expect("a folder")
+                .map(|entry| entry.expect("an entry"))
+            {
                 let path = below.join(entry.file_name());
                 let kind = entry.file_type().expect("a type");
                 if kind.is_dir() {
@@ -82,7 +91,8 @@ impl CrashPoint {
         }
         let differs = |path: &&PathBuf| entries.get(*path) != before.entries.get(*path);
         let removed = before.entries.keys().filter(|path| !entries.contains_key(*path));
-        let name = format!("{:?}", entries.keys().chain(removed).filter(differs).collect::<Vec<_>>());
+        let name =
+            format!("{:?}", entries.keys().chain(removed).filter(differs).collect::<Vec<_>>());
         CrashPoint { entries, acknowledged: 0, name }
     }
 
@@ -96,7 +106,8 @@ impl CrashPoint {
         for ((path, before), after) in self.entries.iter().zip(next.entries.values()) {
             let Some((before, after)) = before.as_ref().zip(after.as_ref()) else { continue };
             for content in before.torn_states(after) {
-                let mut point = CrashPoint { name: format!("a part of {}", next.name), ..self.clone() };
+                let mut point =
+                    CrashPoint { name: format!("a part of {}", next.name), ..self.clone() };
                 point.entries.insert(path.clone(), Some(content));
                 points.push(point);
             }
@@ -123,7 +134,10 @@ impl CrashPoint {
 
     /// The relative path of a file whose name ends so.
     pub fn find_file(&self, ending: &str) -> Option<&Path> {
-        self.entries.keys().find(|path| path.to_string_lossy().ends_with(ending)).map(PathBuf::as_path)
+        self.entries
+            .keys()
+            .find(|path| path.to_string_lossy().ends_with(ending))
+            .map(PathBuf::as_path)
     }
 }
 

@@ -58,14 +58,16 @@ impl FolderImage {
 
     /// Damages one file as a disk does; says which, where and how. Only files that `may_be_hit`, and only where there is something.
     pub fn damage(&mut self, rng: &mut Prng, may_be_hit: impl Fn(&Path) -> bool) -> String {
-        let hittable =
-            |(path, bytes): &(&PathBuf, &mut Vec<u8>)| may_be_hit(path) && bytes.iter().any(|byte| *byte != 0);
+        let hittable = |(path, bytes): &(&PathBuf, &mut Vec<u8>)| {
+            may_be_hit(path) && bytes.iter().any(|byte| *byte != 0)
+        };
         let mut files: Vec<(&PathBuf, &mut Vec<u8>)> = self.0.iter_mut().filter(hittable).collect();
         let n = usize::try_from(rng.next_below(files.len() as u64)).expect("small");
         let (path, bytes) = &mut files[n];
         // Behind what was ever written nothing can be lost.
         let used = bytes.iter().rposition(|byte| *byte != 0).expect("something") + 1;
-        let mut random_below = |end: usize| usize::try_from(rng.next_below(end as u64)).expect("small");
+        let mut random_below =
+            |end: usize| usize::try_from(rng.next_below(end as u64)).expect("small");
         let at = random_below(used);
         let sector = SECTOR_SIZES[random_below(SECTOR_SIZES.len())];
         let block = at / sector * sector..((at / sector + 1) * sector).min(bytes.len());
@@ -93,7 +95,11 @@ impl FolderImage {
                 if kind == 3 && from.start != to.start {
                     bytes[from.clone()].copy_from_slice(&before);
                 }
-                _ = write!(description, "{from:?} {} {to:?}", if kind == 3 { "swapped with" } else { "repeated at" });
+                _ = write!(
+                    description,
+                    "{from:?} {} {to:?}",
+                    if kind == 3 { "swapped with" } else { "repeated at" }
+                );
             }
         }
         description
@@ -110,7 +116,11 @@ struct ExpectedData {
 fn random_batch(offset: i64, rng: &mut Prng) -> Batch {
     let length = usize::try_from(rng.next_between(1, 2_000)).expect("small");
     let value: Vec<u8> = (0..length).map(|_| rng.next_below(256) as u8).collect();
-    BatchBuilder::new().with_base_offset(offset).with_keyless_record(5, &value).build().expect("a batch")
+    BatchBuilder::new()
+        .with_base_offset(offset)
+        .with_keyless_record(5, &value)
+        .build()
+        .expect("a batch")
 }
 
 /// A store with logs in its database and its journal, as one that was closed or killed leaves it.
@@ -153,7 +163,9 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
             store.persist(seq, false);
         }
         if n == 300 {
-            crate::support::eventually("a flush", || (store.fault_control().flush_count() > 0).then_some(()));
+            crate::support::eventually("a flush", || {
+                (store.fault_control().flush_count() > 0).then_some(())
+            });
         }
     }
     store.persist(seq + 1, true);
@@ -161,8 +173,9 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
         store.close().expect("closed");
     } else {
         crate::support::eventually("everything is journaled", || {
-            let ends =
-                all.logs.iter().map(|(log, (_, batches))| (*log, batches.last().map(|last| last.header.next_offset())));
+            let ends = all.logs.iter().map(|(log, (_, batches))| {
+                (*log, batches.last().map(|last| last.header.next_offset()))
+            });
             ends.into_iter().all(|(log, end)| store.synced_end_offset(log) == end).then_some(())
         });
         store.crash(CrashKind::Kill).expect("left");
@@ -205,10 +218,14 @@ fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &s
             continue;
         };
         let (read, holes) = read_with_holes(store, *log, info.end_offset);
-        let read: BTreeMap<i64, Batch> = read.into_iter().map(|batch| (batch.header.base_offset, batch)).collect();
+        let read: BTreeMap<i64, Batch> =
+            read.into_iter().map(|batch| (batch.header.base_offset, batch)).collect();
         let is_reported = |offset: i64| {
-            let is_in = |loss: &LostLogRange| offset >= loss.from && loss.until.is_none_or(|until| offset < until);
-            holes.iter().any(|hole| hole.contains(&offset)) || losses.partitions.get(partition).is_some_and(is_in)
+            let is_in = |loss: &LostLogRange| {
+                offset >= loss.from && loss.until.is_none_or(|until| offset < until)
+            };
+            holes.iter().any(|hole| hole.contains(&offset))
+                || losses.partitions.get(partition).is_some_and(is_in)
         };
         for batch in batches {
             match read.get(&batch.header.base_offset) {
@@ -228,7 +245,11 @@ fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &s
     }
     for (key, value) in &expected.values {
         let is_there = store.meta_value(key).as_ref() == Some(value);
-        assert!(is_there || losses.values.is_some(), "{what}: {key} is {:?} and not {value:?}", store.meta_value(key));
+        assert!(
+            is_there || losses.values.is_some(),
+            "{what}: {key} is {:?} and not {value:?}",
+            store.meta_value(key)
+        );
     }
     missing
 }
@@ -246,10 +267,12 @@ fn every_loss_from_disk_damage_is_reported() {
     // 5028 damages two writes of one log, the second of which is its last.
     for seed in (first..first + count).chain([5028]) {
         let mut rng = Prng::new(seed);
-        let (is_closed, (files, expected)) = &templates[usize::try_from(seed).expect("small") % templates.len()];
+        let (is_closed, (files, expected)) =
+            &templates[usize::try_from(seed).expect("small") % templates.len()];
         let mut files = files.clone();
         let damage = files.damage(&mut rng, |_| true);
-        let what = format!("seed {seed}, {}: {damage}", if *is_closed { "closed" } else { "killed" });
+        let what =
+            format!("seed {seed}, {}: {damage}", if *is_closed { "closed" } else { "killed" });
         let folder = tempfile::tempdir().expect("a folder");
         files.write(folder.path());
         let open = || BrokerStore::open(folder.path(), StoreOptions::default(), noop_listener());
@@ -262,7 +285,11 @@ fn every_loss_from_disk_damage_is_reported() {
             drop(store)
         }
         let store = open().unwrap_or_else(|error| panic!("{what}, opened again: {error}"));
-        assert_eq!(assert_losses_reported(&store, expected, &format!("{what}, opened again")), missing, "{what}");
+        assert_eq!(
+            assert_losses_reported(&store, expected, &format!("{what}, opened again")),
+            missing,
+            "{what}"
+        );
         cost += missing;
     }
     println!("{count} damages cost {cost} batches");
@@ -284,11 +311,20 @@ fn a_kill_during_a_repair_hides_no_loss() {
         };
         let folder = tempfile::tempdir().expect("a folder");
         files.write(folder.path());
-        let open = |folder: &Path| BrokerStore::open(folder, StoreOptions::default(), noop_listener()).expect("opens");
-        let points = sample_crash_points(record_crash_points(folder.path(), |_| drop(open(folder.path()).close())), 40);
+        let open = |folder: &Path| {
+            BrokerStore::open(folder, StoreOptions::default(), noop_listener()).expect("opens")
+        };
+        let points = sample_crash_points(
+            record_crash_points(folder.path(), |_| drop(open(folder.path()).close())),
+            40,
+        );
         on_all_cores(&points, |point| {
             let folder = point.restore();
-            assert_losses_reported(&open(folder.path()), expected, &format!("seed {seed}, {damage}, {}", point.name));
+            assert_losses_reported(
+                &open(folder.path()),
+                expected,
+                &format!("seed {seed}, {damage}, {}", point.name),
+            );
         });
         cases.push(points.len());
     }
@@ -306,12 +342,15 @@ impl ClusterImage {
     /// One of so many brokers, stopped in order or killed.
     fn create(brokers: u16, is_stopped: bool) -> ClusterImage {
         let mut server = ServerProcess::start_on(brokers, &[], |_| ());
-        server.ctl(&format!("topic create orders --partitions 3 --replicas {brokers} --config retention.ms=-1"));
+        server.ctl(&format!(
+            "topic create orders --partitions 3 --replicas {brokers} --config retention.ms=-1"
+        ));
         let producer: BaseProducer =
             client_config(&server.bootstrap()).set("linger.ms", "1").create().expect("a producer");
         for n in 0..3_000 {
             let value = format!("order {n} ").repeat(n % 9 + 1);
-            let record = BaseRecord::<str, str>::to("orders").partition((n % 3) as i32).payload(&value);
+            let record =
+                BaseRecord::<str, str>::to("orders").partition((n % 3) as i32).payload(&value);
             producer.send(record).expect("room");
             if n % 50 == 0 {
                 producer.flush(TIMEOUT).expect("acknowledged");
@@ -331,13 +370,19 @@ impl ClusterImage {
 /// The offsets of a partition that the cluster reports as lost, or possibly lost.
 fn reported_losses(events: &str, partition: &str) -> Vec<Range<i64>> {
     let mut ranges = Vec::new();
-    for event in events.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()) {
+    for event in
+        events.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok())
+    {
         let is_about = |name: &str| event["event"] == name;
         if is_about("store_damaged") && event["everything"] == true {
             ranges.push(0..i64::MAX);
         }
-        if (is_about("log_damaged") || is_about("leads_with_loss")) && event["partition"] == partition {
-            ranges.push(event["from"].as_i64().unwrap_or(0)..event["until"].as_i64().unwrap_or(i64::MAX));
+        if (is_about("log_damaged") || is_about("leads_with_loss"))
+            && event["partition"] == partition
+        {
+            ranges.push(
+                event["from"].as_i64().unwrap_or(0)..event["until"].as_i64().unwrap_or(i64::MAX),
+            );
         }
     }
     ranges
@@ -353,8 +398,9 @@ fn a_cluster_survives_a_damaged_disk() {
     let first = env_number("DAMAGE_SEED", 1);
     let count = env_number("CLUSTER_DAMAGES", sweep_size(3, 8));
     let folders = std::thread::scope(|scope| {
-        let made = [(3, false), (1, false), (3, true), (1, true)]
-            .map(|(brokers, is_stopped)| scope.spawn(move || ClusterImage::create(brokers, is_stopped)));
+        let made = [(3, false), (1, false), (3, true), (1, true)].map(|(brokers, is_stopped)| {
+            scope.spawn(move || ClusterImage::create(brokers, is_stopped))
+        });
         made.map(|folder| folder.join().expect("a cluster's folder"))
     });
     let next = AtomicU64::new(first);
@@ -366,7 +412,10 @@ fn a_cluster_survives_a_damaged_disk() {
                     if seed >= first + count {
                         return;
                     }
-                    assert_survives_damage(&folders[usize::try_from(seed).expect("small") % folders.len()], seed);
+                    assert_survives_damage(
+                        &folders[usize::try_from(seed).expect("small") % folders.len()],
+                        seed,
+                    );
                 }
             });
         }
@@ -380,7 +429,8 @@ fn assert_survives_damage(folder: &ClusterImage, seed: u64) {
     let damage = files.damage(&mut Prng::new(seed), is_data);
     let what = format!("seed {seed}, {} brokers: {damage}", folder.brokers);
     println!("{what}");
-    let server = ServerProcess::start_on(folder.brokers, &[], |home| files.write(&home.join("data")));
+    let server =
+        ServerProcess::start_on(folder.brokers, &[], |home| files.write(&home.join("data")));
     let now = read_contents(&server.bootstrap());
     for (partition, expected) in &folder.contents["orders"].partitions {
         let left = now.get("orders").and_then(|topic| topic.partitions.get(partition));
@@ -392,8 +442,9 @@ fn assert_survives_damage(folder: &ClusterImage, seed: u64) {
         };
         for record in &expected.records {
             let is_reported = reported.iter().any(|offsets| offsets.contains(&record.offset));
-            let is_there =
-                left.binary_search_by_key(&record.offset, |record| record.offset).is_ok_and(|at| left[at] == *record);
+            let is_there = left
+                .binary_search_by_key(&record.offset, |record| record.offset)
+                .is_ok_and(|at| left[at] == *record);
             assert!(is_there || is_reported, "{what}: orders-{partition} lacks {record:?}");
         }
     }

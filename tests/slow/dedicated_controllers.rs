@@ -19,7 +19,10 @@ fn two_of_three_brokers_die_and_the_folder_keeps_its_roles() {
 
     server.kill_process();
     server.start_process_with(3, Vec::new());
-    assert_contains(&server.ctl("status"), "dedicated controllers: 101 running, 102 running, 103 running");
+    assert_contains(
+        &server.ctl("status"),
+        "dedicated controllers: 101 running, 102 running, 103 running",
+    );
     assert_contains(&server.ctl("broker add"), "Broker 4 is up.");
     server.ctl("wait isr orders-0 = 1,2,3 --within 60s");
     server.ctl("wait high-watermark orders-0 = 1 --within 60s");

@@ -25,10 +25,14 @@ fn pages() -> Vec<(PathBuf, String)> {
         let entries = fs::read_dir(folder).expect("a folder");
         entries.map(|entry| entry.expect("an entry").path()).filter(is_page).collect()
     };
-    let mut paths = [files(root()), files(&root().join("docs")), files(&root().join("tests/clients"))].concat();
+    let mut paths =
+        [files(root()), files(&root().join("docs")), files(&root().join("tests/clients"))].concat();
     paths.sort();
     assert!(paths.len() > 10, "{paths:?}");
-    paths.into_iter().map(|path| (path.clone(), fs::read_to_string(path).expect("a page"))).collect()
+    paths
+        .into_iter()
+        .map(|path| (path.clone(), fs::read_to_string(path).expect("a page")))
+        .collect()
 }
 
 fn page_name(page: &Path) -> String {
@@ -37,9 +41,12 @@ fn page_name(page: &Path) -> String {
 
 #[test]
 fn generated_pages_are_fresh() {
-    let pages = manual::generate_pages(&root().join("docs")).unwrap_or_else(|failure| panic!("{}", failure.reason));
-    let is_stale = |(path, text): &(PathBuf, String)| fs::read_to_string(path).ok().as_ref() != Some(text);
-    let stale: Vec<String> = pages.iter().filter(|page| is_stale(page)).map(|(path, _)| page_name(path)).collect();
+    let pages = manual::generate_pages(&root().join("docs"))
+        .unwrap_or_else(|failure| panic!("{}", failure.reason));
+    let is_stale =
+        |(path, text): &(PathBuf, String)| fs::read_to_string(path).ok().as_ref() != Some(text);
+    let stale: Vec<String> =
+        pages.iter().filter(|page| is_stale(page)).map(|(path, _)| page_name(path)).collect();
     assert!(stale.is_empty(), "`cargo run -- man --docs docs` writes them anew: {stale:?}");
 }
 
@@ -57,7 +64,12 @@ fn anchors(text: &str) -> Vec<String> {
             }
             Event::End(TagEnd::Heading(_)) => {
                 let heading = heading.take().unwrap_or_default().to_lowercase().replace(' ', "-");
-                anchors.push(heading.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect());
+                anchors.push(
+                    heading
+                        .chars()
+                        .filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_'))
+                        .collect(),
+                );
             }
             _ => {}
         }
@@ -70,7 +82,9 @@ fn every_link_and_image_has_a_target() {
     let mut dead = Vec::new();
     for (page, text) in pages() {
         for event in Parser::new(&text) {
-            let (Event::Start(Tag::Link { dest_url, .. }) | Event::Start(Tag::Image { dest_url, .. })) = event else {
+            let (Event::Start(Tag::Link { dest_url, .. })
+            | Event::Start(Tag::Image { dest_url, .. })) = event
+            else {
                 continue;
             };
             if dest_url.contains("://") {
@@ -78,7 +92,11 @@ fn every_link_and_image_has_a_target() {
             }
             let (file, anchor) = dest_url.split_once('#').unwrap_or((&dest_url, ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            let has_anchor = || anchors(&fs::read_to_string(&target).unwrap_or_default()).iter().any(|a| a == anchor);
+            let has_anchor = || {
+                anchors(&fs::read_to_string(&target).unwrap_or_default())
+                    .iter()
+                    .any(|a| a == anchor)
+            };
             if !target.exists() || (!anchor.is_empty() && !has_anchor()) {
                 dead.push(format!("{}: {dest_url}", page_name(&page)));
             }
@@ -88,12 +106,16 @@ fn every_link_and_image_has_a_target() {
 }
 
 /// Folders in which a page may name a file, from the root or from `src`.
-const SOURCE_FOLDERS: [&str; 12] =
-    ["benches", "demos", "docs", "examples", "src", "tests", "cli", "client", "cluster", "engine", "protocol", "tui"];
+const SOURCE_FOLDERS: [&str; 12] = [
+    "benches", "demos", "docs", "examples", "src", "tests", "cli", "client", "cluster", "engine",
+    "protocol", "tui",
+];
 
 #[test]
 fn every_file_that_a_page_names_exists() {
-    let is_name = |part: &&str| part.chars().any(|c| c.is_ascii_lowercase()) || !part.chars().any(char::is_alphabetic);
+    let is_name = |part: &&str| {
+        part.chars().any(|c| c.is_ascii_lowercase()) || !part.chars().any(char::is_alphabetic)
+    };
     let mut missing = Vec::new();
     for (page, text) in pages() {
         for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
@@ -106,10 +128,15 @@ fn every_file_that_a_page_names_exists() {
                 continue;
             }
             // A name in capitals is a placeholder: its folder has to exist.
-            let is_placeholder = |part: &&str| !is_name(&part.trim_end_matches(".rs").trim_end_matches(".md"));
-            let known: Vec<&str> = span.split('/').take_while(|part| !is_placeholder(part)).collect();
+            let is_placeholder =
+                |part: &&str| !is_name(&part.trim_end_matches(".rs").trim_end_matches(".md"));
+            let known: Vec<&str> =
+                span.split('/').take_while(|part| !is_placeholder(part)).collect();
             let path = known.join("/");
-            if ![root().join(&path), root().join("src").join(&path)].iter().any(|path| path.exists()) {
+            if ![root().join(&path), root().join("src").join(&path)]
+                .iter()
+                .any(|path| path.exists())
+            {
                 missing.push(format!("{}: {span}", page_name(&page)));
             }
         }
@@ -120,8 +147,10 @@ fn every_file_that_a_page_names_exists() {
 #[test]
 fn every_lesson_that_ships_is_in_the_list() {
     let page = fs::read_to_string(root().join("docs/lessons.md")).expect("a page");
-    let missing =
-        BUILTIN_LESSONS.iter().map(|(name, _)| *name).filter(|name| !page.contains(&format!("(../demos/{name}.md)")));
+    let missing = BUILTIN_LESSONS
+        .iter()
+        .map(|(name, _)| *name)
+        .filter(|name| !page.contains(&format!("(../demos/{name}.md)")));
     assert_eq!(missing.collect::<Vec<_>>(), Vec::<&str>::new(), "docs/lessons.md lacks lessons");
 }
 
@@ -133,14 +162,21 @@ fn find_commands(line: &str) -> Vec<Vec<String>> {
         plain = format!("{before}value{}", rest.split_once(')').map_or("", |(_, after)| after));
     }
     let args = shlex::split(&plain).unwrap_or_default();
-    let is_end = |word: &String| matches!(word.as_str(), "|" | "||" | "&" | "&&" | ";" | ">" | ">>" | "2>" | "<");
+    let is_end = |word: &String| {
+        matches!(word.as_str(), "|" | "||" | "&" | "&&" | ";" | ">" | ">>" | "2>" | "<")
+    };
     let ours = |args: &[String]| {
         let built = args.windows(2).any(|pair| pair == ["cargo", "run"]);
         if args.iter().any(|word| word == "--example") {
             return None;
         }
-        let from = args.iter().position(|word| if built { word == "--" } else { word == "kafkarium" })?;
-        Some(std::iter::once("kafkarium".to_owned()).chain(args[from + 1..].iter().cloned()).collect())
+        let from =
+            args.iter().position(|word| if built { word == "--" } else { word == "kafkarium" })?;
+        Some(
+            std::iter::once("kafkarium".to_owned())
+                .chain(args[from + 1..].iter().cloned())
+                .collect(),
+        )
     };
     args.split(is_end).filter_map(ours).collect()
 }
@@ -148,7 +184,9 @@ fn find_commands(line: &str) -> Vec<Vec<String>> {
 /// Why a command line is none; `None` if it is one. A mention may lack arguments, and have names in capitals for them.
 fn command_error(args: &[String], is_mention: bool) -> Option<String> {
     let is_placeholder = |word: &String| {
-        word.contains('…') || word.len() > 1 && word.chars().all(|c| c.is_ascii_uppercase() || matches!(c, '-' | '_'))
+        word.contains('…')
+            || word.len() > 1
+                && word.chars().all(|c| c.is_ascii_uppercase() || matches!(c, '-' | '_'))
     };
     if is_mention && args.iter().any(|word| is_placeholder(word) || word == "N" || word == "S") {
         return None;
@@ -169,18 +207,27 @@ fn errors_in_block(block: &str, info: &str) -> Vec<String> {
     let language = info.split(' ').next().unwrap_or_default();
     match language {
         // A complete lesson, as a user writes it.
-        "markdown" if block.starts_with("---") => kafkarium_lessons::parse_lesson("a lesson", block)
-            .err()
-            .map(|error| error.to_string())
-            .into_iter()
-            .collect(),
+        "markdown" if block.starts_with("---") => {
+            kafkarium_lessons::parse_lesson("a lesson", block)
+                .err()
+                .map(|error| error.to_string())
+                .into_iter()
+                .collect()
+        }
         // With a tag it is a part of an incident, which has lines of its own.
         "kafkarium" if info == language || info.contains(" file=") => {
-            let lines = block.lines().take_while(|line| *line != "----").map(|line| line.trim_start_matches("! "));
+            let lines = block
+                .lines()
+                .take_while(|line| *line != "----")
+                .map(|line| line.trim_start_matches("! "));
             let is_command = |line: &&str| {
-                !line.starts_with('#') && !LESSON_DIRECTIVES.iter().any(|word| line.starts_with(&format!("{word} ")))
+                !line.starts_with('#')
+                    && !LESSON_DIRECTIVES.iter().any(|word| line.starts_with(&format!("{word} ")))
             };
-            lines.filter(is_command).filter_map(|line| Some(format!("{line}: {}", parse_line(line).err()?))).collect()
+            lines
+                .filter(is_command)
+                .filter_map(|line| Some(format!("{line}: {}", parse_line(line).err()?)))
+                .collect()
         }
         "" | "sh" | "yaml" | "console" => {
             let joined = block.replace("\\\n", " ");
@@ -201,7 +248,8 @@ fn every_command_that_a_page_shows_parses() {
         for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
             let errors = match event {
                 Event::Start(Tag::CodeBlock(kind)) => {
-                    let info = if let CodeBlockKind::Fenced(info) = &kind { info.as_ref() } else { "" };
+                    let info =
+                        if let CodeBlockKind::Fenced(info) = &kind { info.as_ref() } else { "" };
                     block = Some((info.to_owned(), String::new()));
                     continue;
                 }
@@ -213,8 +261,13 @@ fn every_command_that_a_page_shows_parses() {
                     let (info, text) = block.take().expect("it has begun");
                     errors_in_block(&text, &info)
                 }
-                Event::Code(span) if span.starts_with("kafkarium ") || span.starts_with("cargo run ") => {
-                    find_commands(&span).iter().filter_map(|args| command_error(args, true)).collect()
+                Event::Code(span)
+                    if span.starts_with("kafkarium ") || span.starts_with("cargo run ") =>
+                {
+                    find_commands(&span)
+                        .iter()
+                        .filter_map(|args| command_error(args, true))
+                        .collect()
                 }
                 _ => continue,
             };
@@ -228,13 +281,15 @@ fn every_command_that_a_page_shows_parses() {
 
 #[test]
 fn command_lines_are_found_in_shell() {
-    let line =
-        "FOO=1 kafkarium topics -b $(cat ready) list | wc -l && cargo run --release -- sim --seeds 3 > out # done";
+    let line = "FOO=1 kafkarium topics -b $(cat ready) list | wc -l && cargo run --release -- sim --seeds 3 > out # done";
     let expected: [&[&str]; 2] =
         [&["kafkarium", "topics", "-b", "value", "list"], &["kafkarium", "sim", "--seeds", "3"]];
     assert_eq!(find_commands(line), expected);
     let args = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    assert!(command_error(&args("kafkarium ctl explode 2"), false).is_some(), "an unknown verb is found");
+    assert!(
+        command_error(&args("kafkarium ctl explode 2"), false).is_some(),
+        "an unknown verb is found"
+    );
     assert!(
         command_error(&args("kafkarium ctl wait nonsense orders-0 = 1"), false).is_some(),
         "so is a wrong predicate"

@@ -14,7 +14,8 @@ use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_view::cluster_api::ClusterApi;
 use kafkarium_view::{
-    ConsoleBackend, ExplanationSubject, GroupState, GroupsViewParameters, PartitionName, ViewRequest,
+    ConsoleBackend, ExplanationSubject, GroupState, GroupsViewParameters, PartitionName,
+    ViewRequest,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -45,28 +46,56 @@ const RECOVERY: [&str; 4] = [
 type Scenario = (&'static str, &'static [&'static str], &'static [&'static str]);
 
 const SCENARIOS: &[Scenario] = &[
-    ("everybody is there", &[], &["leader orders-0 != none", "isr orders-0 = 1,2,3", "under-replicated = 0"]),
+    (
+        "everybody is there",
+        &[],
+        &["leader orders-0 != none", "isr orders-0 = 1,2,3", "under-replicated = 0"],
+    ),
     ("a follower was killed", &["kill 2"], &["leader orders-0 != none", "isr orders-0 = 1,3"]),
-    ("a leader was killed", &["kill 1"], &["leader orders-0 != 1", "leader orders-0 != none", "isr orders-0 = 2,3"]),
+    (
+        "a leader was killed",
+        &["kill 1"],
+        &["leader orders-0 != 1", "leader orders-0 != none", "isr orders-0 = 2,3"],
+    ),
     ("the only replica was killed", &["kill 3"], &["leader solo-0 = none", "isr orders-0 = 1,2"]),
     ("a broker was stopped in order", &["stop 2"], &["isr orders-0 = 1,3", "alive = 3"]),
     ("a broker lost its power", &["powerloss 2"], &["isr orders-0 = 1,3", "alive = 3"]),
     ("a broker has an empty disk", &["wipe 2"], &["isr orders-0 = 1,3", "alive = 3"]),
-    ("a leader is suspended that nobody can replace", &["suspend 3"], &["leader solo-0 = none", "alive = 3"]),
-    ("a leader is suspended and replaced", &["suspend 1"], &["isr orders-0 = 2,3", "leader orders-0 != none"]),
+    (
+        "a leader is suspended that nobody can replace",
+        &["suspend 3"],
+        &["leader solo-0 = none", "alive = 3"],
+    ),
+    (
+        "a leader is suspended and replaced",
+        &["suspend 1"],
+        &["isr orders-0 = 2,3", "leader orders-0 != none"],
+    ),
     ("two brokers are suspended", &["suspend 2,3"], &["leader solo-0 = none", "alive = 2"]),
     ("most voters are gone", &["kill 1,2"], &["controller = none", "alive = 2"]),
-    ("nobody is alive", &["kill 1,2,3,4"], &["leader orders-0 = none", "leader solo-0 = none", "alive = 0"]),
+    (
+        "nobody is alive",
+        &["kill 1,2,3,4"],
+        &["leader orders-0 = none", "leader solo-0 = none", "alive = 0"],
+    ),
     ("everybody is suspended", &["suspend 1,2,3,4"], &["leader orders-0 = none", "alive = 0"]),
     ("a broker is back", &["kill 2", "start 2"], &["isr orders-0 = 1,2,3", "alive = 4"]),
-    ("a broker was restarted in order", &["restart 1"], &["isr orders-0 = 1,2,3", "leader orders-0 != none"]),
+    (
+        "a broker was restarted in order",
+        &["restart 1"],
+        &["isr orders-0 = 1,2,3", "leader orders-0 != none"],
+    ),
     ("a follower is cut off", &["link cut 2 1,3,4"], &["isr orders-0 = 1,3", "alive = 3"]),
     // If one end is the controller, it fences the other: so neither has the only replica of a partition.
     ("a link is cut", &["link cut 2 4"], &["leaderless = 0"]),
     ("a link is late", &["link delay 1 2 20ms"], &["isr orders-0 = 1,2,3"]),
     ("a link is lossy", &["link lose 2 3 1%"], &["isr orders-0 = 1,2,3"]),
     ("a disk is slow", &["disk slow 2 5ms"], &["isr orders-0 = 1,2,3"]),
-    ("a disk has failed", &["disk fail 2", "produce orders --value x"], &["isr orders-0 = 1,3", "alive = 3"]),
+    (
+        "a disk has failed",
+        &["disk fail 2", "produce orders --value x"],
+        &["isr orders-0 = 1,3", "alive = 3"],
+    ),
     ("a clock is wrong", &["clock skew 2 +1s"], &["isr orders-0 = 1,2,3"]),
     ("a group has more to read", &["produce orders --value x --count 4"], &["lag billing > 4"]),
     ("a group has lost its coordinator", &["kill coordinator of billing"], &["alive = 3"]),
@@ -85,8 +114,16 @@ const SCENARIOS: &[Scenario] = &[
         &["kill 3", "reassign start solo-0 --to 3", "reassign cancel solo-0"],
         &["replicas solo-0 = 4", "leader solo-0 = 4"],
     ),
-    ("a partition has moved", &["reassign start solo-0 --to 3"], &["replicas solo-0 = 3", "leader solo-0 = 3"]),
-    ("a topic has more partitions", &["topic alter solo --partitions 3"], &["leader solo-2 != none"]),
+    (
+        "a partition has moved",
+        &["reassign start solo-0 --to 3"],
+        &["replicas solo-0 = 3", "leader solo-0 = 3"],
+    ),
+    (
+        "a topic has more partitions",
+        &["topic alter solo --partitions 3"],
+        &["leader solo-2 != none"],
+    ),
     ("a topic is gone", &["topic delete solo"], &["alive = 4", "leaderless = 0"]),
 ];
 
@@ -153,11 +190,15 @@ impl ClusterUnderTest {
     }
 
     fn by_expect(&self) -> BTreeMap<String, String> {
-        let of_partitions =
-            self.partition_names().into_iter().flat_map(|name| [format!("leader {name}"), format!("isr {name}")]);
+        let of_partitions = self
+            .partition_names()
+            .into_iter()
+            .flat_map(|name| [format!("leader {name}"), format!("isr {name}")]);
         let counts = ["leaderless", "under-replicated", "alive"].map(str::to_owned);
-        let queries: Vec<String> =
-            of_partitions.chain(counts).chain(["lag billing", "members billing"].map(str::to_owned)).collect();
+        let queries: Vec<String> = of_partitions
+            .chain(counts)
+            .chain(["lag billing", "members billing"].map(str::to_owned))
+            .collect();
         // In parallel: a remote client waits for the cluster's response to each.
         let api = &*self.api;
         let mut reported: BTreeMap<String, String> = std::thread::scope(|scope| {
@@ -167,7 +208,10 @@ impl ClusterUnderTest {
                 (what, scope.spawn(move || observed_value(api, what, other)))
             });
             let queries: Vec<_> = queries.collect();
-            queries.into_iter().map(|(what, reported)| (what.clone(), reported.join().expect("it is told"))).collect()
+            queries
+                .into_iter()
+                .map(|(what, reported)| (what.clone(), reported.join().expect("it is told")))
+                .collect()
         });
         // A group that has no coordinator is not known, and neither is a lag while a partition has no leader.
         let members = reported.remove("members billing").expect("it was asked");
@@ -178,45 +222,67 @@ impl ClusterUnderTest {
     }
 
     fn by_status(&self) -> BTreeMap<String, String> {
-        let Reply::Done { data, .. } = execute(&*self.api, "status") else { panic!("{}: no status", self.name) };
-        let running = data["brokers"].as_object().into_iter().flatten().filter(|(_, state)| *state == "Running");
+        let Reply::Done { data, .. } = execute(&*self.api, "status") else {
+            panic!("{}: no status", self.name)
+        };
+        let running = data["brokers"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(_, state)| *state == "Running");
         let mut reported = BTreeMap::from([("alive".to_owned(), running.count().to_string())]);
         // If no broker answers, it does not report partitions.
         if let Some(partitions) = data["partitions"].as_object() {
             reported.insert("leaderless".to_owned(), partitions["leaderless"].to_string());
-            reported.insert("under-replicated".to_owned(), partitions["under_replicated"].to_string());
+            reported
+                .insert("under-replicated".to_owned(), partitions["under_replicated"].to_string());
         }
         reported
     }
 
     fn by_console(&mut self) -> BTreeMap<String, String> {
-        let groups = Some(GroupsViewParameters { row_count: 50, ..GroupsViewParameters::default() });
-        let view = self.backend.view(&ViewRequest { row_count: 500, groups, ..ViewRequest::default() });
-        let mut reported = BTreeMap::from([("leaderless".to_owned(), view.totals.no_leader.to_string())]);
+        let groups =
+            Some(GroupsViewParameters { row_count: 50, ..GroupsViewParameters::default() });
+        let view =
+            self.backend.view(&ViewRequest { row_count: 500, groups, ..ViewRequest::default() });
+        let mut reported =
+            BTreeMap::from([("leaderless".to_owned(), view.totals.no_leader.to_string())]);
         let under_replicated = view.rows.rows.iter().filter(|row| row.is_under_replicated).count();
         reported.insert("under-replicated".to_owned(), under_replicated.to_string());
         for row in view.rows.rows.iter().filter(|row| !row.name.is_internal()) {
-            reported.insert(format!("leader {}", row.name), format_ids(row.leader.iter().map(|id| id.0)));
+            reported.insert(
+                format!("leader {}", row.name),
+                format_ids(row.leader.iter().map(|id| id.0)),
+            );
             reported.insert(format!("isr {}", row.name), format_ids(row.isr.iter().map(|id| id.0)));
         }
-        let billing = view.groups.iter().flat_map(|groups| &groups.rows).find(|row| &*row.name == "billing");
-        reported
-            .extend(billing.map(|row| ("coordinator".to_owned(), presence(row.state != GroupState::NoCoordinator))));
-        reported.extend(billing.and_then(|row| row.lag.current()).map(|lag| ("lag".to_owned(), lag.to_string())));
+        let billing =
+            view.groups.iter().flat_map(|groups| &groups.rows).find(|row| &*row.name == "billing");
+        reported.extend(billing.map(|row| {
+            ("coordinator".to_owned(), presence(row.state != GroupState::NoCoordinator))
+        }));
+        reported.extend(
+            billing
+                .and_then(|row| row.lag.current())
+                .map(|lag| ("lag".to_owned(), lag.to_string())),
+        );
         reported
     }
 
     /// What the questions say that "why?" answers.
     fn by_explanation(&mut self) -> BTreeMap<String, String> {
         let mut question = |about| {
-            let view = self.backend.view(&ViewRequest { explain: Some(about), ..ViewRequest::default() });
+            let view =
+                self.backend.view(&ViewRequest { explain: Some(about), ..ViewRequest::default() });
             view.explanation.as_ref().map(|why| why.question.clone()).unwrap_or_default()
         };
         let mut reported = BTreeMap::new();
         for (topic, number) in [("orders", 0), ("solo", 0)] {
             let name = PartitionName::new(topic, number);
             let title = question(ExplanationSubject::Partition(name.clone()));
-            let leader = title.strip_prefix("Why does ").and_then(|rest| rest.strip_suffix(&format!(" lead {name}?")));
+            let leader = title
+                .strip_prefix("Why does ")
+                .and_then(|rest| rest.strip_suffix(&format!(" lead {name}?")));
             let has_none = title == format!("Why does {name} have no leader?");
             let leader = leader.or(has_none.then_some("none"));
             reported.extend(leader.map(|leader| (format!("leader {name}"), leader.to_owned())));
@@ -224,7 +290,10 @@ impl ClusterUnderTest {
         let title = question(ExplanationSubject::Group(Arc::from("billing")));
         // The question about a lag takes precedence, with or without a coordinator.
         let shows_state = !title.is_empty() && !title.ends_with(" lag?");
-        reported.extend(shows_state.then(|| ("coordinator".to_owned(), presence(!title.contains("no coordinator")))));
+        reported.extend(
+            shows_state
+                .then(|| ("coordinator".to_owned(), presence(!title.contains("no coordinator")))),
+        );
         reported
     }
 
@@ -233,20 +302,35 @@ impl ClusterUnderTest {
         let mut reported = BTreeMap::new();
         let partitions = get_json(&url, "/partitions");
         let partitions = partitions.as_array().expect("a list");
-        let count =
-            |condition: &dyn Fn(&Value) -> bool| partitions.iter().filter(|one| condition(one)).count().to_string();
+        let count = |condition: &dyn Fn(&Value) -> bool| {
+            partitions.iter().filter(|one| condition(one)).count().to_string()
+        };
         reported.insert("leaderless".to_owned(), count(&|one| one["leader"].is_null()));
-        reported.insert("under-replicated".to_owned(), count(&|one| one["under_replicated"] == json!(true)));
+        reported.insert(
+            "under-replicated".to_owned(),
+            count(&|one| one["under_replicated"] == json!(true)),
+        );
         for one in partitions.iter().filter(|one| !text(&one["topic"]).starts_with("__")) {
             let name = format!("{}-{}", text(&one["topic"]), one["partition"]);
-            let numbers = |value: &Value| format_ids(value.as_array().into_iter().flatten().filter_map(Value::as_i64));
+            let numbers = |value: &Value| {
+                format_ids(value.as_array().into_iter().flatten().filter_map(Value::as_i64))
+            };
             reported.insert(format!("leader {name}"), format_ids(one["leader"].as_i64()));
             reported.insert(format!("isr {name}"), numbers(&one["isr"]));
         }
         let groups = get_json(&url, "/groups");
-        let billing = groups.as_array().into_iter().flatten().find(|group| group["name"] == "billing");
-        reported.extend(billing.map(|group| ("coordinator".to_owned(), presence(group["state"] != "NoCoordinator"))));
-        reported.extend(billing.and_then(|group| group["lag"].as_i64()).map(|lag| ("lag".to_owned(), lag.to_string())));
+        let billing =
+            groups.as_array().into_iter().flatten().find(|group| group["name"] == "billing");
+        reported.extend(
+            billing.map(|group| {
+                ("coordinator".to_owned(), presence(group["state"] != "NoCoordinator"))
+            }),
+        );
+        reported.extend(
+            billing
+                .and_then(|group| group["lag"].as_i64())
+                .map(|lag| ("lag".to_owned(), lag.to_string())),
+        );
         reported
     }
 
@@ -254,19 +338,26 @@ impl ClusterUnderTest {
     fn by_metrics(&self) -> BTreeMap<String, String> {
         let page = http_get(&self.http.url(), "/metrics");
         let samples = |name: &'static str| {
-            let lines =
-                page.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('{')?.split_once("} "));
+            let lines = page.lines().filter_map(move |line| {
+                line.strip_prefix(name)?.strip_prefix('{')?.split_once("} ")
+            });
             lines.map(|(labels, value)| (labels.to_owned(), value.to_owned())).collect::<Vec<_>>()
         };
         let mut reported = BTreeMap::new();
         let short = samples("kafka_topic_partition_under_replicated_partition");
-        reported
-            .insert("under-replicated".to_owned(), short.iter().filter(|(_, value)| value == "1").count().to_string());
+        reported.insert(
+            "under-replicated".to_owned(),
+            short.iter().filter(|(_, value)| value == "1").count().to_string(),
+        );
         let offline = samples("kafka_controller_kafkacontroller_offlinepartitionscount");
         reported.extend(offline.into_iter().map(|(_, value)| ("leaderless".to_owned(), value)));
         for (labels, leader) in samples("kafka_topic_partition_leader") {
-            let label =
-                |name: &str| labels.split(',').find_map(|one| one.strip_prefix(name)).map(|one| one.trim_matches('"'));
+            let label = |name: &str| {
+                labels
+                    .split(',')
+                    .find_map(|one| one.strip_prefix(name))
+                    .map(|one| one.trim_matches('"'))
+            };
             let topic = label("topic=").expect("a topic");
             let partition = label("partition=").expect("a partition");
             if !topic.starts_with("__") {
@@ -286,7 +377,8 @@ fn presence(is_there: bool) -> String {
 fn http_get(url: &str, path: &str) -> String {
     let address = url.strip_prefix("http://").expect("an address");
     let mut stream = TcpStream::connect(address).expect("connected");
-    write!(stream, "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n").expect("asked");
+    write!(stream, "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n")
+        .expect("asked");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("answered");
     let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
@@ -315,18 +407,25 @@ fn differences(targets: &mut [ClusterUnderTest]) -> Vec<String> {
     let reported: Vec<_> = std::thread::scope(|scope| {
         let reported: Vec<_> = targets
             .iter_mut()
-            .map(|target| scope.spawn(move || (target.name, target.cluster, target.collect_reports())))
+            .map(|target| {
+                scope.spawn(move || (target.name, target.cluster, target.collect_reports()))
+            })
             .collect();
         reported.into_iter().map(|reported| reported.join().expect("it is told")).collect()
     });
     for (name, cluster, reported) in reported {
         for (source, reported) in reported {
             for (what, value) in reported {
-                values.entry(format!("{what} of {cluster}")).or_default().push((format!("{name} by {source}"), value));
+                values
+                    .entry(format!("{what} of {cluster}"))
+                    .or_default()
+                    .push((format!("{name} by {source}"), value));
             }
         }
     }
-    let differ = values.into_iter().filter(|(_, reported)| reported.iter().any(|(_, value)| *value != reported[0].1));
+    let differ = values
+        .into_iter()
+        .filter(|(_, reported)| reported.iter().any(|(_, value)| *value != reported[0].1));
     differ.map(|(what, reported)| format!("{what}: {reported:?}")).collect()
 }
 
@@ -342,8 +441,12 @@ fn wait_for_agreement(targets: &mut [ClusterUnderTest], scenario: &str) {
 #[test]
 fn all_interfaces_report_the_same_state() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start_live_cluster(folder.path(), ClusterOptions { brokers: 4, ..ClusterOptions::default() });
-    let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
+    let cluster = start_live_cluster(
+        folder.path(),
+        ClusterOptions { brokers: 4, ..ClusterOptions::default() },
+    );
+    let config =
+        ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
     let options = AttachOptions {
         config,
         name: "lab".to_owned(),
@@ -351,7 +454,8 @@ fn all_interfaces_report_the_same_state() {
         permission: kafkarium_attached::ChangePermission::ReadOnly,
     };
     let outside = AttachedCluster::start_observing(options).expect("threads");
-    let world = SimConsoleBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1)).expect("a thread");
+    let world = SimConsoleBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1))
+        .expect("a thread");
     let mut targets = [
         ClusterUnderTest::new(
             "live",
@@ -360,7 +464,12 @@ fn all_interfaces_report_the_same_state() {
             Box::new(LiveBackend::open(&cluster).expect("a thread")),
         ),
         ClusterUnderTest::new("simulated", "simulated", world.api(), Box::new(world)),
-        ClusterUnderTest::new("attached", "live", outside.enable_api(), Box::new(AttachedBackend::new(&outside))),
+        ClusterUnderTest::new(
+            "attached",
+            "live",
+            outside.enable_api(),
+            Box::new(AttachedBackend::new(&outside)),
+        ),
     ];
     let both = |targets: &[ClusterUnderTest], line: &str| {
         std::thread::scope(|scope| {
@@ -368,7 +477,10 @@ fn all_interfaces_report_the_same_state() {
                 scope.spawn(move || {
                     if let Reply::Failed { reason, .. } = execute(&**api, line) {
                         // A broker forwards a request again if the controller changes before its response.
-                        assert!(reason.contains("Topic already has 3 partition(s)"), "{name}: `{line}`: {reason}");
+                        assert!(
+                            reason.contains("Topic already has 3 partition(s)"),
+                            "{name}: `{line}`: {reason}"
+                        );
                     }
                 });
             }

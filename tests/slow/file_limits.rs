@@ -21,8 +21,11 @@ const EXEMPT: [(&str, &str); 5] = [
 ];
 
 fn source_files(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
-    let paths = paths.filter(|path| !path.file_stem().is_some_and(|name| name.to_string_lossy().ends_with("tests")));
+    let paths =
+        fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
+    let paths = paths.filter(|path| {
+        !path.file_stem().is_some_and(|name| name.to_string_lossy().ends_with("tests"))
+    });
     let files = paths.flat_map(|path| if path.is_dir() { source_files(&path) } else { vec![path] });
     files.filter(|path| path.extension().is_some_and(|ending| ending == "rs")).collect()
 }
@@ -37,16 +40,25 @@ fn unbounded_reads(source: &str) -> Vec<&str> {
 
 #[test]
 fn no_code_reads_a_whole_file_without_a_limit() {
-    assert_eq!(unbounded_reads("fs::read(path)?;\nfile.take(9).read_to_end(&mut bytes)?;"), ["fs::read(path)?;"]);
+    assert_eq!(
+        unbounded_reads("fs::read(path)?;\nfile.take(9).read_to_end(&mut bytes)?;"),
+        ["fs::read(path)?;"]
+    );
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut found = Vec::new();
     for path in source_files(&root.join("src")) {
         if !EXEMPT.iter().any(|(exempt, _)| path.starts_with(root.join(exempt))) {
             let source = fs::read_to_string(&path).expect("a source file");
-            found.extend(unbounded_reads(&source).iter().map(|line| format!("{}: {line}", path.display())));
+            found.extend(
+                unbounded_reads(&source).iter().map(|line| format!("{}: {line}", path.display())),
+            );
         }
     }
-    assert!(found.is_empty(), "reads that bypass `kafkarium_text::read_whole`:\n{}", found.join("\n"));
+    assert!(
+        found.is_empty(),
+        "reads that bypass `kafkarium_text::read_whole`:\n{}",
+        found.join("\n")
+    );
 }
 
 /// Runs a command with endless standard input, and checks that it refuses an input by its name and limit.
@@ -64,7 +76,9 @@ fn assert_refused(home: &Path, line: &str, name: &str, limit_mib: u32) {
 #[test]
 fn a_large_file_and_an_endless_device_are_refused() {
     let home = tempfile::tempdir().expect("a folder");
-    File::create(home.path().join("dump.md")).and_then(|file| file.set_len(600 << 20)).expect("a sparse file");
+    File::create(home.path().join("dump.md"))
+        .and_then(|file| file.set_len(600 << 20))
+        .expect("a sparse file");
     for file in ["dump.md", "/dev/zero"] {
         for (line, limit_mib) in [
             ("serve --brokers 1 --port 0 --ephemeral --init FILE", 64),
@@ -103,7 +117,12 @@ fn a_file_that_a_setting_names_has_a_limit() {
         format!("{provider}client.id=${{file:/dev/zero:id}}\n"),
     ] {
         fs::write(home.path().join("client.properties"), settings).expect("written");
-        assert_refused(home.path(), "topics list -b 127.0.0.1:1 --command-config client.properties", "/dev/zero", 16);
+        assert_refused(
+            home.path(),
+            "topics list -b 127.0.0.1:1 --command-config client.properties",
+            "/dev/zero",
+            16,
+        );
     }
 }
 
@@ -112,6 +131,10 @@ fn a_large_recording_is_refused() {
     let home = tempfile::tempdir().expect("a folder");
     let path = home.path().join("large.krec");
     fs::write(&path, b"\x89KREC\r\n\x01").expect("written");
-    File::options().write(true).open(&path).and_then(|file| file.set_len(600 << 20)).expect("a sparse file");
+    File::options()
+        .write(true)
+        .open(&path)
+        .and_then(|file| file.set_len(600 << 20))
+        .expect("a sparse file");
     assert_refused(home.path(), "open large.krec", "large.krec", 64);
 }

@@ -17,7 +17,9 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 fn archives() -> Vec<PathBuf> {
-    let archives = std::fs::read_dir(formats_folder()).expect("there").map(|entry| entry.expect("readable").path());
+    let archives = std::fs::read_dir(formats_folder())
+        .expect("there")
+        .map(|entry| entry.expect("readable").path());
     let archives: Vec<PathBuf> =
         archives.filter(|path| path.extension().is_some_and(|ending| ending == "zst")).collect();
     assert!(archives.len() >= 2, "{archives:?}");
@@ -39,14 +41,20 @@ fn a_kill_during_a_conversion_loses_nothing() {
         let folder = home.path().join("data").canonicalize().expect("a path");
         let options = ClusterOptions::default();
         let points = sample_crash_points(
-            record_crash_points(&folder, |_| start(&folder, &options, "the conversion").shut_down()),
+            record_crash_points(&folder, |_| {
+                start(&folder, &options, "the conversion").shut_down()
+            }),
             2,
         );
         on_all_cores(&points[1..], |point| {
             let folder = point.restore();
             let what = format!("{archive:?}, {}", point.name);
             let cluster = start(folder.path(), &options, &what);
-            assert_eq!(after_compaction(read_contents(&cluster.bootstrap_servers())), expected, "{what}");
+            assert_eq!(
+                after_compaction(read_contents(&cluster.bootstrap_servers())),
+                expected,
+                "{what}"
+            );
             cluster.shut_down();
             assert!(!reports_damage(&cluster), "{what}");
         });
@@ -64,11 +72,17 @@ fn populate(servers: &str) {
         topic("orders", &[("retention.ms", "-1")]),
         topic(
             "prices",
-            &[("cleanup.policy", "compact"), ("segment.bytes", "4096"), ("min.cleanable.dirty.ratio", "0.01")],
+            &[
+                ("cleanup.policy", "compact"),
+                ("segment.bytes", "4096"),
+                ("min.cleanable.dirty.ratio", "0.01"),
+            ],
         ),
         topic("transfers", &[("retention.ms", "-1"), ("min.insync.replicas", "1")]),
     ];
-    for made in block_on(admin(servers).create_topics(&topics, &AdminOptions::new())).expect("an answer") {
+    for made in
+        block_on(admin(servers).create_topics(&topics, &AdminOptions::new())).expect("an answer")
+    {
         made.expect("made");
     }
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
@@ -94,11 +108,13 @@ fn populate(servers: &str) {
     }
     for (n, ending) in ["commit", "abort", "stay open"].into_iter().enumerate() {
         let id = format!("transfer {n}");
-        let producer: BaseProducer = client_config(servers).set("transactional.id", &id).create().expect("a producer");
+        let producer: BaseProducer =
+            client_config(servers).set("transactional.id", &id).create().expect("a producer");
         producer.init_transactions(TIMEOUT).expect("a producer id");
         producer.begin_transaction().expect("begun");
         for partition in 0..2 {
-            let record = BaseRecord::<str, str>::to("transfers").partition(partition).payload(ending);
+            let record =
+                BaseRecord::<str, str>::to("transfers").partition(partition).payload(ending);
             producer.send(record).expect("room");
         }
         producer.flush(TIMEOUT).expect("acknowledged");
@@ -119,7 +135,9 @@ fn pack(server: &ServerProcess, expected: &ClusterContents, path: &Path) {
     let list = server.folder().join("contents.json");
     std::fs::write(&list, serde_json::to_vec(expected).expect("JSON")).expect("written");
 
-    let file = zstd::Encoder::new(File::create(path).expect("made"), 19).expect("an encoder").auto_finish();
+    let file = zstd::Encoder::new(File::create(path).expect("made"), 19)
+        .expect("an encoder")
+        .auto_finish();
     let mut archive = tar::Builder::new(file);
     archive.sparse(false);
     archive.append_dir_all("data", server.folder().join("data")).expect("packed");

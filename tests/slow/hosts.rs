@@ -210,8 +210,10 @@ fn json_shape(value: &Value) -> String {
         Value::String(_) => "text".to_owned(),
         Value::Array(items) => format!("[{}]", items.first().map(json_shape).unwrap_or_default()),
         Value::Object(fields) => {
-            let fields: Vec<String> =
-                fields.iter().map(|(name, value)| format!("{name}: {}", json_shape(value))).collect();
+            let fields: Vec<String> = fields
+                .iter()
+                .map(|(name, value)| format!("{name}: {}", json_shape(value)))
+                .collect();
             format!("{{{}}}", fields.join(", "))
         }
     }
@@ -220,8 +222,12 @@ fn json_shape(value: &Value) -> String {
 /// The first line without its numbers and ids: those are the cluster's.
 fn normalize_text(text: &str) -> String {
     let is_id = |word: &&str| word.parse::<uuid::Uuid>().is_ok();
-    let words = text.lines().next().unwrap_or_default().split_whitespace().filter(|word| !is_id(word));
-    words.map(|word| word.replace(|character: char| character.is_ascii_digit(), "")).collect::<Vec<_>>().join(" ")
+    let words =
+        text.lines().next().unwrap_or_default().split_whitespace().filter(|word| !is_id(word));
+    words
+        .map(|word| word.replace(|character: char| character.is_ascii_digit(), ""))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 fn normalize_reply(reply: &Reply) -> NormalizedReply {
@@ -229,9 +235,11 @@ fn normalize_reply(reply: &Reply) -> NormalizedReply {
         Reply::Done { text, data } => {
             NormalizedReply { exit_code: 0, text: normalize_text(text), data: json_shape(data) }
         }
-        Reply::Failed { reason, exit_code, .. } => {
-            NormalizedReply { exit_code: *exit_code, text: normalize_text(reason), data: String::new() }
-        }
+        Reply::Failed { reason, exit_code, .. } => NormalizedReply {
+            exit_code: *exit_code,
+            text: normalize_text(reason),
+            data: String::new(),
+        },
     }
 }
 
@@ -243,7 +251,8 @@ fn both_hosts_reply_alike_to_every_command() {
     let mut simulated = InteractiveSim::new(SimRun::interactive(1, 3), 1);
     let mut differ = Vec::new();
     for line in SCRIPT.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        let (line, may_differ) = line.split_once('~').map_or((line, false), |(line, _)| (line.trim(), true));
+        let (line, may_differ) =
+            line.split_once('~').map_or((line, false), |(line, _)| (line.trim(), true));
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         let on_sockets = live.execute(command.clone());
         let in_world = simulated.execute(command);
@@ -258,9 +267,13 @@ fn both_hosts_reply_alike_to_every_command() {
 
 #[test]
 fn no_command_is_forgotten() {
-    let given = |name: &str| SCRIPT.lines().any(|line| format!("{} ", line.trim()).starts_with(&format!("{name} ")));
+    let given = |name: &str| {
+        SCRIPT.lines().any(|line| format!("{} ", line.trim()).starts_with(&format!("{name} ")))
+    };
     let names: Vec<String> = command_docs().into_iter().map(|doc| doc.name).collect();
-    let missing: Vec<&String> =
-        names.iter().filter(|name| !given(name) && !HOST_SPECIFIC.contains(&name.as_str())).collect();
+    let missing: Vec<&String> = names
+        .iter()
+        .filter(|name| !given(name) && !HOST_SPECIFIC.contains(&name.as_str()))
+        .collect();
     assert!(missing.is_empty(), "neither given to both hosts nor one host's alone: {missing:?}");
 }

@@ -50,7 +50,8 @@ fn lines_with_largest_values() -> Vec<String> {
         for argument in limit.arguments.iter().filter(|argument| !argument.starts_with("rewind")) {
             let (command, last) = argument.rsplit_once(' ').expect("a command and an argument");
             let known = LINES.iter().find(|(start, _)| argument.starts_with(start));
-            let line = known.map_or_else(|| format!("{command} orders"), |(_, line)| (*line).to_owned());
+            let line =
+                known.map_or_else(|| format!("{command} orders"), |(_, line)| (*line).to_owned());
 
             let value = limit.max_argument();
             lines.push(if last.starts_with("--") {
@@ -68,17 +69,30 @@ fn a_live_cluster_answers_after_each_largest_value() {
     let home = tempfile::tempdir().expect("a folder");
     let serve = "serve --brokers 3 --port 0 --data data --socket control --ready-file ready --timing tolerant";
     let _server = ChildProcess::from(
-        capped(home.path()).args(serve.split(' ')).stdout(Stdio::null()).spawn().expect("it starts"),
+        capped(home.path())
+            .args(serve.split(' '))
+            .stdout(Stdio::null())
+            .spawn()
+            .expect("it starts"),
     );
     eventually("the cluster is ready", || home.path().join("ready").exists().then_some(()));
     let ctl = |line: &str| {
-        let output = capped(home.path()).args(["ctl", "--socket", "control"]).args(line.split(' ')).output();
+        let output =
+            capped(home.path()).args(["ctl", "--socket", "control"]).args(line.split(' ')).output();
         output.expect("it runs")
     };
-    for line in
-        [TOPIC, "disk slow 1,2,3 365days", "! produce orders --within 200ms", "heal", "produce orders --within 60s"]
-    {
-        assert_eq!(ctl(line.trim_start_matches("! ")).status.success(), !line.starts_with('!'), "{line}");
+    for line in [
+        TOPIC,
+        "disk slow 1,2,3 365days",
+        "! produce orders --within 200ms",
+        "heal",
+        "produce orders --within 60s",
+    ] {
+        assert_eq!(
+            ctl(line.trim_start_matches("! ")).status.success(),
+            !line.starts_with('!'),
+            "{line}"
+        );
     }
 
     // These take real time: a message in flight keeps its delay after `heal`.
@@ -88,7 +102,11 @@ fn a_live_cluster_answers_after_each_largest_value() {
         ctl(line);
         for line_after in ["produce stop", "heal", "topic describe orders"] {
             let output = ctl(line_after);
-            assert!(output.status.success(), "{line_after} after {line}: {}", String::from_utf8_lossy(&output.stderr));
+            assert!(
+                output.status.success(),
+                "{line_after} after {line}: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
         }
     }
 }
@@ -97,10 +115,15 @@ fn a_live_cluster_answers_after_each_largest_value() {
 fn a_lesson_ends_with_a_result_or_a_refusal_for_each_largest_value() {
     let home = tempfile::tempdir().expect("a folder");
     let play = |lines: &str| {
-        fs::write(home.path().join("talk.md"), format!("```kafkarium\n{TOPIC}\n{lines}\n```\n")).expect("written");
-        let output = capped(home.path()).args(["play", "--check", "talk.md"]).output().expect("it runs");
+        fs::write(home.path().join("talk.md"), format!("```kafkarium\n{TOPIC}\n{lines}\n```\n"))
+            .expect("written");
+        let output =
+            capped(home.path()).args(["play", "--check", "talk.md"]).output().expect("it runs");
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert!(output.status.code().is_some_and(|code| code <= 2) && !text.contains("panick"), "{lines}: {text}");
+        assert!(
+            output.status.code().is_some_and(|code| code <= 2) && !text.contains("panick"),
+            "{lines}: {text}"
+        );
         text
     };
 

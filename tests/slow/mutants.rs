@@ -43,7 +43,10 @@ fn representative_mutants(table: &str, recorded: &BTreeMap<Mutant, MutantTableRo
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let mutant = cells.get(1).and_then(|name| Mutant::by_name(name.trim_matches('`')));
-        let Some((mutant, found)) = mutant.and_then(|mutant| recorded.get_key_value(&mutant)) else { continue };
+        let Some((mutant, found)) = mutant.and_then(|mutant| recorded.get_key_value(&mutant))
+        else {
+            continue;
+        };
         if found.seeds <= EASILY_FOUND {
             let first = of_rule.entry(cells[4]).or_insert((found.seeds, *mutant));
             *first = (*first).min((found.seeds, *mutant));
@@ -54,10 +57,17 @@ fn representative_mutants(table: &str, recorded: &BTreeMap<Mutant, MutantTableRo
 }
 
 /// The recorded seeds first: those that take longest come before the short hunts on new ones.
-fn plan_searches(recorded: &BTreeMap<Mutant, MutantTableRow>, representative: &[Mutant]) -> Vec<MutantSearch> {
-    let seed_count = std::env::var("MUTANT_SEEDS").ok().map(|count| count.parse().expect("MUTANT_SEEDS is a number"));
+fn plan_searches(
+    recorded: &BTreeMap<Mutant, MutantTableRow>,
+    representative: &[Mutant],
+) -> Vec<MutantSearch> {
+    let seed_count = std::env::var("MUTANT_SEEDS")
+        .ok()
+        .map(|count| count.parse().expect("MUTANT_SEEDS is a number"));
     let new: Vec<u64> = (FIRST_NEW_SEED..FIRST_NEW_SEED + seed_count.unwrap_or(0)).collect();
-    let meant = recorded.iter().filter(|(mutant, _)| seed_count.is_some() || representative.contains(mutant));
+    let meant = recorded
+        .iter()
+        .filter(|(mutant, _)| seed_count.is_some() || representative.contains(mutant));
     let on_recorded = meant.map(|(mutant, found)| MutantSearch {
         mutant: *mutant,
         seeds: found.seed.into_iter().collect(),
@@ -76,8 +86,10 @@ fn the_simulator_finds_mutants_by_their_checkers() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/mutants.md");
     let table = fs::read_to_string(path).expect("docs/mutants.md can be read");
     let recorded = parse_table(&table);
-    let unknown: Vec<&str> =
-        Mutant::all().filter(|mutant| !recorded.contains_key(mutant)).map(|mutant| mutant.name()).collect();
+    let unknown: Vec<&str> = Mutant::all()
+        .filter(|mutant| !recorded.contains_key(mutant))
+        .map(|mutant| mutant.name())
+        .collect();
     assert!(unknown.is_empty(), "docs/mutants.md does not know {unknown:?}");
     let missed = Mutex::new(Vec::new());
     on_all_cores(&plan_searches(&recorded, &representative_mutants(&table, &recorded)), |errand| {

@@ -44,7 +44,8 @@ fn the_codec_changes_nothing() {
 #[test]
 fn a_plan_that_was_written_gives_the_run_of_its_seed() {
     for seed in 11..13 {
-        let options = SimOptions { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
+        let options =
+            SimOptions { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
         let file = FaultPlanFile::from_seed(options);
         let read = FaultPlanFile::parse(&file.to_text()).expect("what was written can be read");
         assert_eq!(read.to_run().run_and_report().hash, run_seed(options).hash, "seed {seed}");
@@ -56,7 +57,8 @@ fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
     let file = FaultPlanFile::from_seed(options);
     let ended = file.to_run().run_and_report();
     let text = file.to_lesson(&ended);
-    let lesson = kafkarium_player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let lesson = kafkarium_player::parse_lesson("seed.md", &text)
+        .unwrap_or_else(|error| panic!("{error}\n{text}"));
     let mut host = initial_timeline(&lesson);
     let mut player = LessonPlayer::new(Arc::new(lesson));
     let mismatch = std::iter::from_fn(|| player.play_next(&mut host)).find_map(Result::err);
@@ -69,8 +71,8 @@ fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
 fn the_lesson_of_a_seed_replays_its_run_and_reports_the_violation() {
     assert_eq!(play_emitted_lesson(SimOptions { seconds: Some(3), ..options(7) }), None);
     for (mutant, seed, rule) in sample(MUTANTS, 3) {
-        let mismatch =
-            play_emitted_lesson(SimOptions { mutant: Some(mutant), ..options(seed) }).expect("a rule is broken");
+        let mismatch = play_emitted_lesson(SimOptions { mutant: Some(mutant), ..options(seed) })
+            .expect("a rule is broken");
         assert!(mismatch.actual.starts_with(rule), "{mismatch}");
         assert_eq!(mismatch.seed, Some(seed));
     }
@@ -83,7 +85,11 @@ fn a_plan_loses_records_only_with_may_lose_records() {
         4.100000 start 1\n4.200000 start 2\n4.300000 start 3\n";
     let ended = |plan: &str| FaultPlanFile::parse(plan).expect("a plan").to_run().run_and_report();
     let careful = ended(plan);
-    assert!(careful.failure.is_none() && careful.counts["faults refused"] > 0, "{:?}", careful.counts);
+    assert!(
+        careful.failure.is_none() && careful.counts["faults refused"] > 0,
+        "{:?}",
+        careful.counts
+    );
     let careless = ended(&format!("may-lose-records\n{plan}"));
     assert!(careless.failure.is_none(), "{:?}", careless.failure);
     assert_eq!((careless.counts["power losses"], careless.counts.get("faults refused")), (3, None));
@@ -95,22 +101,31 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     let at = |ms| Instant::from_millis(ms);
     let mut run = SimRun::interactive(3, 3);
     // There is no such broker.
-    run.world.schedule(at(3_000), ScheduledSimEvent::Fault(Arc::new(SimFault::Resume(BrokerId(9)))));
+    run.world
+        .schedule(at(3_000), ScheduledSimEvent::Fault(Arc::new(SimFault::Resume(BrokerId(9)))));
     let mut timeline = SimTimeline::with_observer(run);
-    let execute =
-        |timeline: &mut SimTimeline, line| timeline.execute(parse_line(line).expect("a command")).is_success();
+    let execute = |timeline: &mut SimTimeline, line| {
+        timeline.execute(parse_line(line).expect("a command")).is_success()
+    };
     assert!(execute(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
     timeline.run_to_time(at(9_000));
     let broken = timeline.first_violation().expect("the panic is noted").clone();
     assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.step_count() + 1));
-    assert!(timeline.phase() == SimPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
+    assert!(
+        timeline.phase() == SimPhase::Done
+            && timeline.now() < at(3_000)
+            && !timeline.is_in_the_past()
+    );
     let steps = timeline.step_count();
     let hash = timeline.world().trace.hash();
     timeline.go_to_time(at(1_000));
     timeline.run_to_time(at(9_000));
     assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
     assert!(execute(&mut timeline, "expect leader orders-0 != none"), "it can be asked");
-    assert!(!execute(&mut timeline, "wait alive = 1 --within 5s"), "a command gets as far as the assertion");
+    assert!(
+        !execute(&mut timeline, "wait alive = 1 --within 5s"),
+        "a command gets as far as the assertion"
+    );
     assert_eq!((timeline.step_count(), timeline.now() < at(3_000)), (steps, true));
 }
 
@@ -120,7 +135,9 @@ fn a_failed_rewind_to_a_violation_changes_nothing() {
     let mut stage = InteractiveSim::new_paused(SimRun::new(options, None), 7);
     let mut execute = |line| stage.execute(parse_line(line).expect("a command")).is_success();
     assert!(execute("run 500ms") && !execute("rewind --violation"));
-    assert!(!stage.timeline().is_in_the_past() && stage.timeline().now() <= Instant::from_millis(501));
+    assert!(
+        !stage.timeline().is_in_the_past() && stage.timeline().now() <= Instant::from_millis(501)
+    );
     assert!(stage.execute(parse_line("kill 3").expect("a command")).is_success());
     assert_eq!(stage.timeline().branch_count(), 0);
 }
@@ -182,8 +199,17 @@ const SEEDS: std::ops::RangeInclusive<u64> = 4..=12;
 
 #[test]
 fn the_rules_hold_and_the_faults_really_happened() {
-    let brokers = ["kills", "power losses", "suspends", "restarts", "leader elections", "ISR shrinks", "truncations"];
-    let others = ["cuts", "slow disks", "full disks", "failing disks", "torn tails", "logs compacted"];
+    let brokers = [
+        "kills",
+        "power losses",
+        "suspends",
+        "restarts",
+        "leader elections",
+        "ISR shrinks",
+        "truncations",
+    ];
+    let others =
+        ["cuts", "slow disks", "full disks", "failing disks", "torn tails", "logs compacted"];
     let mut missing = sample(brokers.into_iter().chain(others), 4);
     for seed in 1..=*SEEDS.end() {
         let report = run_seed(options(seed));
@@ -218,7 +244,8 @@ fn whatever_the_simulator_counts_has_to_happen() {
         let source = read(&format!("src/cluster/sim/{file}"));
         let (_, after) = source.split_once(table).expect("a table of names");
         let (body, _) = after.split_once("\n}").expect("a function ends");
-        let names: Vec<&str> = body.lines().filter_map(|line| line.split_once("=> \"")?.1.split('"').next()).collect();
+        let names: Vec<&str> =
+            body.lines().filter_map(|line| line.split_once("=> \"")?.1.split('"').next()).collect();
         assert!(names.len() > 3, "{file} has a table of names");
         let missing: Vec<&&str> = names.iter().filter(|name| !demanded.contains(name)).collect();
         assert!(missing.is_empty(), "tests/sim_covers.txt does not demand {missing:?} of {file}");

@@ -40,7 +40,8 @@ impl RowSink for RowCollector {
 
 fn open_session(server: &ServerProcess) -> SqlSession {
     let access = ConnectionConfig::plaintext(&server.bootstrap(), "test").expect("an address");
-    SqlSession::open(access, None, Arc::default(), Arc::new(SqlQueryProgressHandle::default())).expect("a session")
+    SqlSession::open(access, None, Arc::default(), Arc::new(SqlQueryProgressHandle::default()))
+        .expect("a session")
 }
 
 /// What a query gives, and why it does not.
@@ -61,8 +62,8 @@ fn arb_record() -> impl Strategy<Value = GeneratedRecord> {
         Just(json!(2.5)),
         Just(json!([1, {"a": 7}])),
     ];
-    let object =
-        proptest::collection::btree_map("[abc]", scalar, 0..3).prop_map(|fields| Some(json!(fields).to_string()));
+    let object = proptest::collection::btree_map("[abc]", scalar, 0..3)
+        .prop_map(|fields| Some(json!(fields).to_string()));
     let value = prop_oneof![8 => object, 1 => Just(None), 1 => "[a-z{\\[]{0,4}".prop_map(Some)];
     (0..3_i32, 1_000..1_060_i64, proptest::option::of("[k-m]{1,2}"), value)
 }
@@ -79,9 +80,12 @@ fn arb_operand(around: std::ops::Range<i64>) -> impl Strategy<Value = String> {
 
 /// Boxed: these strategies hold each other by value, and would not fit on a thread's stack.
 fn arb_condition() -> BoxedStrategy<String> {
-    let operator = || prop_oneof![Just("="), Just("<"), Just("<="), Just(">"), Just(">="), Just("<>"), Just("is")];
+    let operator = || {
+        prop_oneof![Just("="), Just("<"), Just("<="), Just(">"), Just(">="), Just("<>"), Just("is")]
+    };
     let of = |column: &'static str, around| {
-        (operator(), arb_operand(around)).prop_map(move |(operator, number)| format!("{column} {operator} {number}"))
+        (operator(), arb_operand(around))
+            .prop_map(move |(operator, number)| format!("{column} {operator} {number}"))
     };
     let one_of = |column: &'static str, around: std::ops::Range<i64>| {
         proptest::collection::vec(around, 1..4).prop_map(move |numbers| {
@@ -103,7 +107,8 @@ fn arb_condition() -> BoxedStrategy<String> {
     ]
     .boxed();
     let joined = (one.clone(), prop_oneof![Just("and"), Just("or")], one.clone());
-    prop_oneof![one, joined.prop_map(|(left, word, right)| format!("({left} {word} {right})"))].boxed()
+    prop_oneof![one, joined.prop_map(|(left, word, right)| format!("({left} {word} {right})"))]
+        .boxed()
 }
 
 /// A query over a table that is called `@t`; `@a` is a field of its value.
@@ -113,7 +118,10 @@ fn arb_query() -> impl Strategy<Value = String> {
         Just(("count(*), min(offset), max(timestamp)", "")),
         Just(("partition, @a, count(*), sum(@b)", "group by 1, 2 order by 1, 2")),
         Just(("@a, count(*), max(@c), sum(length(value))", "group by 1 order by 1")),
-        Just(("partition, offset, sum(@b) over (partition by @a order by partition, offset)", "order by 1, 2")),
+        Just((
+            "partition, offset, sum(@b) over (partition by @a order by partition, offset)",
+            "order by 1, 2"
+        )),
         Just(("distinct key, typeof(value)", "order by 1, 2")),
         Just((
             "partition, offset, rank() over (partition by key order by timestamp, partition, offset)",
@@ -121,10 +129,13 @@ fn arb_query() -> impl Strategy<Value = String> {
         )),
         Just(("key, @c", "order by timestamp desc, partition, offset limit 7")),
     ];
-    let plain = (what, proptest::collection::vec(arb_condition(), 0..3)).prop_map(|((columns, rest), conditions)| {
-        let conditions: String = conditions.iter().map(|condition| format!(" and {condition}")).collect();
-        format!("select {columns} from @t where true{conditions} {rest}")
-    });
+    let plain = (what, proptest::collection::vec(arb_condition(), 0..3)).prop_map(
+        |((columns, rest), conditions)| {
+            let conditions: String =
+                conditions.iter().map(|condition| format!(" and {condition}")).collect();
+            format!("select {columns} from @t where true{conditions} {rest}")
+        },
+    );
     let join = arb_condition().prop_map(|condition| {
         let condition = condition.replace("@a", "0");
         format!(
@@ -136,24 +147,30 @@ fn arb_query() -> impl Strategy<Value = String> {
 
 /// The query for a table, with fields read by an expression.
 fn expand_query(query: &str, table: &str, field: impl Fn(&str) -> String) -> String {
-    let fields =
-        ["a", "b", "c"].iter().fold(query.to_owned(), |query, name| query.replace(&format!("@{name}"), &field(name)));
+    let fields = ["a", "b", "c"]
+        .iter()
+        .fold(query.to_owned(), |query, name| query.replace(&format!("@{name}"), &field(name)));
     fields.replace("@t", table)
 }
 
 #[test]
 fn a_topic_gives_the_results_of_an_sqlite_table_with_the_same_records() {
     let server = ServerProcess::start(&[]);
-    let mut runner = TestRunner::new(Config { failure_persistence: None, ..Config::with_cases(60) });
+    let mut runner =
+        TestRunner::new(Config { failure_persistence: None, ..Config::with_cases(60) });
     let session = RefCell::new(open_session(&server));
     for round in 0..3 {
         let topic = format!("t{round}");
         // The timestamps are of 1970, so retention would delete the records during a slow run.
-        server.ctl(&format!("topic create {topic} --partitions 3 --replicas 3 --config retention.ms=-1"));
-        let tree = proptest::collection::vec(arb_record(), 0..150).new_tree(&mut runner).expect("records");
+        server.ctl(&format!(
+            "topic create {topic} --partitions 3 --replicas 3 --config retention.ms=-1"
+        ));
+        let tree =
+            proptest::collection::vec(arb_record(), 0..150).new_tree(&mut runner).expect("records");
         let records = proptest::strategy::ValueTree::current(&tree);
         let line = |(partition, timestamp, key, value): &GeneratedRecord| {
-            json!({"partition": partition, "timestamp": timestamp, "key": key, "value": value}).to_string()
+            json!({"partition": partition, "timestamp": timestamp, "key": key, "value": value})
+                .to_string()
         };
         produce(&server, &topic, &records.iter().map(line).collect::<Vec<_>>());
         let table = rusqlite::Connection::open_in_memory().expect("a database");
@@ -162,19 +179,22 @@ fn a_topic_gives_the_results_of_an_sqlite_table_with_the_same_records() {
         let mut next = [0_i64; 3];
         for (partition, timestamp, key, value) in &records {
             let offset = &mut next[usize::try_from(*partition).expect("one of three")];
-            let row = rusqlite::params![partition, *offset, timestamp, key, value, None::<String>, topic];
+            let row =
+                rusqlite::params![partition, *offset, timestamp, key, value, None::<String>, topic];
             table.execute("insert into o values (?1, ?2, ?3, ?4, ?5, ?6, ?7)", row).expect("a row");
             *offset += 1;
         }
         let outcome = runner.run(&arb_query(), |query| {
-            let plain =
-                expand_query(&query, "o", |name| format!("(case when json_valid(value) then value ->> '{name}' end)"));
+            let plain = expand_query(&query, "o", |name| {
+                format!("(case when json_valid(value) then value ->> '{name}' end)")
+            });
             let mut statement = table.prepare(&plain).expect("a query");
             let columns = statement.column_count();
             let mut rows = statement.query([]).expect("it runs");
             let mut expected = Vec::new();
             while let Some(row) = rows.next().expect("a row") {
-                let cells: Vec<ValueRef<'_>> = (0..columns).map(|index| row.get_ref(index).expect("a cell")).collect();
+                let cells: Vec<ValueRef<'_>> =
+                    (0..columns).map(|index| row.get_ref(index).expect("a cell")).collect();
                 expected.push(format!("{cells:?}"));
             }
             let ours = expand_query(&query, &topic, |name| format!("(value ->> '{name}')"));
@@ -196,7 +216,11 @@ fn a_projection_applies_only_to_its_own_statement_and_tables() {
     run("create virtual table main.orders using topic");
     for schema in ["main", "temp"] {
         run(&format!("create view {schema}.sizes as select topic, length(value) size from orders"));
-        assert_eq!(run(&format!("select sum(size) from {schema}.sizes group by topic")), whole, "{schema}");
+        assert_eq!(
+            run(&format!("select sum(size) from {schema}.sizes group by topic")),
+            whole,
+            "{schema}"
+        );
     }
 }
 
@@ -206,17 +230,22 @@ fn a_join_reads_each_topic_once() {
     for topic in ["orders", "payments", "big-orders"] {
         server.ctl(&format!("topic create {topic} --partitions 3 --replicas 3"));
     }
-    let line = |value: serde_json::Value| json!({"key": value["id"].to_string(), "value": value}).to_string();
-    let orders: Vec<String> = (0..3_000).map(|id| line(json!({"id": id, "customer": id % 7}))).collect();
+    let line = |value: serde_json::Value| {
+        json!({"key": value["id"].to_string(), "value": value}).to_string()
+    };
+    let orders: Vec<String> =
+        (0..3_000).map(|id| line(json!({"id": id, "customer": id % 7}))).collect();
     let payments: Vec<String> =
         (0..3_000).step_by(3).map(|id| line(json!({"id": id, "order": id, "sum": 2}))).collect();
     produce(&server, "orders", &orders);
     produce(&server, "payments", &payments);
     let access = ConnectionConfig::plaintext(&server.bootstrap(), "test").expect("an address");
     let progress = Arc::new(SqlQueryProgressHandle::default());
-    let mut session = SqlSession::open(access, None, Arc::default(), Arc::clone(&progress)).expect("a session");
-    let integer =
-        |numbers: &[i64]| numbers.iter().map(|number| format!("Integer({number})")).collect::<Vec<_>>().join(", ");
+    let mut session =
+        SqlSession::open(access, None, Arc::default(), Arc::clone(&progress)).expect("a session");
+    let integer = |numbers: &[i64]| {
+        numbers.iter().map(|number| format!("Integer({number})")).collect::<Vec<_>>().join(", ")
+    };
     for (query, expected) in [
         (
             "select count(*), sum(p.value->>'sum') from orders o join payments p on p.value->>'order' = o.value->>'id'",
@@ -231,16 +260,26 @@ fn a_join_reads_each_topic_once() {
             vec![1_000],
         ),
         ("select count(*) from orders a join orders b using (partition, offset)", vec![3_000]),
-        ("select count(*) from payments p left join orders o on cast(o.value->>'id' as text) = p.key", vec![1_000]),
+        (
+            "select count(*) from payments p left join orders o on cast(o.value->>'id' as text) = p.key",
+            vec![1_000],
+        ),
     ] {
         let before = progress.progress().read;
-        assert_eq!(run_query(&mut session, query), Ok(vec![format!("[{}]", integer(&expected))]), "{query}");
+        assert_eq!(
+            run_query(&mut session, query),
+            Ok(vec![format!("[{}]", integer(&expected))]),
+            "{query}"
+        );
         let read = progress.progress().read - before;
         assert!(read <= 6_000, "{read} records were read for {query}");
     }
     let insert = "insert into \"big-orders\" (key) select o.key from orders o join payments p on p.value->>'order' = o.value->>'id'";
     assert_eq!(run_query(&mut session, insert), Ok(vec!["1000 written".to_owned()]));
-    assert_eq!(run_query(&mut session, "select count(*) from \"big-orders\""), Ok(vec!["[Integer(1000)]".to_owned()]));
+    assert_eq!(
+        run_query(&mut session, "select count(*) from \"big-orders\""),
+        Ok(vec!["[Integer(1000)]".to_owned()])
+    );
 }
 
 #[test]
@@ -256,7 +295,10 @@ fn cluster_events_are_a_table() {
         assert_eq!(err, "");
         (output.lines().count() == 5).then_some(output)
     });
-    assert_eq!(output, "kind,partition\nisr_shrunk,0\nisr_shrunk,1\nisr_shrunk,2\ntopic_changed,\n");
+    assert_eq!(
+        output,
+        "kind,partition\nisr_shrunk,0\nisr_shrunk,1\nisr_shrunk,2\ntopic_changed,\n"
+    );
     assert_eq!(
         facts("select text from kafkarium_facts where kind = 'broker_died' and broker = 2").0,
         "text\nkill −9 broker 2\n"
@@ -269,13 +311,16 @@ fn cluster_events_are_a_table() {
     let isr = "select count(*) n from kafkarium_partitions where topic = 'payments' and isr not like '%3%'";
     eventually("payments has lost a copy", || (facts(isr).0 == "n\n1\n").then_some(()));
     server.ctl("start 3");
-    let of_payments = "select count(*) n from kafkarium_facts where topic = 'payments' and kind = 'isr_shrunk'";
+    let of_payments =
+        "select count(*) n from kafkarium_facts where topic = 'payments' and kind = 'isr_shrunk'";
     assert_eq!(facts(of_payments).0, "n\n1\n");
     // Another user on this machine, without a cluster.
     let home = tempfile::tempdir().expect("a folder");
     let mut other = kafkarium_command(home.path());
-    let other =
-        other.args(["sql", "-b", &server.bootstrap(), "select * from kafkarium_facts"]).output().expect("it starts");
+    let other = other
+        .args(["sql", "-b", &server.bootstrap(), "select * from kafkarium_facts"])
+        .output()
+        .expect("it starts");
     assert!(!other.status.success());
     let reason = String::from_utf8_lossy(&other.stderr);
     assert!(reason.contains("only a cluster that kafkarium hosts reports its history"), "{reason}");
@@ -310,7 +355,8 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
     };
     let query = "insert into big (value) select json_object('n', o.value->>'n', 'name', c.value->>'name') \
         from orders o left join customers c on c.key = o.value->>'customer' where o.value->>'n' % 2 = 0";
-    let mut followers = VecDeque::from([start_follower(&server, query), start_follower(&server, query)]);
+    let mut followers =
+        VecDeque::from([start_follower(&server, query), start_follower(&server, query)]);
     for round in 0..rounds {
         let order = |number: u64| {
             let customer = ["a", "b", "c"][usize::try_from(number % 3).expect("small")];
@@ -323,7 +369,9 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
         let before = numbers("select count(*) from big")[0];
         produce(&server, "orders", &first.map(order).collect::<Vec<_>>());
         // In the middle of its work, whatever that is.
-        eventually("something is written", || (numbers("select count(*) from big")[0] > before).then_some(()));
+        eventually("something is written", || {
+            (numbers("select count(*) from big")[0] > before).then_some(())
+        });
         let status = followers.pop_front().expect("there are two").stop(Signal::KILL);
         assert_eq!(status.code(), None, "it has ended by itself");
         let broker = round % 3 + 1;
@@ -337,10 +385,16 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
     eventually("everything is read", || (numbers(read)[0] >= count).then_some(()));
     // Whoever died in a transaction holds back what others have written since, until that has timed out.
     let written = eventually("everything is seen", || {
-        let written = numbers("select count(*), count(distinct value->>'n'), sum(value->>'n' % 2) from big");
+        let written =
+            numbers("select count(*), count(distinct value->>'n'), sum(value->>'n' % 2) from big");
         (written[0] >= count.div_ceil(2)).then_some(written)
     });
     assert_eq!(written, [count.div_ceil(2), count.div_ceil(2), 0], "each once, and no other");
-    let names = numbers("select count(distinct value->>'name'), sum(value->>'name' is null) from big");
-    assert_eq!(names, [2, (0..count).step_by(2).filter(|number| number % 3 == 2).count() as u64], "looked up");
+    let names =
+        numbers("select count(distinct value->>'name'), sum(value->>'name' is null) from big");
+    assert_eq!(
+        names,
+        [2, (0..count).step_by(2).filter(|number| number % 3 == 2).count() as u64],
+        "looked up"
+    );
 }

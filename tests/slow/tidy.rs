@@ -9,8 +9,17 @@ const CODE_LINES_MAX: usize = 800;
 const COLUMNS_MAX: usize = 160;
 
 /// The modules of the simulator. Each imports only those before it, except in tests.
-const SIM_MODULES: [&str; 9] =
-    ["clients", "world", "faults", "user_actions", "check", "run", "assessment", "interactive", "backend"];
+const SIM_MODULES: [&str; 9] = [
+    "clients",
+    "world",
+    "faults",
+    "user_actions",
+    "check",
+    "run",
+    "assessment",
+    "interactive",
+    "backend",
+];
 
 /// Crates and modules that the pure core must not name.
 const IMPURE: &[&str] = &[
@@ -70,7 +79,12 @@ fn modules_of_the_simulator_import_only_earlier_ones() {
     let mut found = Vec::new();
     for (path, text) in rust_files("src/cluster/sim") {
         let relative = path.strip_prefix("src/cluster/sim").expect("below it");
-        let name = relative.iter().next().and_then(|part| part.to_str()).expect("a name").trim_end_matches(".rs");
+        let name = relative
+            .iter()
+            .next()
+            .and_then(|part| part.to_str())
+            .expect("a name")
+            .trim_end_matches(".rs");
         if name == "lib" || path.ends_with("tests.rs") {
             continue;
         }
@@ -78,8 +92,12 @@ fn modules_of_the_simulator_import_only_earlier_ones() {
         let at = at.unwrap_or_else(|| panic!("{}: `{name}` is not in the list", path.display()));
         let code = text.lines().take_while(|line| *line != "mod tests {").enumerate();
         for (number, line) in code.filter(|(_, line)| !line.trim_start().starts_with("//")) {
-            let later = SIM_MODULES[at + 1..].iter().filter(|later| line.contains(&format!("crate::{later}")));
-            found.extend(later.map(|later| format!("{}:{}: `{name}` imports `{later}`", path.display(), number + 1)));
+            let later = SIM_MODULES[at + 1..]
+                .iter()
+                .filter(|later| line.contains(&format!("crate::{later}")));
+            found.extend(later.map(|later| {
+                format!("{}:{}: `{name}` imports `{later}`", path.display(), number + 1)
+            }));
         }
     }
     assert_none("imports against the order of the modules", &found);
@@ -88,12 +106,16 @@ fn modules_of_the_simulator_import_only_earlier_ones() {
 #[test]
 fn the_core_is_pure() {
     let mut found = Vec::new();
-    for (path, text) in
-        ["src/protocol", "src/base", "src/engine", "src/client", "src/faults"].into_iter().flat_map(rust_files)
+    for (path, text) in ["src/protocol", "src/base", "src/engine", "src/client", "src/faults"]
+        .into_iter()
+        .flat_map(rust_files)
     {
-        for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
+        for (number, line) in
+            text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//"))
+        {
             for impure in IMPURE {
-                if line.contains(&format!("{impure}::")) || line.contains(&format!("use {impure};")) {
+                if line.contains(&format!("{impure}::")) || line.contains(&format!("use {impure};"))
+                {
                     found.push(format!("{}:{}: names `{impure}`", path.display(), number + 1));
                 }
             }
@@ -106,14 +128,20 @@ fn the_core_is_pure() {
 #[test]
 fn the_console_and_the_clients_do_not_depend_on_the_engine() {
     let crates = [
-        "admin", "base", "client", "command", "faults", "http", "lessons", "net", "protocol", "schemas", "sql",
-        "tasks", "text", "tui", "view", "workload",
+        "admin", "base", "client", "command", "faults", "http", "lessons", "net", "protocol",
+        "schemas", "sql", "tasks", "text", "tui", "view", "workload",
     ];
     let mut found = Vec::new();
     for name in crates {
-        let manifest = fs::read_to_string(root().join("src").join(name).join("Cargo.toml")).expect("a manifest");
-        let used = manifest.lines().filter_map(|line| line.strip_prefix("kafkarium-")?.split(['.', ' ']).next());
-        found.extend(used.filter(|used| !crates.contains(used)).map(|used| format!("{name} depends on {used}")));
+        let manifest = fs::read_to_string(root().join("src").join(name).join("Cargo.toml"))
+            .expect("a manifest");
+        let used = manifest
+            .lines()
+            .filter_map(|line| line.strip_prefix("kafkarium-")?.split(['.', ' ']).next());
+        found.extend(
+            used.filter(|used| !crates.contains(used))
+                .map(|used| format!("{name} depends on {used}")),
+        );
     }
     assert_none("dependencies on the engine or a host", &found);
 }
@@ -121,9 +149,20 @@ fn the_console_and_the_clients_do_not_depend_on_the_engine() {
 /// The rest of the console compiles for a browser, where files, threads and clocks fail only when they are used.
 #[test]
 fn only_the_terminal_module_of_the_console_is_impure() {
-    let impure = ["crossterm::", "tokio::", "fs::", "env::", "thread::", "process::", "Instant", "SystemTime"];
+    let impure = [
+        "crossterm::",
+        "tokio::",
+        "fs::",
+        "env::",
+        "thread::",
+        "process::",
+        "Instant",
+        "SystemTime",
+    ];
     let mut found = Vec::new();
-    for (path, text) in rust_files("src/tui").iter().filter(|(path, _)| !path.starts_with("src/tui/terminal")) {
+    for (path, text) in
+        rust_files("src/tui").iter().filter(|(path, _)| !path.starts_with("src/tui/terminal"))
+    {
         let used = impure.iter().filter(|name| text.contains(*name));
         found.extend(used.map(|name| format!("{}: names `{name}`", path.display())));
     }
@@ -133,14 +172,27 @@ fn only_the_terminal_module_of_the_console_is_impure() {
 /// Otherwise the tests of crash points would miss the change.
 #[test]
 fn one_module_changes_the_files_of_a_data_folder() {
-    let users =
-        ["src/storage", "src/cluster/config/security", "src/cluster/config/data_dir.rs", "src/cluster/live/roster.rs"];
-    let calls = ["fs::write", "fs::rename", "fs::remove", "fs::create", "fs::copy", "File::create", "OpenOptions"];
+    let users = [
+        "src/storage",
+        "src/cluster/config/security",
+        "src/cluster/config/data_dir.rs",
+        "src/cluster/live/roster.rs",
+    ];
+    let calls = [
+        "fs::write",
+        "fs::rename",
+        "fs::remove",
+        "fs::create",
+        "fs::copy",
+        "File::create",
+        "OpenOptions",
+    ];
     let mut found = Vec::new();
     for (path, text) in rust_files("src") {
         let is_exempt = path.ends_with("storage/files.rs") || path.ends_with("tests.rs");
         if users.iter().any(|user| path.starts_with(user)) && !is_exempt {
-            let code = text.split("#[cfg(test)]").next().unwrap_or_default().replace("DataFile", "");
+            let code =
+                text.split("#[cfg(test)]").next().unwrap_or_default().replace("DataFile", "");
             let used = calls.iter().filter(|call| code.contains(*call));
             found.extend(used.map(|call| format!("{}: {call}", path.display())));
         }
@@ -154,9 +206,11 @@ fn one_function_replaces_the_files_of_users() {
     let mut found = Vec::new();
     for (path, text) in rust_files("src") {
         if !path.ends_with("replace_file.rs") && !path.ends_with("tests.rs") {
-            let code = text.split("#[cfg(test)]").next().unwrap_or_default().replace("DataFile", "");
-            let used =
-                ["fs::write(", "File::create(", ".truncate(true)"].into_iter().filter(|call| code.contains(call));
+            let code =
+                text.split("#[cfg(test)]").next().unwrap_or_default().replace("DataFile", "");
+            let used = ["fs::write(", "File::create(", ".truncate(true)"]
+                .into_iter()
+                .filter(|call| code.contains(call));
             found.extend(used.map(|call| format!("{}: {call}", path.display())));
         }
     }
@@ -168,9 +222,15 @@ fn one_function_replaces_the_files_of_users() {
 fn only_storage_opens_the_files_of_a_store() {
     let names = ["redb::", ".redb", "store.sums", "\"journal-"];
     let mut found = Vec::new();
-    for (path, text) in rust_files("src").iter().filter(|(path, _)| !path.starts_with("src/storage")) {
-        found
-            .extend(names.iter().filter(|name| text.contains(*name)).map(|name| format!("{}: {name}", path.display())));
+    for (path, text) in
+        rust_files("src").iter().filter(|(path, _)| !path.starts_with("src/storage"))
+    {
+        found.extend(
+            names
+                .iter()
+                .filter(|name| text.contains(*name))
+                .map(|name| format!("{}: {name}", path.display())),
+        );
     }
     assert_none("uses of a store's files outside `storage`", &found);
 }
@@ -178,15 +238,30 @@ fn only_storage_opens_the_files_of_a_store() {
 #[test]
 fn all_output_is_escaped_for_terminals() {
     // The console draws its own sequences. A test's runner captures only what the kit prints with the macros.
-    let may = ["src/text/escape.rs", "src/tui/terminal/mod.rs", "src/tui/terminal/recording.rs", "src/kit/lib.rs"];
-    let is_exempt =
-        |path: &Path| may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests");
-    let allowed = ["escape::sanitized_stdout()", "escape::sanitized_stderr()", "().is_terminal()", "use_stderr()"];
+    let may = [
+        "src/text/escape.rs",
+        "src/tui/terminal/mod.rs",
+        "src/tui/terminal/recording.rs",
+        "src/kit/lib.rs",
+    ];
+    let is_exempt = |path: &Path| {
+        may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests")
+    };
+    let allowed = [
+        "escape::sanitized_stdout()",
+        "escape::sanitized_stderr()",
+        "().is_terminal()",
+        "use_stderr()",
+    ];
     let mut found = Vec::new();
     for (path, text) in rust_files("src").iter().filter(|(path, _)| !is_exempt(path)) {
-        for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
-            let code = allowed.iter().fold(line.to_owned(), |code, allowed| code.replace(allowed, ""));
-            if ["stdout()", "stderr()", "print!(", "println!("].iter().any(|raw| code.contains(raw)) {
+        for (number, line) in
+            text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//"))
+        {
+            let code =
+                allowed.iter().fold(line.to_owned(), |code, allowed| code.replace(allowed, ""));
+            if ["stdout()", "stderr()", "print!(", "println!("].iter().any(|raw| code.contains(raw))
+            {
                 found.push(format!("{}:{}: {}", path.display(), number + 1, line.trim()));
             }
         }
@@ -199,8 +274,10 @@ fn all_output_is_escaped_for_terminals() {
 fn only_the_harness_names_the_program() {
     let variable = ["CARGO_BIN", "_EXE_"].concat();
     let files = ["tests/it", "tests/slow"].into_iter().flat_map(rust_files);
-    let found: Vec<String> =
-        files.filter(|(_, text)| text.contains(&variable)).map(|(path, _)| path.display().to_string()).collect();
+    let found: Vec<String> = files
+        .filter(|(_, text)| text.contains(&variable))
+        .map(|(path, _)| path.display().to_string())
+        .collect();
     assert_none("tests that start the program without `kafkarium_command`", &found);
 }
 
@@ -238,12 +315,19 @@ fn files_and_lines_stay_short() {
 
         let count = count_code_lines(&text);
         if count > CODE_LINES_MAX {
-            found.push(format!("{}: {count} lines of code, {CODE_LINES_MAX} at most", path.display()));
+            found.push(format!(
+                "{}: {count} lines of code, {CODE_LINES_MAX} at most",
+                path.display()
+            ));
         }
 
         for (number, line) in text.lines().enumerate() {
             if line.chars().count() > COLUMNS_MAX && !line.contains("://") {
-                found.push(format!("{}:{}: longer than {COLUMNS_MAX} columns", path.display(), number + 1));
+                found.push(format!(
+                    "{}:{}: longer than {COLUMNS_MAX} columns",
+                    path.display(),
+                    number + 1
+                ));
             }
         }
     }
@@ -256,7 +340,10 @@ fn count_code_lines(text: &str) -> usize {
 
 #[test]
 fn blank_lines_and_comments_are_not_code() {
-    assert_eq!(count_code_lines("//! A header.\n\nfn f() {\n    // A reason.\n    g(); // Another.\n}\n"), 3);
+    assert_eq!(
+        count_code_lines("//! A header.\n\nfn f() {\n    // A reason.\n    g(); // Another.\n}\n"),
+        3
+    );
 }
 
 #[test]
@@ -270,17 +357,26 @@ fn every_file_has_a_module_comment() {
 }
 
 /// Words that add nothing to a name: "The group." over `group`.
-const FILLERS: [&str; 16] =
-    ["a", "all", "an", "are", "how", "is", "it", "its", "of", "one", "the", "what", "where", "which", "who", "whom"];
+const FILLERS: [&str; 16] = [
+    "a", "all", "an", "are", "how", "is", "it", "its", "of", "one", "the", "what", "where",
+    "which", "who", "whom",
+];
 
 /// Whether a comment says only what the line below it names.
 fn repeats_the_name(comment: &str, below: &str) -> bool {
-    let code = if below.starts_with("pub(") { below.split_once(") ").map_or("", |(_, code)| code) } else { below };
-    let mut words =
-        code.split(|character: char| !character.is_alphanumeric() && character != '_').filter(|word| !word.is_empty());
-    let is_keyword =
-        |word: &&str| ["pub", "async", "const", "fn", "struct", "enum", "type", "trait", "static"].contains(word);
-    let name = words.find(|word| !is_keyword(word)).unwrap_or_default().replace('_', "").to_lowercase();
+    let code = if below.starts_with("pub(") {
+        below.split_once(") ").map_or("", |(_, code)| code)
+    } else {
+        below
+    };
+    let mut words = code
+        .split(|character: char| !character.is_alphanumeric() && character != '_')
+        .filter(|word| !word.is_empty());
+    let is_keyword = |word: &&str| {
+        ["pub", "async", "const", "fn", "struct", "enum", "type", "trait", "static"].contains(word)
+    };
+    let name =
+        words.find(|word| !is_keyword(word)).unwrap_or_default().replace('_', "").to_lowercase();
     let text = comment.trim_end_matches('.').to_lowercase();
     let text: String = text.split(' ').filter(|word| !FILLERS.contains(word)).collect();
     text.is_empty() || text.trim_end_matches('s') == name.trim_end_matches('s')
@@ -298,7 +394,8 @@ fn comments_say_more_than_the_name_below_them() {
             let below = lines.peek().map_or("", |(_, below)| *below);
             // The help of the command line is written without a full stop.
             let comment = line.strip_prefix("/// ").filter(|comment| comment.ends_with('.'));
-            let is_alone = !before.starts_with("///") && !below.starts_with("///") && !below.starts_with('#');
+            let is_alone =
+                !before.starts_with("///") && !below.starts_with("///") && !below.starts_with('#');
             if comment.is_some_and(|comment| is_alone && repeats_the_name(comment, below)) {
                 found.push(format!("{}:{}: {line}", path.display(), number + 1));
             }
@@ -311,7 +408,8 @@ fn comments_say_more_than_the_name_below_them() {
 #[test]
 fn nothing_is_left_over() {
     // Written in two parts, so that this file does not find itself.
-    let marks = [["FIX", "ME"], ["XX", "X:"], ["dbg", "!("], ["todo", "!("], ["unimplemented", "!("]];
+    let marks =
+        [["FIX", "ME"], ["XX", "X:"], ["dbg", "!("], ["todo", "!("], ["unimplemented", "!("]];
     let mut found = Vec::new();
     for (path, text) in all_rust_files() {
         for (number, line) in text.lines().enumerate() {
@@ -345,14 +443,20 @@ fn only_slow_unit_tests_are_ignored() {
 fn no_test_file_is_forgotten() {
     let mut forgotten = Vec::new();
     for (path, _) in ["tests/it", "tests/slow", "tests/support"].into_iter().flat_map(rust_files) {
-        let module = if path.ends_with("mod.rs") { path.with_file_name("") } else { path.with_extension("") };
+        let module = if path.ends_with("mod.rs") {
+            path.with_file_name("")
+        } else {
+            path.with_extension("")
+        };
         let name = module.file_name().expect("a name").to_string_lossy();
         if name == "main" || name == "support" {
             continue;
         }
 
-        let parents = ["mod.rs", "main.rs"].map(|parent| root().join(module.with_file_name(parent)));
-        let parent = parents.iter().find_map(|parent| fs::read_to_string(parent).ok()).unwrap_or_default();
+        let parents =
+            ["mod.rs", "main.rs"].map(|parent| root().join(module.with_file_name(parent)));
+        let parent =
+            parents.iter().find_map(|parent| fs::read_to_string(parent).ok()).unwrap_or_default();
         if !parent.contains(&format!("mod {name};")) {
             forgotten.push(path.display().to_string());
         }

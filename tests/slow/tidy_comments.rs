@@ -26,9 +26,16 @@ impl<'a> SourceFile<'a> {
         let parts = relative.trim_end_matches(".rs").split('/');
         let modules: Vec<&str> = parts.filter(|part| !["mod", "lib"].contains(part)).collect();
         let lines: Vec<&str> = text.lines().map(|line| split_comment(line).0).collect();
-        let words = lines.iter().flat_map(|line| line.split(|character| !is_word_character(character)));
+        let words =
+            lines.iter().flat_map(|line| line.split(|character| !is_word_character(character)));
         let words = words.chain(modules.iter().copied()).collect();
-        SourceFile { path: format!("/{relative}"), modules, package: package_of(path), code: lines.join("\n"), words }
+        SourceFile {
+            path: format!("/{relative}"),
+            modules,
+            package: package_of(path),
+            code: lines.join("\n"),
+            words,
+        }
     }
 
     /// Whether this file shows that the type, module or crate `parent` has an item `child`.
@@ -39,11 +46,14 @@ impl<'a> SourceFile<'a> {
         if parent.starts_with(char::is_uppercase) {
             return self.words.contains(parent);
         }
-        let as_crate = self.package.as_ref().filter(|(name, _)| name == parent).map(|(_, position)| *position);
-        let position = as_crate.or_else(|| self.modules.iter().position(|module| *module == parent));
+        let as_crate =
+            self.package.as_ref().filter(|(name, _)| name == parent).map(|(_, position)| *position);
+        let position =
+            as_crate.or_else(|| self.modules.iter().position(|module| *module == parent));
         // The file is the parent itself, or lies in the child.
-        let is_inside =
-            position.is_some_and(|position| self.modules.get(position + 1).is_none_or(|next| *next == child));
+        let is_inside = position.is_some_and(|position| {
+            self.modules.get(position + 1).is_none_or(|next| *next == child)
+        });
         is_inside || self.code.contains(&format!("{parent}::{child}"))
     }
 }
@@ -62,7 +72,11 @@ fn is_word_character(character: char) -> bool {
 
 /// The code and the comment of a line.
 fn split_comment(line: &str) -> (&str, &str) {
-    if line.trim_start().starts_with("//") { ("", line) } else { line.split_once(" // ").unwrap_or((line, "")) }
+    if line.trim_start().starts_with("//") {
+        ("", line)
+    } else {
+        line.split_once(" // ").unwrap_or((line, ""))
+    }
 }
 
 fn is_rust_identifier(word: &str) -> bool {
@@ -88,7 +102,9 @@ fn is_missing(name: &str, files: &[SourceFile]) -> bool {
     match segments[..] {
         _ if !segments.iter().all(|segment| is_rust_identifier(segment)) => false,
         [word] => !files.iter().any(|file| file.words.contains(word)),
-        _ => segments.windows(2).any(|pair| !files.iter().any(|file| file.has_member(pair[0], pair[1]))),
+        _ => segments
+            .windows(2)
+            .any(|pair| !files.iter().any(|file| file.has_member(pair[0], pair[1]))),
     }
 }
 
@@ -96,9 +112,11 @@ fn is_missing(name: &str, files: &[SourceFile]) -> bool {
 fn names_in_comments_exist() {
     let foreign = include_str!("../foreign_names.txt").lines();
     let sources = all_rust_files();
-    let files: Vec<SourceFile> = sources.iter().map(|(path, text)| SourceFile::new(path, text)).collect();
+    let files: Vec<SourceFile> =
+        sources.iter().map(|(path, text)| SourceFile::new(path, text)).collect();
     // Most names are single words, and need no search through the files.
-    let known: HashSet<&str> = files.iter().flat_map(|file| &file.words).copied().chain(foreign).collect();
+    let known: HashSet<&str> =
+        files.iter().flat_map(|file| &file.words).copied().chain(foreign).collect();
     let mut found = Vec::new();
     for (path, text) in &sources {
         for (number, line) in (1..).zip(text.lines()) {
@@ -107,7 +125,10 @@ fn names_in_comments_exist() {
             found.extend(missing.map(|name| format!("{}:{number}: {name}", path.display())));
         }
     }
-    assert_none("names that the code does not have (those of other systems belong in tests/foreign_names.txt)", &found);
+    assert_none(
+        "names that the code does not have (those of other systems belong in tests/foreign_names.txt)",
+        &found,
+    );
 }
 
 #[test]
@@ -116,11 +137,19 @@ fn a_removed_or_moved_name_is_missing() {
         SourceFile::new(Path::new("src/shop/cart.rs"), "// old_total\nstruct Cart { total: u64 }"),
         SourceFile::new(Path::new("src/bank/mod.rs"), "fn pay() {}"),
     ];
-    for name in ["total", "shop::cart::Cart::total", "crate::bank::pay()", "shop/cart.rs", "makeFollower", "linger.ms"]
-    {
+    for name in [
+        "total",
+        "shop::cart::Cart::total",
+        "crate::bank::pay()",
+        "shop/cart.rs",
+        "makeFollower",
+        "linger.ms",
+    ] {
         assert!(!is_missing(name, &files), "{name}");
     }
-    for name in ["old_total", "Basket", "Cart::pay", "bank::cart", "shop::total", "bank/cart", "basket.rs"] {
+    for name in
+        ["old_total", "Basket", "Cart::pay", "bank::cart", "shop::total", "bank/cart", "basket.rs"]
+    {
         assert!(is_missing(name, &files), "{name}");
     }
 }

@@ -178,7 +178,10 @@ impl RandomMessageWriter<'_, '_> {
             _ if is_null => self.length(None, kind == FieldType::String),
             FieldType::Records => {
                 let count = self.choices.below(3);
-                let batch = BatchBuilder::new().with_keyless_record(5, b"a record").build().expect("a batch");
+                let batch = BatchBuilder::new()
+                    .with_keyless_record(5, b"a record")
+                    .build()
+                    .expect("a batch");
                 let bytes: Vec<u8> = (0..count).flat_map(|_| batch.to_bytes()).collect();
                 self.length(Some(bytes.len()), false);
                 self.out.put_slice(&bytes);
@@ -197,7 +200,8 @@ impl RandomMessageWriter<'_, '_> {
 
 /// Every served message: API, version, and whether it is the request.
 fn all_messages() -> impl Iterator<Item = (ApiKey, i16, bool)> {
-    let versions = |api: ApiKey| (api.min_version()..=api.max_version()).map(move |version| (api, version));
+    let versions =
+        |api: ApiKey| (api.min_version()..=api.max_version()).map(move |version| (api, version));
     ApiKey::ALL
         .iter()
         .copied()
@@ -243,8 +247,19 @@ fn random_frame(api: ApiKey, version: i16, is_request: bool, entropy: &[u8]) -> 
 }
 
 /// Decodes a frame, encodes what it was, decodes that: both have to be the same.
-fn round_trip(api: ApiKey, version: i16, is_request: bool, frame: Bytes) -> Result<(), RequestDecodeError> {
-    let header = RequestHeader { api, version, correlation_id: 7, client_id: Some("me".to_owned()), client_host: None };
+fn round_trip(
+    api: ApiKey,
+    version: i16,
+    is_request: bool,
+    frame: Bytes,
+) -> Result<(), RequestDecodeError> {
+    let header = RequestHeader {
+        api,
+        version,
+        correlation_id: 7,
+        client_id: Some("me".to_owned()),
+        client_host: None,
+    };
     if is_request {
         let (read_header, read) = codec::decode_request(frame)?;
         assert_eq!(read_header, header);
@@ -254,7 +269,9 @@ fn round_trip(api: ApiKey, version: i16, is_request: bool, frame: Bytes) -> Resu
         assert_eq!(format!("{again:?}"), format!("{:?}", (header, read)));
     } else {
         let (id, read) = codec::decode_response(api, version, frame)?;
-        let again = codec::encode_response(&header, &read).expect("what was decoded can be encoded").to_bytes();
+        let again = codec::encode_response(&header, &read)
+            .expect("what was decoded can be encoded")
+            .to_bytes();
         let again = codec::decode_response(api, version, again.slice(4..))?;
         assert_eq!(format!("{again:?}"), format!("{:?}", (id, read)));
     }
@@ -398,7 +415,10 @@ fn a_claim_of_two_thousand_million_topics_is_refused() {
     let mut frame = frame_header(ApiKey::Metadata, 0, true);
     frame.put_i32(i32::MAX);
     let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
-    assert!(matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
+    assert!(
+        matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })),
+        "{result:?}"
+    );
     assert!(peak < 4096, "{peak} bytes held");
 }
 
@@ -410,7 +430,10 @@ fn a_request_of_nothing_but_elements_is_refused() {
     frame.put_i32(count);
     frame.put_bytes(0, usize::try_from(count).expect("fits") * 2);
     let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
-    assert!(matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
+    assert!(
+        matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })),
+        "{result:?}"
+    );
     assert!(peak < 4096, "{peak} bytes held");
 }
 
@@ -427,8 +450,13 @@ impl FilledRequest {
     fn request(api: ApiKey, version: i16, number: i8, is_null: bool) -> Bytes {
         let schema = schema::request(api);
         let is_flexible = version >= schema.flexible_from;
-        let mut filling =
-            FilledRequest { number, is_null, out: frame_header(api, version, true), version, is_flexible };
+        let mut filling = FilledRequest {
+            number,
+            is_null,
+            out: frame_header(api, version, true),
+            version,
+            is_flexible,
+        };
         filling.structure(schema.fields);
         filling.out.freeze()
     }
@@ -468,7 +496,8 @@ impl FilledRequest {
             FieldType::Records | FieldType::Bytes => self.length(0, false),
             FieldType::String => {
                 // DescribeQuorum knows but one topic.
-                let text: &[u8] = if name == "TopicName" { b"__cluster_metadata" } else { b"orders" };
+                let text: &[u8] =
+                    if name == "TopicName" { b"__cluster_metadata" } else { b"orders" };
                 self.length(i8::try_from(text.len()).expect("short"), true);
                 self.out.put_slice(text);
             }
@@ -495,7 +524,11 @@ fn send_frame(port: u16, frame: &[u8]) -> Option<Bytes> {
     match stream.read_exact(&mut length) {
         Ok(()) => {}
         // A host that closes before it has read all resets the connection.
-        Err(error) if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => return None,
+        Err(error)
+            if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) =>
+        {
+            return None;
+        }
         Err(error) => panic!("neither an answer nor an end: {error}"),
     }
     let mut response = vec![0; u32::from_be_bytes(length) as usize];
@@ -505,11 +538,16 @@ fn send_frame(port: u16, frame: &[u8]) -> Option<Bytes> {
 
 /// The APIs that a broker reports: key, first and last version.
 fn advertised_versions(port: u16) -> Vec<(i16, i16, i16)> {
-    let response = send_frame(port, &FilledRequest::request(ApiKey::ApiVersions, 0, 0, false)).expect("an answer");
+    let response = send_frame(port, &FilledRequest::request(ApiKey::ApiVersions, 0, 0, false))
+        .expect("an answer");
     match codec::decode_response(ApiKey::ApiVersions, 0, response).expect("readable") {
         (_, Response::ApiVersions(advertised)) => {
             assert_eq!(advertised.error_code, 0);
-            advertised.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect()
+            advertised
+                .api_keys
+                .iter()
+                .map(|api| (api.api_key, api.min_version, api.max_version))
+                .collect()
         }
         other => panic!("ApiVersions is answered, not {other:?}"),
     }
@@ -528,20 +566,33 @@ fn a_live_broker_serves_every_api_in_every_advertised_version() {
         let api = ApiKey::from_key(key).expect("an API of the table");
         for version in first - 1..=last + 1 {
             // Produce is reported from version 0 on, for old clients, and refused below 3, as in Kafka.
-            let is_served = (first..=last).contains(&version) && (api != ApiKey::Produce || version >= 3);
+            let is_served =
+                (first..=last).contains(&version) && (api != ApiKey::Produce || version >= 3);
             for (number, is_null) in [(0, false), (5, false), (1, true), (-1, true)] {
                 // Broker 1 is not to be unregistered: it is the one that is asked.
                 let number = if api == ApiKey::UnregisterBroker { 7 } else { number };
                 let frame = FilledRequest::request(api, version, number, is_null);
-                assert_eq!(codec::decode_request(frame.clone()).is_ok(), is_served, "{} {version}", api.name());
+                assert_eq!(
+                    codec::decode_request(frame.clone()).is_ok(),
+                    is_served,
+                    "{} {version}",
+                    api.name()
+                );
                 let response = send_frame(server.port(1 + u16::from(is_null)), &frame);
                 let is_right = match response {
-                    Some(response) if is_served => codec::decode_response(api, version, response).is_ok(),
-                    Some(response) => api == ApiKey::ApiVersions && is_v0_unsupported_version(response),
+                    Some(response) if is_served => {
+                        codec::decode_response(api, version, response).is_ok()
+                    }
+                    Some(response) => {
+                        api == ApiKey::ApiVersions && is_v0_unsupported_version(response)
+                    }
                     None => !is_served && api != ApiKey::ApiVersions,
                 };
                 if !is_right {
-                    wrong.push(format!("{} {version} filled with {number}, null {is_null}", api.name()));
+                    wrong.push(format!(
+                        "{} {version} filled with {number}, null {is_null}",
+                        api.name()
+                    ));
                 }
             }
         }

@@ -15,7 +15,8 @@ pub fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
 }
 
 pub fn attach(cluster: &LiveCluster, may_change: bool) -> AttachedCluster {
-    let permission = if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly };
+    let permission =
+        if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly };
     start_observing(&cluster.bootstrap_servers(), permission)
 }
 
@@ -29,7 +30,8 @@ pub fn attach_to(servers: &str, permission: ChangePermission) -> AttachedCluster
 fn start_observing(servers: &str, permission: ChangePermission) -> AttachedCluster {
     let config = ConnectionConfig::plaintext(servers, "test").expect("addresses");
     // More than a real budget, so that the test does not wait.
-    let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, permission };
+    let options =
+        AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, permission };
     AttachedCluster::start_observing(options).expect("threads")
 }
 
@@ -51,9 +53,12 @@ pub fn view_request() -> ViewRequest {
 /// Runs a line, and waits for its reply.
 pub fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, String> {
     let id = backend.submit_command(line);
-    let reply = eventually(line, || backend.take_replies().into_iter().find(|reply| reply.id == id));
+    let reply =
+        eventually(line, || backend.take_replies().into_iter().find(|reply| reply.id == id));
     match reply.outcome {
-        ConsoleCommandOutcome::Done { summary, output } => Ok(format!("{summary}{}", output.join("\n"))),
+        ConsoleCommandOutcome::Done { summary, output } => {
+            Ok(format!("{summary}{}", output.join("\n")))
+        }
         ConsoleCommandOutcome::Failed { reason, .. } => Err(reason),
     }
 }

@@ -14,14 +14,20 @@ const VARIANT: &str = "CHECKED_SERVICE";
 
 /// Runs the service until it is killed, if a check has started this process.
 pub fn run_service_if_started() {
-    let (Ok(variant), Ok(bootstrap)) = (std::env::var(VARIANT), std::env::var("KAFKA_BOOTSTRAP_SERVERS")) else {
+    let (Ok(variant), Ok(bootstrap)) =
+        (std::env::var(VARIANT), std::env::var("KAFKA_BOOTSTRAP_SERVERS"))
+    else {
         return;
     };
     let config = || ClientConfig::new().set("bootstrap.servers", &bootstrap).clone();
     let mut consuming = config();
-    consuming.set("group.id", "billing").set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
+    consuming
+        .set("group.id", "billing")
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = consuming.create().expect("a consumer");
-    let producer: BaseProducer = config().set("enable.idempotence", "true").create().expect("a producer");
+    let producer: BaseProducer =
+        config().set("enable.idempotence", "true").create().expect("a producer");
     let topics: &[&str] = if variant == "looks-up" { &["orders", "prices"] } else { &["orders"] };
     consumer.subscribe(topics).expect("subscribed");
     for order in consumer.iter().flatten().filter(|record| record.topic() == "orders") {
@@ -31,7 +37,8 @@ pub fn run_service_if_started() {
             commit();
         }
         let header = order.headers().map(|headers| headers.get(0).value.expect("a value"));
-        let invoice = BaseRecord::<(), [u8]>::to("invoices").payload(header.or(order.payload()).expect("a value"));
+        let invoice = BaseRecord::<(), [u8]>::to("invoices")
+            .payload(header.or(order.payload()).expect("a value"));
         producer.send(invoice).expect("queued");
         if variant == "flush-timeout" {
             // Longer than the interval of automatic commits.
@@ -47,7 +54,8 @@ pub fn run_service_if_started() {
 pub fn check(home: &Path, options: &str) -> Command {
     let mut command = kafkarium_command(home);
     command.env("KAFKARIUM_RECORDINGS", home);
-    let topics: &[&str] = if options.contains("--init") { &[] } else { &["--reads=orders", "--writes=invoices"] };
+    let topics: &[&str] =
+        if options.contains("--init") { &[] } else { &["--reads=orders", "--writes=invoices"] };
     command.arg("check").args(topics).args(options.split_whitespace()).arg("--");
     command
 }
@@ -58,7 +66,13 @@ pub fn check_service(home: &Path, variant: &str, options: &str) -> (Option<i32>,
     let test = std::thread::current().name().expect("a test's thread has its name").to_owned();
     let mut command = check(home, options);
     // `timeout` leaves the process group.
-    command.env(VARIANT, variant).args(["timeout", "600"]).arg(std::env::current_exe().expect("this program"));
+    command
+        .env(VARIANT, variant)
+        .args(["timeout", "600"])
+        .arg(std::env::current_exe().expect("this program"));
     let output = command.args(["--exact", &test]).output().expect("it runs");
-    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    (
+        output.status.code(),
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+    )
 }

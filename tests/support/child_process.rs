@@ -49,7 +49,10 @@ impl ChildProcess {
             if let Some(status) = self.exit_status() {
                 return status;
             }
-            assert!(started.elapsed() < EXIT_TIMEOUT, "the process still runs after {EXIT_TIMEOUT:?}");
+            assert!(
+                started.elapsed() < EXIT_TIMEOUT,
+                "the process still runs after {EXIT_TIMEOUT:?}"
+            );
             thread::sleep(Duration::from_millis(5));
         }
     }
@@ -57,7 +60,8 @@ impl ChildProcess {
     /// Waits for the end, and reads the pipes that the caller has not taken.
     #[track_caller]
     pub(crate) fn wait_output(mut self) -> Output {
-        let readers = [read_in_background(self.0.stdout.take()), read_in_background(self.0.stderr.take())];
+        let readers =
+            [read_in_background(self.0.stdout.take()), read_in_background(self.0.stderr.take())];
         let status = self.wait_exit();
         let [stdout, stderr] = readers.map(|reader| reader.join().expect("no panic"));
         Output { status, stdout, stderr }
@@ -95,7 +99,9 @@ impl Drop for ChildProcess {
 /// Runs a command to its end, with `input` in a pipe as its standard input.
 #[track_caller]
 pub(crate) fn run_with_input(command: &mut Command, input: impl Into<Vec<u8>>) -> Output {
-    let mut child = ChildProcess::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()));
+    let mut child = ChildProcess::spawn(
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()),
+    );
     let mut stdin = child.stdin.take().expect("a pipe");
     let input = input.into();
     // The write may fail: a process that rejects its options does not read.

@@ -30,5 +30,8 @@ pub fn run_with_stdin(home: &Path, args: &[&str], input: &str) -> (Option<i32>, 
     std::fs::write(&file, input).expect("a file");
     let stdin = std::fs::File::open(file).expect("the file");
     let output = kafkarium_command(home).args(args).stdin(stdin).output().expect("it runs");
-    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).expect("text"))
+    (
+        output.status.code(),
+        String::from_utf8([output.stdout, output.stderr].concat()).expect("text"),
+    )
 }

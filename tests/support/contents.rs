@@ -1,7 +1,9 @@
 //! Reads everything that clients find in a cluster, so that a test can compare it before and after a restart.
 
 use super::{TIMEOUT, eventually};
-use rdkafka::admin::{AdminClient, AdminOptions, ConfigSource, OwnedResourceSpecifier, ResourceSpecifier};
+use rdkafka::admin::{
+    AdminClient, AdminOptions, ConfigSource, OwnedResourceSpecifier, ResourceSpecifier,
+};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::Headers;
@@ -44,7 +46,10 @@ pub type ClusterContents = BTreeMap<String, TopicContents>;
 
 pub fn client_config(servers: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", servers).set("group.id", GROUP_ID).set("enable.auto.commit", "false");
+    config
+        .set("bootstrap.servers", servers)
+        .set("group.id", GROUP_ID)
+        .set("enable.auto.commit", "false");
     config.set("enable.partition.eof", "true").set("fetch.wait.max.ms", "10");
     config
 }
@@ -64,7 +69,10 @@ fn read_records(consumer: &BaseConsumer, topic: &str, partition: i32) -> Vec<Sto
         match consumer.poll(TIMEOUT).expect("an answer in time") {
             Ok(message) => {
                 let headers = message.headers().map(|headers| {
-                    headers.iter().map(|header| (header.key.to_owned(), text(header.value))).collect::<Vec<_>>()
+                    headers
+                        .iter()
+                        .map(|header| (header.key.to_owned(), text(header.value)))
+                        .collect::<Vec<_>>()
                 });
                 records.push(StoredRecord {
                     offset: message.offset(),
@@ -90,20 +98,27 @@ pub fn read_contents(servers: &str) -> ClusterContents {
     let consumer = reader("read_uncommitted");
     let of_committed = reader("read_committed");
     let metadata = consumer.fetch_metadata(None, TIMEOUT).expect("metadata");
-    let topics: Vec<_> = metadata.topics().iter().filter(|topic| !topic.name().starts_with("__")).collect();
-    let mut settings = topic_configs(servers, &topics.iter().map(|topic| topic.name()).collect::<Vec<_>>());
+    let topics: Vec<_> =
+        metadata.topics().iter().filter(|topic| !topic.name().starts_with("__")).collect();
+    let mut settings =
+        topic_configs(servers, &topics.iter().map(|topic| topic.name()).collect::<Vec<_>>());
     let mut contents = ClusterContents::new();
     for topic in topics {
         let name = topic.name();
         let mut partitions = BTreeMap::new();
         for partition in topic.partitions().iter().map(rdkafka::metadata::MetadataPartition::id) {
             // Leaders may move for a moment after a start.
-            let (start, _) = eventually("offsets", || consumer.fetch_watermarks(name, partition, TIMEOUT).ok());
+            let (start, _) =
+                eventually("offsets", || consumer.fetch_watermarks(name, partition, TIMEOUT).ok());
             let mut list = TopicPartitionList::new();
             list.add_partition(name, partition);
-            let committed = eventually("committed offsets", || consumer.committed_offsets(list.clone(), TIMEOUT).ok());
-            let group_offset = committed.elements()[0].offset().to_raw().filter(|offset| *offset >= 0);
-            let offsets = |records: Vec<StoredRecord>| records.iter().map(|record| record.offset).collect();
+            let committed = eventually("committed offsets", || {
+                consumer.committed_offsets(list.clone(), TIMEOUT).ok()
+            });
+            let group_offset =
+                committed.elements()[0].offset().to_raw().filter(|offset| *offset >= 0);
+            let offsets =
+                |records: Vec<StoredRecord>| records.iter().map(|record| record.offset).collect();
             partitions.insert(
                 partition,
                 PartitionContents {
@@ -114,8 +129,10 @@ pub fn read_contents(servers: &str) -> ClusterContents {
                 },
             );
         }
-        contents
-            .insert(name.to_owned(), TopicContents { settings: settings.remove(name).expect("asked for"), partitions });
+        contents.insert(
+            name.to_owned(),
+            TopicContents { settings: settings.remove(name).expect("asked for"), partitions },
+        );
     }
     contents
 }
@@ -125,7 +142,11 @@ pub fn admin(servers: &str) -> AdminClient<DefaultClientContext> {
 }
 
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .expect("a runtime")
+        .block_on(future)
 }
 
 /// What was set for the topics themselves.
@@ -133,13 +154,19 @@ fn topic_configs(servers: &str, topics: &[&str]) -> BTreeMap<String, BTreeMap<St
     if topics.is_empty() {
         return BTreeMap::new();
     }
-    let resources: Vec<ResourceSpecifier> = topics.iter().map(|topic| ResourceSpecifier::Topic(topic)).collect();
+    let resources: Vec<ResourceSpecifier> =
+        topics.iter().map(|topic| ResourceSpecifier::Topic(topic)).collect();
     let admin = admin(servers);
-    let described = eventually("settings", || block_on(admin.describe_configs(&resources, &AdminOptions::new())).ok());
+    let described = eventually("settings", || {
+        block_on(admin.describe_configs(&resources, &AdminOptions::new())).ok()
+    });
     let own = described.into_iter().map(|found| {
         let found = found.expect("its settings");
-        let OwnedResourceSpecifier::Topic(topic) = found.specifier else { panic!("{:?}", found.specifier) };
-        let own = found.entries.into_iter().filter(|entry| entry.source == ConfigSource::DynamicTopic);
+        let OwnedResourceSpecifier::Topic(topic) = found.specifier else {
+            panic!("{:?}", found.specifier)
+        };
+        let own =
+            found.entries.into_iter().filter(|entry| entry.source == ConfigSource::DynamicTopic);
         (topic, own.map(|entry| (entry.name, entry.value.unwrap_or_default())).collect())
     });
     own.collect()

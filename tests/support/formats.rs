@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 /// What compaction may not take, whenever it looks: the newest record of each key.
 pub fn after_compaction(mut contents: ClusterContents) -> ClusterContents {
-    let compacted = contents
-        .values_mut()
-        .filter(|topic| topic.settings.get("cleanup.policy").is_some_and(|policy| policy == "compact"));
+    let compacted = contents.values_mut().filter(|topic| {
+        topic.settings.get("cleanup.policy").is_some_and(|policy| policy == "compact")
+    });
     for partition in compacted.flat_map(|topic| topic.partitions.values_mut()) {
         let newest: BTreeMap<_, _> =
             partition.records.iter().map(|record| (record.key.clone(), record.offset)).collect();
@@ -24,7 +24,8 @@ pub fn after_compaction(mut contents: ClusterContents) -> ClusterContents {
 pub fn unpack(archive: &Path, into: &Path) -> ClusterContents {
     let file = zstd::Decoder::new(File::open(archive).expect("there")).expect("compressed");
     tar::Archive::new(file).unpack(into).expect("unpacked");
-    serde_json::from_slice(&std::fs::read(into.join("contents.json")).expect("there")).expect("contents")
+    serde_json::from_slice(&std::fs::read(into.join("contents.json")).expect("there"))
+        .expect("contents")
 }
 
 pub fn formats_folder() -> PathBuf {
@@ -41,5 +42,9 @@ pub fn assert_opens_intact(archive: &Path) {
     // And once more as this version has stored it.
     server.stop_process();
     server.start_process();
-    assert_eq!(after_compaction(read_contents(&server.bootstrap())), expected, "{archive:?}, stored anew");
+    assert_eq!(
+        after_compaction(read_contents(&server.bootstrap())),
+        expected,
+        "{archive:?}, stored anew"
+    );
 }

@@ -18,7 +18,8 @@ pub fn send(url: &str, line: &str, headers: Headers, body: &str) -> BufReader<Tc
     let address = url.strip_prefix("http://").expect("an address");
     let mut stream = TcpStream::connect(address).expect("connected");
     stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
-    let mut head = format!("{line} HTTP/1.1\r\nconnection: close\r\ncontent-length: {}\r\n", body.len());
+    let mut head =
+        format!("{line} HTTP/1.1\r\nconnection: close\r\ncontent-length: {}\r\n", body.len());
     if !headers.iter().any(|(name, _)| *name == "host") {
         head += &format!("host: {address}\r\n");
     }
@@ -33,21 +34,25 @@ pub fn http_request(url: &str, line: &str, headers: Headers, body: &str) -> (u16
     let mut response = Vec::new();
     let _ = send(url, line, headers, body).read_to_end(&mut response);
     let response = String::from_utf8(response).expect("text");
-    let (head, body) = response.split_once("\r\n\r\n").unwrap_or_else(|| panic!("no answer to `{line}`: {response:?}"));
+    let (head, body) = response
+        .split_once("\r\n\r\n")
+        .unwrap_or_else(|| panic!("no answer to `{line}`: {response:?}"));
     (head[9..12].parse().expect("a status"), body.to_owned())
 }
 
 pub fn get_json(url: &str, path: &str) -> Value {
     // On a busy machine, a report may take longer than the server waits for it.
     let (status, body) = eventually(path, || {
-        Some(http_request(url, &format!("GET {path}"), &[], "")).filter(|(status, _)| *status != 503)
+        Some(http_request(url, &format!("GET {path}"), &[], ""))
+            .filter(|(status, _)| *status != 503)
     });
     assert_eq!(status, 200, "{path}: {body}");
     serde_json::from_str(&body).expect("JSON")
 }
 
 pub fn post_command(url: &str, line: &str) -> Value {
-    let (status, body) = http_request(url, "POST /command", &[JSON], &json!({ "line": line }).to_string());
+    let (status, body) =
+        http_request(url, "POST /command", &[JSON], &json!({ "line": line }).to_string());
     assert_eq!(status, 200, "{line}: {body}");
     serde_json::from_str(&body).expect("JSON")
 }
@@ -78,7 +83,9 @@ impl BackgroundProcess {
     pub fn url(&self) -> String {
         eventually("it says where it answers", || {
             let stderr = fs::read_to_string(self.home.path().join("said")).ok()?;
-            stderr.lines().find_map(|line| line.strip_prefix("kafkarium: HTTP at ").map(str::to_owned))
+            stderr
+                .lines()
+                .find_map(|line| line.strip_prefix("kafkarium: HTTP at ").map(str::to_owned))
         })
     }
 }

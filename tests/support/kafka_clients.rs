@@ -27,19 +27,26 @@ pub fn admin_options() -> AdminOptions {
 
 /// Runs what the admin client answers in its own thread.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime").block_on(future)
+    tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .build()
+        .expect("a runtime")
+        .block_on(future)
 }
 
 /// Makes a topic and waits until every partition has a leader, whichever broker is asked.
 pub fn create_topic(server: &ServerProcess, name: &str, partitions: usize) {
-    let topic = NewTopic::new(name, i32::try_from(partitions).expect("few"), TopicReplication::Fixed(3));
-    let created = block_on(admin(server).create_topics([&topic], &admin_options())).expect("an answer");
+    let topic =
+        NewTopic::new(name, i32::try_from(partitions).expect("few"), TopicReplication::Fixed(3));
+    let created =
+        block_on(admin(server).create_topics([&topic], &admin_options())).expect("an answer");
     assert_eq!(created, [Ok(name.to_owned())]);
     let reader = plain_consumer(server);
     eventually("a leader for each partition", || {
         let metadata = reader.fetch_metadata(Some(name), Duration::from_secs(5)).ok()?;
         let found = metadata.topics().first()?.partitions();
-        (found.len() == partitions && found.iter().all(|partition| partition.leader() > 0)).then_some(())
+        (found.len() == partitions && found.iter().all(|partition| partition.leader() > 0))
+            .then_some(())
     });
 }
 
@@ -47,7 +54,10 @@ pub fn create_topic(server: &ServerProcess, name: &str, partitions: usize) {
 pub fn plain_consumer(server: &ServerProcess) -> BaseConsumer {
     let mut config = client_config(server);
     // The library needs a group id to read; without a subscription or a commit no broker gets it.
-    config.set("group.id", "none").set("enable.auto.commit", "false").set("auto.offset.reset", "error");
+    config
+        .set("group.id", "none")
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "error");
     config.set("fetch.wait.max.ms", "50").set("allow.auto.create.topics", "false");
     config.create().expect("a consumer")
 }
@@ -62,11 +72,17 @@ pub struct ConsumedRecord {
 }
 
 /// Reads a partition from an offset to where it ends now.
-pub fn read_partition(server: &ServerProcess, topic: &str, partition: i32, from: i64) -> Vec<ConsumedRecord> {
+pub fn read_partition(
+    server: &ServerProcess,
+    topic: &str,
+    partition: i32,
+    from: i64,
+) -> Vec<ConsumedRecord> {
     use rdkafka::Message;
     let reader = plain_consumer(server);
-    let (_, end) =
-        eventually("the partition's end", || reader.fetch_watermarks(topic, partition, Duration::from_secs(5)).ok());
+    let (_, end) = eventually("the partition's end", || {
+        reader.fetch_watermarks(topic, partition, Duration::from_secs(5)).ok()
+    });
     let mut assignment = TopicPartitionList::new();
     assignment.add_partition_offset(topic, partition, Offset::Offset(from)).expect("an offset");
     reader.assign(&assignment).expect("assigned");
@@ -76,7 +92,11 @@ pub fn read_partition(server: &ServerProcess, topic: &str, partition: i32, from:
         while next < end {
             match reader.poll(Duration::from_millis(200))? {
                 Ok(record) => {
-                    assert!(record.offset() >= next, "offset {} after {next} was expected", record.offset());
+                    assert!(
+                        record.offset() >= next,
+                        "offset {} after {next} was expected",
+                        record.offset()
+                    );
                     next = record.offset() + 1;
                     records.push(ConsumedRecord {
                         offset: record.offset(),
@@ -86,7 +106,9 @@ pub fn read_partition(server: &ServerProcess, topic: &str, partition: i32, from:
                     });
                 }
                 // Temporary errors: lost connections, and the unused group.
-                Err(KafkaError::MessageConsumption(code)) if code.to_string().contains("Offset out of range") => {
+                Err(KafkaError::MessageConsumption(code))
+                    if code.to_string().contains("Offset out of range") =>
+                {
                     panic!("{topic}-{partition} from {next}: {code}")
                 }
                 Err(_) => {}

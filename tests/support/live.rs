@@ -25,7 +25,9 @@ pub fn execute(cluster: &LiveCluster, line: &str) -> Reply {
 pub fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
     match execute(cluster, line) {
         Reply::Done { text, .. } => text,
-        Reply::Failed { reason, .. } => panic!("`{line}`: {reason}\n{:#?}", cluster.events_after(0).0),
+        Reply::Failed { reason, .. } => {
+            panic!("`{line}`: {reason}\n{:#?}", cluster.events_after(0).0)
+        }
     }
 }
 
@@ -51,7 +53,11 @@ impl ProducerContext for AckLog {
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: Box<u64>) {
         match result {
-            Ok(message) => self.records.lock().expect("whole").push((message.partition(), message.offset(), *number)),
+            Ok(message) => self.records.lock().expect("whole").push((
+                message.partition(),
+                message.offset(),
+                *number,
+            )),
             Err(_) => _ = self.failed_count.fetch_add(1, Ordering::Relaxed),
         }
     }
@@ -84,7 +90,12 @@ pub fn produce(cluster: &LiveCluster, topic: &str, count: u64) {
 }
 
 /// Everything in so many partitions: partition, offset, number.
-pub fn consume(cluster: &LiveCluster, topic: &str, partitions: i32, at_least: usize) -> Vec<(i32, i64, u64)> {
+pub fn consume(
+    cluster: &LiveCluster,
+    topic: &str,
+    partitions: i32,
+    at_least: usize,
+) -> Vec<(i32, i64, u64)> {
     let consumer: BaseConsumer = ClientConfig::new()
         .set("bootstrap.servers", cluster.bootstrap_servers())
         .set("group.id", "unused")
@@ -94,19 +105,29 @@ pub fn consume(cluster: &LiveCluster, topic: &str, partitions: i32, at_least: us
         .expect("a consumer");
     let mut assignment = rdkafka::TopicPartitionList::new();
     for partition in 0..partitions {
-        assignment.add_partition_offset(topic, partition, rdkafka::Offset::Beginning).expect("an offset");
+        assignment
+            .add_partition_offset(topic, partition, rdkafka::Offset::Beginning)
+            .expect("an offset");
     }
     consumer.assign(&assignment).expect("assigned");
     let until = Instant::now() + TIMEOUT;
     let mut read = Vec::new();
     let mut ends = std::collections::BTreeSet::new();
-    while (read.len() < at_least || ends.len() < usize::try_from(partitions).expect("few")) && Instant::now() < until {
+    while (read.len() < at_least || ends.len() < usize::try_from(partitions).expect("few"))
+        && Instant::now() < until
+    {
         match consumer.poll(Duration::from_millis(200)) {
             Some(Ok(message)) => {
                 let value = std::str::from_utf8(message.payload().expect("a value")).expect("text");
-                read.push((message.partition(), message.offset(), value.parse().expect("a number")));
+                read.push((
+                    message.partition(),
+                    message.offset(),
+                    value.parse().expect("a number"),
+                ));
             }
-            Some(Err(rdkafka::error::KafkaError::PartitionEOF(partition))) => _ = ends.insert(partition),
+            Some(Err(rdkafka::error::KafkaError::PartitionEOF(partition))) => {
+                _ = ends.insert(partition)
+            }
             _ => {}
         }
     }
@@ -127,7 +148,9 @@ pub fn run_faults_under_load(durability: Durability, steps: &[&str]) {
                 let before = acked.records.lock().expect("whole").len();
                 // Something has to be at stake.
                 let has_progress = || acked.records.lock().expect("whole").len() >= before + 100;
-                eventually(&format!("acknowledgements before {step}"), || has_progress().then_some(()));
+                eventually(&format!("acknowledgements before {step}"), || {
+                    has_progress().then_some(())
+                });
                 for line in step.split("; ") {
                     execute_ok(&cluster, line);
                 }
@@ -140,7 +163,9 @@ pub fn run_faults_under_load(durability: Durability, steps: &[&str]) {
             sent += 1;
             let value = n.to_string();
             let record: BaseRecord<'_, str, str, Box<u64>> =
-                BaseRecord::with_opaque_to("ordeal", Box::new(n)).payload(value.as_str()).partition((n % 3) as i32);
+                BaseRecord::with_opaque_to("ordeal", Box::new(n))
+                    .payload(value.as_str())
+                    .partition((n % 3) as i32);
             producer.send(record).map_err(|(error, _)| error).expect("queued");
             std::thread::park_timeout(Duration::from_micros(500));
         }
@@ -151,13 +176,19 @@ pub fn run_faults_under_load(durability: Durability, steps: &[&str]) {
     assert_eq!(expected.len() as u64, sent);
     let mut read = consume(&cluster, "ordeal", 3, expected.len());
     for partition in 0..3 {
-        let numbers: Vec<u64> = read.iter().filter(|read| read.0 == partition).map(|read| read.2).collect();
-        assert!(numbers.is_sorted_by(|a, b| a < b), "order and no duplicates in partition {partition}");
+        let numbers: Vec<u64> =
+            read.iter().filter(|read| read.0 == partition).map(|read| read.2).collect();
+        assert!(
+            numbers.is_sorted_by(|a, b| a < b),
+            "order and no duplicates in partition {partition}"
+        );
     }
     read.sort_unstable();
     expected.sort_unstable();
-    let lost: Vec<_> =
-        expected.iter().filter(|record| read.binary_search_by_key(&record.2, |r| r.2).is_err()).collect();
+    let lost: Vec<_> = expected
+        .iter()
+        .filter(|record| read.binary_search_by_key(&record.2, |r| r.2).is_err())
+        .collect();
     let found: std::collections::BTreeSet<u64> = read.iter().map(|read| read.2).collect();
     assert!(expected.iter().all(|record| found.contains(&record.2)), "lost: {:?}", lost.len());
     assert_eq!(read.len(), expected.len(), "nothing came twice");

@@ -47,7 +47,9 @@ pub fn tolerant_flags() -> impl Iterator<Item = String> {
 
 /// The tolerant timeouts as settings. A `factor` above 1 is for a test whose own load occupies the brokers for seconds.
 pub fn tolerant_settings(factor: u64) -> Vec<KeyValueArg> {
-    let settings = TOLERANT_TIMEOUTS_MS.iter().map(|(name, timeout_ms)| format!("{name}={}", timeout_ms * factor));
+    let settings = TOLERANT_TIMEOUTS_MS
+        .iter()
+        .map(|(name, timeout_ms)| format!("{name}={}", timeout_ms * factor));
     settings.map(|setting| setting.parse().expect("KEY=VALUE")).collect()
 }
 
@@ -60,15 +62,20 @@ pub fn kit_builder() -> Builder {
 
 /// Opens a data folder when the threads of the last cluster have released it.
 pub fn open_data_dir(folder: &Path) -> Result<DataDir, DataDirError> {
-    eventually("the folder's lock", || match DataDir::open(&DataDirLocation::Folder(folder.to_owned())) {
-        Err(DataDirError::InUse { .. }) => None,
-        opened => Some(opened),
+    eventually("the folder's lock", || {
+        match DataDir::open(&DataDirLocation::Folder(folder.to_owned())) {
+            Err(DataDirError::InUse { .. }) => None,
+            opened => Some(opened),
+        }
     })
 }
 
 /// Starts brokers in this process on free ports, and does not wait for them. The settings of `options` override the tolerant timeouts.
 /// The system chooses the ports only if `first_port` is 0.
-pub fn spawn_live_cluster(folder: &Path, options: ClusterOptions) -> Result<LiveCluster, Box<dyn Error>> {
+pub fn spawn_live_cluster(
+    folder: &Path,
+    options: ClusterOptions,
+) -> Result<LiveCluster, Box<dyn Error>> {
     let data_location = DataDirLocation::Folder(folder.to_owned());
     let settings = [tolerant_settings(1), options.settings].concat();
     // The system would give the port of a stopped broker to a client of another test.
@@ -98,7 +105,9 @@ pub fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
         }
         assert!(started.elapsed() < TIMEOUT, "not within {TIMEOUT:?}: {what}");
         // A poll often starts a process, so a long wait polls less often.
-        std::thread::sleep((started.elapsed() / 4).clamp(Duration::from_millis(2), Duration::from_millis(200)));
+        std::thread::sleep(
+            (started.elapsed() / 4).clamp(Duration::from_millis(2), Duration::from_millis(200)),
+        );
     }
 }
 
@@ -110,7 +119,10 @@ pub fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
 /// # Panics
 /// If the command succeeds, or does not name the cause with a timeout of about a minute.
 #[track_caller]
-pub fn timeout_error_with(cause: &str, mut run: impl FnMut(&str) -> Result<String, String>) -> String {
+pub fn timeout_error_with(
+    cause: &str,
+    mut run: impl FnMut(&str) -> Result<String, String>,
+) -> String {
     let mut error = String::new();
     for timeout_s in [1, 2, 4, 8, 16, 32, 64] {
         error = run(&format!("{timeout_s}s")).expect_err("the command times out");
@@ -123,7 +135,8 @@ pub fn timeout_error_with(cause: &str, mut run: impl FnMut(&str) -> Result<Strin
 
 /// A number from the environment, or what it is without.
 pub fn env_number(variable: &str, default: u64) -> u64 {
-    std::env::var(variable).map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{variable}={text}")))
+    std::env::var(variable)
+        .map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{variable}={text}")))
 }
 
 /// Whether sweeps run all their cases, as in `.ci/full`.
@@ -151,7 +164,8 @@ pub fn free_ports(count: u16) -> u16 {
     // Runs side by side begin at different places.
     let begin = u16::try_from(std::process::id() % 1_200).expect("small") * 10;
     for _ in 0..SPAN / count {
-        let first = FIRST + (begin + TAKEN.fetch_add(count + SPARE, Ordering::Relaxed) % SPAN) % (SPAN - count);
+        let first = FIRST
+            + (begin + TAKEN.fetch_add(count + SPARE, Ordering::Relaxed) % SPAN) % (SPAN - count);
         if (first..first + count).all(is_port_free) {
             return first;
         }
@@ -198,7 +212,12 @@ impl ServerProcess {
     }
 
     /// The same with both the port and the number of brokers.
-    pub fn start_with(first_port: u16, brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> ServerProcess {
+    pub fn start_with(
+        first_port: u16,
+        brokers: u16,
+        flags: &[&str],
+        prepare: impl FnOnce(&Path),
+    ) -> ServerProcess {
         let home = tempfile::tempdir().expect("a temporary folder");
         prepare(home.path());
         let folder = home.path().to_owned();
@@ -206,15 +225,24 @@ impl ServerProcess {
         let started = Instant::now();
         let child = spawn(&folder, brokers, &flags, first_port);
         let startup_time = Duration::ZERO;
-        let mut server =
-            ServerProcess { folder, brokers, flags, first_port, http: None, child, startup_time, _home: home };
+        let mut server = ServerProcess {
+            folder,
+            brokers,
+            flags,
+            first_port,
+            http: None,
+            child,
+            startup_time,
+            _home: home,
+        };
         server.await_ready(started);
         server
     }
 
     /// The bootstrap servers.
     pub fn bootstrap(&self) -> String {
-        let addresses = (0..self.brokers).map(|index| format!("127.0.0.1:{}", self.first_port + index));
+        let addresses =
+            (0..self.brokers).map(|index| format!("127.0.0.1:{}", self.first_port + index));
         addresses.collect::<Vec<_>>().join(",")
     }
 
@@ -244,7 +272,8 @@ impl ServerProcess {
         let args = line.split_whitespace();
         let socket = self.folder.join("control");
         let mut command = kafkarium_command(&self.folder);
-        let output = command.args(["ctl", "--socket"]).arg(socket).args(args).output().expect("it starts");
+        let output =
+            command.args(["ctl", "--socket"]).arg(socket).args(args).output().expect("it starts");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }
@@ -252,7 +281,11 @@ impl ServerProcess {
     /// Kills the program with SIGKILL.
     pub fn kill_process(&mut self) {
         let status = self.child.stop(Signal::KILL);
-        assert_eq!(std::os::unix::process::ExitStatusExt::signal(&status), Some(9), "it ended by itself: {status}");
+        assert_eq!(
+            std::os::unix::process::ExitStatusExt::signal(&status),
+            Some(9),
+            "it ended by itself: {status}"
+        );
     }
 
     /// Stops the program, and waits for its end.
@@ -268,7 +301,8 @@ impl ServerProcess {
 
     /// Makes a broker's database unreadable while the program is down.
     pub fn damage_store(&self, broker: u16) {
-        fs::write(self.folder.join(format!("data/broker-{broker}/store.redb")), "no database").expect("written");
+        fs::write(self.folder.join(format!("data/broker-{broker}/store.redb")), "no database")
+            .expect("written");
     }
 
     /// Starts the program again on the same folder and ports, and waits until it is ready.
@@ -339,7 +373,10 @@ impl Drop for ServerProcess {
     fn drop(&mut self) {
         let narration = self.stderr();
         if std::thread::panicking() {
-            eprintln!("--- kafkarium's last events\n{}\n--- and what it said\n{narration}", self.last_events());
+            eprintln!(
+                "--- kafkarium's last events\n{}\n--- and what it said\n{narration}",
+                self.last_events()
+            );
         } else {
             assert!(!narration.contains("panicked"), "kafkarium panicked: {narration}");
         }
@@ -348,7 +385,9 @@ impl Drop for ServerProcess {
 
 /// The program that was built with the tests, unless `TESTED_PROGRAM` names another.
 pub fn program_path() -> PathBuf {
-    std::env::var_os("TESTED_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into()).into()
+    std::env::var_os("TESTED_PROGRAM")
+        .unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into())
+        .into()
 }
 
 /// Runs a program in the folder `home`, without the variables and the files of the user.
@@ -370,7 +409,8 @@ pub fn client_command() -> Command {
 }
 
 fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> ChildProcess {
-    let append = |name| File::options().create(true).append(true).open(folder.join(name)).expect("a file");
+    let append =
+        |name| File::options().create(true).append(true).open(folder.join(name)).expect("a file");
     let mut command = kafkarium_command(folder);
     command.args(["serve", "--data=data", "--socket=control", "--ready-file=ready"]);
     if !flags.iter().any(|flag| flag.starts_with("--timing")) {
@@ -402,7 +442,11 @@ pub fn used_bytes(folder: &Path) -> u64 {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let sizes = entries.filter_map(|entry| {
         let found = entry.metadata().ok()?;
-        Some(if found.is_dir() { used_bytes(&entry.path()) } else { files::allocated_bytes(&found) })
+        Some(if found.is_dir() {
+            used_bytes(&entry.path())
+        } else {
+            files::allocated_bytes(&found)
+        })
     });
     sizes.sum()
 }

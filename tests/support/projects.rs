@@ -19,13 +19,17 @@ pub fn write_project(home: &Path, name: &str, variable: &str) {
 /// Returns the exit code of a command, and all that it prints.
 pub fn run(home: &Path, line: &str, input: &str) -> (i32, String) {
     let output = run_with_input(kafkarium_command(home).args(line.split(' ')), input);
-    (output.status.code().expect("it exits"), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into())
+    (
+        output.status.code().expect("it exits"),
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into(),
+    )
 }
 
 /// Starts a project without `--data`, and types commands into its console.
 pub fn run_project(home: &Path, project: &str, commands: &str) -> String {
     let flags = tolerant_flags().collect::<Vec<_>>().join(" ");
-    let (code, printed) = run(home, &format!("up --plain --compose {project} {flags}"), &format!("{commands}\n"));
+    let (code, printed) =
+        run(home, &format!("up --plain --compose {project} {flags}"), &format!("{commands}\n"));
     assert_eq!(code, 0, "{printed}");
     printed
 }

@@ -7,7 +7,8 @@ use serde_json::json;
 /// The output and messages of the program for a query.
 pub fn sql_command(server: &ServerProcess, args: &[&str]) -> (String, String) {
     let mut command = kafkarium_command(server.folder());
-    let output = command.args(["sql", "-b", &server.bootstrap()]).args(args).output().expect("it starts");
+    let output =
+        command.args(["sql", "-b", &server.bootstrap()]).args(args).output().expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (text(&output.stdout), text(&output.stderr))
 }
@@ -23,9 +24,10 @@ pub fn produce(server: &ServerProcess, topic: &str, lines: &[String]) {
 /// A cluster with 100 orders in JSON and a record that is none.
 pub fn server_with_orders() -> ServerProcess {
     let server = ServerProcess::start(&[]);
-    for line in
-        ["topic create orders --partitions 3 --replicas 3", "topic create big-orders --partitions 2 --replicas 3"]
-    {
+    for line in [
+        "topic create orders --partitions 3 --replicas 3",
+        "topic create big-orders --partitions 2 --replicas 3",
+    ] {
         server.ctl(line);
     }
     let order = |number: i64| {

@@ -40,8 +40,10 @@ impl PtyTerminal {
         command.env("LANG", "C.UTF-8");
         command.env("RUST_BACKTRACE", "0");
         command.env_remove("LC_ALL");
-        let child = blocking::Command::from(command).spawn(inside).expect("the console starts").into();
-        let mut reader = std::fs::File::from(pty.as_fd().try_clone_to_owned().expect("the terminal's output"));
+        let child =
+            blocking::Command::from(command).spawn(inside).expect("the console starts").into();
+        let mut reader =
+            std::fs::File::from(pty.as_fd().try_clone_to_owned().expect("the terminal's output"));
         let (send, output) = channel();
         std::thread::spawn(move || {
             let mut bytes = [0; 8192];
@@ -70,8 +72,12 @@ impl PtyTerminal {
         self.screen.process(bytes);
         self.written.extend_from_slice(bytes);
         // From the last frame's beginning on, or what may be a part of it.
-        let last = self.written.windows(BEGIN_SYNC_UPDATE.len()).rposition(|window| window == BEGIN_SYNC_UPDATE);
-        let keep = last.unwrap_or_else(|| self.written.len().saturating_sub(BEGIN_SYNC_UPDATE.len() - 1));
+        let last = self
+            .written
+            .windows(BEGIN_SYNC_UPDATE.len())
+            .rposition(|window| window == BEGIN_SYNC_UPDATE);
+        let keep =
+            last.unwrap_or_else(|| self.written.len().saturating_sub(BEGIN_SYNC_UPDATE.len() - 1));
         self.written.drain(..keep);
     }
 
@@ -82,7 +88,11 @@ impl PtyTerminal {
     }
 
     /// Reads until the condition holds. The console asks where the cursor is: a terminal answers.
-    pub(crate) fn wait_until(&mut self, what: &str, mut condition: impl FnMut(&PtyTerminal) -> bool) {
+    pub(crate) fn wait_until(
+        &mut self,
+        what: &str,
+        mut condition: impl FnMut(&PtyTerminal) -> bool,
+    ) {
         let started = Instant::now();
         while self.is_half_drawn() || !condition(self) {
             let left = TIMEOUT.checked_sub(started.elapsed());
@@ -150,7 +160,11 @@ impl PtyTerminal {
         assert!(!screen.alternate_screen(), "the alternate screen stayed");
         assert!(!screen.hide_cursor(), "the cursor stayed hidden");
         assert!(!screen.bracketed_paste(), "paste stayed bracketed");
-        assert_eq!(screen.mouse_protocol_mode(), vt100::MouseProtocolMode::None, "the mouse stayed caught");
+        assert_eq!(
+            screen.mouse_protocol_mode(),
+            vt100::MouseProtocolMode::None,
+            "the mouse stayed caught"
+        );
     }
 
     /// Waits for the console's end; then nothing of it is left in the terminal.

@@ -5,11 +5,15 @@
 //! Not here: the assignments of groups that are no consumer groups.
 
 use super::super::{AdminError, Transport, check_error, send_request, topics};
-use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
-use super::{OffsetsByPartition, PLACEHOLDER, fetch_committed, find_coordinator, share_groups, to_group_id};
+use super::description::{
+    GroupDescription, MemberDescription, format_heading, group_json, member_display_names,
+};
+use super::{
+    OffsetsByPartition, PLACEHOLDER, fetch_committed, find_coordinator, share_groups, to_group_id,
+};
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
-    describe_groups_response as classic,
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest,
+    consumer_group_describe_response as newer, describe_groups_response as classic,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::format::format_table;
@@ -35,19 +39,36 @@ pub(super) fn describe_group(
     transport: &mut dyn Transport,
 ) -> Result<GroupDescription, AdminError> {
     let request = DescribeGroupsRequest::default().with_groups(vec![to_group_id(group)]);
-    let response = send_request!(transport, DestinationBroker::Broker(coordinator), DescribeGroups, request)?;
-    let found = response.groups.into_iter().next().ok_or_else(|| AdminError::new("the group is not described"))?;
+    let response =
+        send_request!(transport, DestinationBroker::Broker(coordinator), DescribeGroups, request)?;
+    let found = response
+        .groups
+        .into_iter()
+        .next()
+        .ok_or_else(|| AdminError::new("the group is not described"))?;
     match ErrorCode::from_code(found.error_code) {
         ErrorCode::None if found.group_state.as_str() != DEAD => Ok(from_classic_group(found)),
         ErrorCode::None | ErrorCode::GroupIdNotFound => {
             let found = describe_consumer_group(group, coordinator, transport)?;
-            let found = if found.is_none() { describe_streams_group(group, coordinator, transport)? } else { found };
-            let found = if found.is_none() { describe_from_listing(group, coordinator, transport)? } else { found };
+            let found = if found.is_none() {
+                describe_streams_group(group, coordinator, transport)?
+            } else {
+                found
+            };
+            let found = if found.is_none() {
+                describe_from_listing(group, coordinator, transport)?
+            } else {
+                found
+            };
             found.ok_or_else(|| {
-                AdminError::from_code_and_reason(ErrorCode::GroupIdNotFound, format!("there is no group {group}"))
+                AdminError::from_code_and_reason(
+                    ErrorCode::GroupIdNotFound,
+                    format!("there is no group {group}"),
+                )
             })
         }
-        _ => Err(check_error(group, found.error_code, found.error_message.as_ref()).expect_err("it is an error")),
+        _ => Err(check_error(group, found.error_code, found.error_message.as_ref())
+            .expect_err("it is an error")),
     }
 }
 
@@ -58,8 +79,12 @@ fn describe_consumer_group(
 ) -> Result<Option<GroupDescription>, AdminError> {
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
     // A cluster without this API has no such groups.
-    let Ok(response) = send_request!(transport, DestinationBroker::Broker(coordinator), ConsumerGroupDescribe, request)
-    else {
+    let Ok(response) = send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        ConsumerGroupDescribe,
+        request
+    ) else {
         return Ok(None);
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
@@ -82,28 +107,36 @@ fn describe_streams_group(
         include_authorized_operations: false,
     };
     // As above.
-    let Ok(response) = send_request!(transport, DestinationBroker::Broker(coordinator), StreamsGroupDescribe, request)
-    else {
+    let Ok(response) = send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        StreamsGroupDescribe,
+        request
+    ) else {
         return Ok(None);
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
     match ErrorCode::from_code(found.error_code) {
         ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion => Ok(None),
-        _ => {
-            check_error(group, found.error_code, found.error_message.as_ref()).map(|()| Some(from_streams_group(found)))
-        }
+        _ => check_error(group, found.error_code, found.error_message.as_ref())
+            .map(|()| Some(from_streams_group(found))),
     }
 }
 
 /// The partitions of its members follow from their active tasks.
 fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
-    let subtopologies = found.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
+    let subtopologies =
+        found.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
     let reads = |tasks: &streams::TaskIds| -> Vec<(String, i32)> {
         let of = subtopologies.iter().filter(|one| one.subtopology_id == tasks.subtopology_id);
         let topics = of.flat_map(|one| {
-            one.source_topics.iter().chain(one.repartition_source_topics.iter().map(|info| &info.name))
+            one.source_topics
+                .iter()
+                .chain(one.repartition_source_topics.iter().map(|info| &info.name))
         });
-        topics.flat_map(|topic| tasks.partitions.iter().map(|number| (topic.to_string(), *number))).collect()
+        topics
+            .flat_map(|topic| tasks.partitions.iter().map(|number| (topic.to_string(), *number)))
+            .collect()
     };
     let named = |tasks: &[streams::TaskIds], role: &str| -> Vec<String> {
         let of = |ids: &streams::TaskIds| {
@@ -140,23 +173,28 @@ fn describe_from_listing(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
-    let response =
-        send_request!(transport, DestinationBroker::Broker(coordinator), ListGroups, ListGroupsRequest::default())?;
+    let response = send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        ListGroups,
+        ListGroupsRequest::default()
+    )?;
     let found = response.groups.into_iter().find(|found| found.group_id.as_str() == group);
     if found.as_ref().is_some_and(|found| found.group_type.as_str() == SHARE_GROUP_TYPE)
-        && let Some(to_description) = share_groups::describe_share_group(group, coordinator, transport)?
+        && let Some(to_description) =
+            share_groups::describe_share_group(group, coordinator, transport)?
     {
         return Ok(Some(to_description));
     }
-    Ok(found.filter(|found| NON_CONSUMER_GROUP_TYPES.contains(&found.group_type.as_str())).map(|found| {
-        GroupDescription {
+    Ok(found.filter(|found| NON_CONSUMER_GROUP_TYPES.contains(&found.group_type.as_str())).map(
+        |found| GroupDescription {
             state: found.group_state.to_string(),
             protocol_type: found.group_type.to_string(),
             protocol: String::new(),
             epochs: None,
             members: Vec::new(),
-        }
-    }))
+        },
+    ))
 }
 
 fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
@@ -218,8 +256,9 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     if NON_CONSUMER_GROUP_TYPES.contains(&group.protocol_type.as_str()) && group.epochs.is_none() {
         let kind = &group.protocol_type;
         let state = &group.state;
-        let text =
-            format!("{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}");
+        let text = format!(
+            "{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}"
+        );
         let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
         return Ok(Reply::success_with_data(text, data));
     }
@@ -230,7 +269,8 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         owners.extend(member.assigned.iter().map(|partition| (partition.clone(), member)));
     }
     let mut ends = OffsetsByPartition::new();
-    let topics: BTreeSet<&String> = offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
+    let topics: BTreeSet<&String> =
+        offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
     for topic in topics {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
@@ -248,7 +288,9 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let end = ends.get(partition).copied();
         let owner = owners.get(partition);
         let lag = offset.zip(end).and_then(|(offset, end)| i64::try_from(lag(offset, end)).ok());
-        let render = |number: Option<i64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
+        let render = |number: Option<i64>| {
+            number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string())
+        };
         let member = owner.map_or(PLACEHOLDER, |owner| names[owner.id.as_str()].as_str());
         rows.push(vec![
             format!("{}-{}", partition.0, partition.1),
@@ -279,8 +321,11 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
 /// The tasks of each member of a group of Kafka Streams.
 fn format_tasks(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
     let busy = group.members.iter().filter(|member| !member.tasks.is_empty());
-    let lines: Vec<String> =
-        busy.map(|member| format!("tasks of {}: {}", names[member.id.as_str()], member.tasks.join(", "))).collect();
+    let lines: Vec<String> = busy
+        .map(|member| {
+            format!("tasks of {}: {}", names[member.id.as_str()], member.tasks.join(", "))
+        })
+        .collect();
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 

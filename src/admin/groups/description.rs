@@ -50,9 +50,15 @@ pub(super) fn member_display_names(members: &[MemberDescription]) -> BTreeMap<&s
     members.iter().map(|member| (member.id.as_str(), name(member))).collect()
 }
 
-pub(super) fn format_heading(name: &str, group: &GroupDescription, coordinator: BrokerId) -> String {
+pub(super) fn format_heading(
+    name: &str,
+    group: &GroupDescription,
+    coordinator: BrokerId,
+) -> String {
     let epochs = match group.epochs {
-        Some((epoch, assigned)) if epoch != assigned => format!("epoch {epoch}, assigned {assigned} · "),
+        Some((epoch, assigned)) if epoch != assigned => {
+            format!("epoch {epoch}, assigned {assigned} · ")
+        }
         Some((epoch, _)) => format!("epoch {epoch} · "),
         None => String::new(),
     };
@@ -64,7 +70,12 @@ pub(super) fn format_heading(name: &str, group: &GroupDescription, coordinator: 
     )
 }
 
-pub(super) fn group_json(name: &str, group: &GroupDescription, coordinator: BrokerId, partitions: Vec<Value>) -> Value {
+pub(super) fn group_json(
+    name: &str,
+    group: &GroupDescription,
+    coordinator: BrokerId,
+    partitions: Vec<Value>,
+) -> Value {
     let members = group.members.iter().map(|member| {
         json!({
             "member": member.id, "instance": member.instance_id, "client": member.client_id, "host": member.host,

@@ -9,8 +9,8 @@ use crate::AdminError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    BrokerId as WireBrokerId, ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListOffsetsRequest,
-    OffsetFetchRequest,
+    BrokerId as WireBrokerId, ConsumerGroupDescribeRequest, DescribeGroupsRequest,
+    ListOffsetsRequest, OffsetFetchRequest,
 };
 use kafkarium_base::format::format_table;
 use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, lag};
@@ -41,7 +41,8 @@ impl TotalLag {
 
     fn of(lags: impl Iterator<Item = Option<u64>> + Clone) -> TotalLag {
         let is_incomplete = lags.clone().any(|lag| lag.is_none());
-        let records = lags.flatten().reduce(u64::saturating_add).filter(|sum| *sum > 0 || !is_incomplete);
+        let records =
+            lags.flatten().reduce(u64::saturating_add).filter(|sum| *sum > 0 || !is_incomplete);
         TotalLag { records, is_incomplete }
     }
 
@@ -100,20 +101,25 @@ fn measure(groups: &[Value], transport: &mut dyn Transport) -> Measurements {
     for group in groups {
         let name = group["group"].as_str().unwrap_or_default();
         let kind = group["type"].as_str().unwrap_or_default().to_lowercase();
-        let coordinator = group["coordinator"].as_i64().and_then(|id| i32::try_from(id).ok()).unwrap_or(-1);
+        let coordinator =
+            group["coordinator"].as_i64().and_then(|id| i32::try_from(id).ok()).unwrap_or(-1);
 
         if NON_CONSUMER_GROUP_TYPES.contains(&kind.as_str()) {
             found.describe_alone(name, transport);
         } else {
-            batches.entry((BrokerId(coordinator), kind == CONSUMER_GROUP_TYPE)).or_default().push(name);
+            batches
+                .entry((BrokerId(coordinator), kind == CONSUMER_GROUP_TYPE))
+                .or_default()
+                .push(name);
         }
     }
 
     for ((coordinator, is_consumer_protocol), names) in batches {
         for names in names.chunks(GROUPS_PER_REQUEST) {
-            found
-                .members
-                .extend(count_members(names, is_consumer_protocol, coordinator, transport).unwrap_or_default());
+            found.members.extend(
+                count_members(names, is_consumer_protocol, coordinator, transport)
+                    .unwrap_or_default(),
+            );
             found.offsets.extend(fetch_offsets(names, coordinator, transport));
         }
     }
@@ -121,7 +127,8 @@ fn measure(groups: &[Value], transport: &mut dyn Transport) -> Measurements {
     let read: BTreeSet<&(String, i32)> = found.offsets.values().flat_map(BTreeMap::keys).collect();
     let ends = fetch_ends(&read, transport);
     for (name, offsets) in &found.offsets {
-        let lags = offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
+        let lags =
+            offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
         found.lags.insert(name.clone(), TotalLag::of(lags));
     }
     found
@@ -131,10 +138,12 @@ impl Measurements {
     /// Share groups and Streams groups are few, and have requests of their own.
     fn describe_alone(&mut self, name: &str, transport: &mut dyn Transport) {
         let Ok(Reply::Done { data, .. }) = describe::describe(name, transport) else { return };
-        self.members.extend(data["members"].as_array().map(|members| (name.to_owned(), members.len())));
+        self.members
+            .extend(data["members"].as_array().map(|members| (name.to_owned(), members.len())));
 
         let Some(partitions) = data["partitions"].as_array() else { return };
-        let started = partitions.iter().filter(|part| !part["committed"].is_null() || !part["lag"].is_null());
+        let started =
+            partitions.iter().filter(|part| !part["committed"].is_null() || !part["lag"].is_null());
         self.lags.insert(name.to_owned(), TotalLag::of(started.map(|part| part["lag"].as_u64())));
     }
 }
@@ -152,11 +161,18 @@ fn count_members(
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(ids);
         let groups = send_request!(transport, to, ConsumerGroupDescribe, request)?.groups;
         let described = groups.iter().filter(|group| group.error_code == 0);
-        return Ok(described.map(|group| (group.group_id.to_string(), group.members.len())).collect());
+        return Ok(described
+            .map(|group| (group.group_id.to_string(), group.members.len()))
+            .collect());
     }
 
-    let groups =
-        send_request!(transport, to, DescribeGroups, DescribeGroupsRequest::default().with_groups(ids))?.groups;
+    let groups = send_request!(
+        transport,
+        to,
+        DescribeGroups,
+        DescribeGroupsRequest::default().with_groups(ids)
+    )?
+    .groups;
     let described = groups.iter().filter(|group| group.error_code == 0);
     Ok(described.map(|group| (group.group_id.to_string(), group.members.len())).collect())
 }
@@ -168,16 +184,26 @@ fn fetch_offsets(
     transport: &mut dyn Transport,
 ) -> BTreeMap<String, OffsetsByPartition> {
     let group = |name: &&str| {
-        OffsetFetchRequestGroup::default().with_group_id(to_group_id(name)).with_member_epoch(-1).with_topics(None)
+        OffsetFetchRequestGroup::default()
+            .with_group_id(to_group_id(name))
+            .with_member_epoch(-1)
+            .with_topics(None)
     };
     let request = OffsetFetchRequest::default().with_groups(names.iter().map(group).collect());
 
-    let groups = match send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request) {
+    let groups = match send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        OffsetFetch,
+        request
+    ) {
         Ok(response) if response.groups.len() == names.len() => response.groups,
         Err(error) if error.is_temporary() => return BTreeMap::new(),
         // Before Kafka 3.0 a request has a single group.
         _ => {
-            let alone = |name: &&str| Some(((*name).to_owned(), fetch_committed(name, coordinator, transport).ok()?));
+            let alone = |name: &&str| {
+                Some(((*name).to_owned(), fetch_committed(name, coordinator, transport).ok()?))
+            };
             return names.iter().filter_map(alone).collect();
         }
     };
@@ -189,22 +215,35 @@ fn fetch_offsets(
         let offsets: &mut OffsetsByPartition = found.entry(name).or_default();
         for topic in &group.topics {
             let committed = topic.partitions.iter().filter(|part| part.committed_offset >= 0);
-            offsets
-                .extend(committed.map(|part| ((topic.name.to_string(), part.partition_index), part.committed_offset)));
+            offsets.extend(committed.map(|part| {
+                ((topic.name.to_string(), part.partition_index), part.committed_offset)
+            }));
         }
     }
     found
 }
 
 /// The high watermarks of those partitions whose leader answers, with one request to each leader.
-fn fetch_ends(wanted: &BTreeSet<&(String, i32)>, transport: &mut dyn Transport) -> OffsetsByPartition {
-    let mut by_leader: BTreeMap<BrokerId, BTreeMap<String, Vec<ListOffsetsPartition>>> = BTreeMap::new();
-    for topic in fetch_metadata(None, transport).map(|metadata| metadata.topics).unwrap_or_default() {
+fn fetch_ends(
+    wanted: &BTreeSet<&(String, i32)>,
+    transport: &mut dyn Transport,
+) -> OffsetsByPartition {
+    let mut by_leader: BTreeMap<BrokerId, BTreeMap<String, Vec<ListOffsetsPartition>>> =
+        BTreeMap::new();
+    for topic in fetch_metadata(None, transport).map(|metadata| metadata.topics).unwrap_or_default()
+    {
         for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
             let key = (topics::topic_name_of(&topic), partition.partition_index);
             if wanted.contains(&key) {
-                let part = ListOffsetsPartition::default().with_partition_index(key.1).with_timestamp(topics::LATEST);
-                by_leader.entry(BrokerId(partition.leader_id.0)).or_default().entry(key.0).or_default().push(part);
+                let part = ListOffsetsPartition::default()
+                    .with_partition_index(key.1)
+                    .with_timestamp(topics::LATEST);
+                by_leader
+                    .entry(BrokerId(partition.leader_id.0))
+                    .or_default()
+                    .entry(key.0)
+                    .or_default()
+                    .push(part);
             }
         }
     }
@@ -215,13 +254,16 @@ fn fetch_ends(wanted: &BTreeSet<&(String, i32)>, transport: &mut dyn Transport) 
             ListOffsetsTopic::default().with_name(to_topic_name(&name)).with_partitions(parts)
         };
         let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1));
-        let request = Request::ListOffsets(request.with_topics(topics.into_iter().map(topic).collect()));
+        let request =
+            Request::ListOffsets(request.with_topics(topics.into_iter().map(topic).collect()));
 
         let result = transport.send_best_effort(DestinationBroker::Broker(leader), request);
         let Ok(Response::ListOffsets(response)) = result else { continue };
         for topic in &response.topics {
             let answered = topic.partitions.iter().filter(|part| part.error_code == 0);
-            ends.extend(answered.map(|part| ((topic.name.to_string(), part.partition_index), part.offset)));
+            ends.extend(
+                answered.map(|part| ((topic.name.to_string(), part.partition_index), part.offset)),
+            );
         }
     }
     ends

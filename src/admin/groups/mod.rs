@@ -13,12 +13,16 @@ pub mod topic_lock;
 pub use lags::with_members_and_lag;
 
 use super::{
-    AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes, with_retries,
+    AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request,
+    str_bytes, with_retries,
 };
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest,
+    OffsetFetchRequest,
 };
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_client::DestinationBroker;
@@ -40,11 +44,15 @@ type OffsetsByPartition = BTreeMap<(String, i32), i64>;
 pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
         GroupCommand::List => with_retries(transport, list),
-        GroupCommand::Describe { name } => with_retries(transport, |transport| describe::describe(name, transport)),
+        GroupCommand::Describe { name } => {
+            with_retries(transport, |transport| describe::describe(name, transport))
+        }
         GroupCommand::Reset { name, topic, partition, to, execute } => {
             reset::reset_topic(name, topic, *partition, *to, *execute, transport)
         }
-        GroupCommand::Delete { name } => with_retries(transport, |transport| delete(name, transport)),
+        GroupCommand::Delete { name } => {
+            with_retries(transport, |transport| delete(name, transport))
+        }
     };
     outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
@@ -62,11 +70,22 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let rows: Vec<Vec<String>> = found
         .iter()
         .map(|(group, coordinator)| {
-            let kind = if group.protocol_type.is_empty() { PLACEHOLDER } else { group.protocol_type.as_str() };
-            let protocol = if group.group_type.is_empty() { PLACEHOLDER } else { group.group_type.as_str() };
-            [group.group_id.as_str(), group.group_state.as_str(), kind, protocol, &coordinator.to_string()]
-                .map(str::to_owned)
-                .to_vec()
+            let kind = if group.protocol_type.is_empty() {
+                PLACEHOLDER
+            } else {
+                group.protocol_type.as_str()
+            };
+            let protocol =
+                if group.group_type.is_empty() { PLACEHOLDER } else { group.group_type.as_str() };
+            [
+                group.group_id.as_str(),
+                group.group_state.as_str(),
+                kind,
+                protocol,
+                &coordinator.to_string(),
+            ]
+            .map(str::to_owned)
+            .to_vec()
         })
         .collect();
     let data = found.iter().map(|(group, coordinator)| {
@@ -81,12 +100,13 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     } else {
         format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows)
     };
-    let offsets_topic = metadata
-        .topics
-        .iter()
-        .filter(|topic| topic.name.as_ref().is_some_and(|name| name.as_str() == "__consumer_offsets"));
-    let leaderless =
-        offsets_topic.flat_map(|topic| &topic.partitions).filter(|partition| partition.leader_id.0 < 0).count();
+    let offsets_topic = metadata.topics.iter().filter(|topic| {
+        topic.name.as_ref().is_some_and(|name| name.as_str() == "__consumer_offsets")
+    });
+    let leaderless = offsets_topic
+        .flat_map(|topic| &topic.partitions)
+        .filter(|partition| partition.leader_id.0 < 0)
+        .count();
     if leaderless > 0 {
         text.push_str(&format!(
             "\ngroups may be missing: __consumer_offsets has {} without a leader",
@@ -96,10 +116,17 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     Ok(Reply::success_with_data(text, data))
 }
 
-pub(crate) fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+pub(crate) fn find_coordinator(
+    group: &str,
+    transport: &mut dyn Transport,
+) -> Result<BrokerId, AdminError> {
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
-    let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
+    let found = response
+        .coordinators
+        .into_iter()
+        .next()
+        .ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(group, found.error_code, None)?;
     Ok(from_wire_broker_id(found.node_id))
 }
@@ -113,19 +140,23 @@ pub(crate) fn fetch_committed(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<OffsetsByPartition, AdminError> {
-    let request_group =
-        OffsetFetchRequestGroup::default().with_group_id(to_group_id(group)).with_member_epoch(-1).with_topics(None);
+    let request_group = OffsetFetchRequestGroup::default()
+        .with_group_id(to_group_id(group))
+        .with_member_epoch(-1)
+        .with_topics(None);
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]);
-    let response = send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
+    let response =
+        send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
     let mut offsets = OffsetsByPartition::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;
         for topic in found.topics {
             let name = topic.name.0.to_string();
-            let partitions = topic.partitions.iter().filter(|partition| partition.committed_offset >= 0);
-            offsets.extend(
-                partitions.map(|partition| ((name.clone(), partition.partition_index), partition.committed_offset)),
-            );
+            let partitions =
+                topic.partitions.iter().filter(|partition| partition.committed_offset >= 0);
+            offsets.extend(partitions.map(|partition| {
+                ((name.clone(), partition.partition_index), partition.committed_offset)
+            }));
         }
     }
     Ok(offsets)
@@ -137,7 +168,8 @@ fn commit_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    let without_metadata = offsets.iter().map(|((topic, part), offset)| (topic.as_str(), *part, *offset, ""));
+    let without_metadata =
+        offsets.iter().map(|((topic, part), offset)| (topic.as_str(), *part, *offset, ""));
     commit_with_metadata(name, without_metadata, None, coordinator, transport)
 }
 
@@ -159,18 +191,25 @@ fn commit_with_metadata<'a>(
         topics.entry(topic).or_default().push(partition);
     }
     let topic = |(name, partitions): (&str, _)| {
-        OffsetCommitRequestTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
+        OffsetCommitRequestTopic::default()
+            .with_name(to_topic_name(name))
+            .with_partitions(partitions)
     };
     let request = OffsetCommitRequest::default()
         .with_group_id(to_group_id(name))
-        .with_generation_id_or_member_epoch(membership.map_or(-1, |membership| membership.generation))
+        .with_generation_id_or_member_epoch(
+            membership.map_or(-1, |membership| membership.generation),
+        )
         .with_member_id(str_bytes(membership.map_or("", |membership| &membership.member_id)))
         .with_topics(topics.into_iter().map(topic).collect());
-    let response = send_request!(transport, DestinationBroker::Broker(coordinator), OffsetCommit, request)?;
+    let response =
+        send_request!(transport, DestinationBroker::Broker(coordinator), OffsetCommit, request)?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|partition| match ErrorCode::from_code(partition.error_code) {
         // The member joins the next generation meanwhile.
-        error @ (ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) if membership.is_some() => {
+        error @ (ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration)
+            if membership.is_some() =>
+        {
             Err(AdminError::new_retriable(format!("{name}: {error}")))
         }
         _ => check_error(name, partition.error_code, None),
@@ -180,17 +219,20 @@ fn commit_with_metadata<'a>(
 fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let request = DeleteGroupsRequest::default().with_groups_names(vec![to_group_id(name)]);
-    let response = send_request!(transport, DestinationBroker::Broker(coordinator), DeleteGroups, request)?;
+    let response =
+        send_request!(transport, DestinationBroker::Broker(coordinator), DeleteGroups, request)?;
     let error = response.results.first().map_or(0, |result| result.error_code);
     match ErrorCode::from_code(error) {
-        ErrorCode::GroupIdNotFound => {
-            Err(AdminError::from_code_and_reason(ErrorCode::GroupIdNotFound, format!("there is no group {name}")))
-        }
+        ErrorCode::GroupIdNotFound => Err(AdminError::from_code_and_reason(
+            ErrorCode::GroupIdNotFound,
+            format!("there is no group {name}"),
+        )),
         ErrorCode::NonEmptyGroup => Err(AdminError::from_code_and_reason(
             ErrorCode::NonEmptyGroup,
             format!("{name} has members: stop its consumers first"),
         )),
-        _ => check_error(name, error, None)
-            .map(|()| Reply::success_with_data(format!("{name} is deleted."), json!({"group": name}))),
+        _ => check_error(name, error, None).map(|()| {
+            Reply::success_with_data(format!("{name} is deleted."), json!({"group": name}))
+        }),
     }
 }

@@ -6,9 +6,13 @@ pub use super::reset::{reset_all_topics, reset_to_offsets};
 
 use super::super::{AdminError, Transport, check_error, send_request, with_retries};
 use super::topic_lock::MemberIdAndGeneration;
-use super::{OffsetsByPartition, commit_with_metadata, fetch_committed, find_coordinator, to_group_id};
+use super::{
+    OffsetsByPartition, commit_with_metadata, fetch_committed, find_coordinator, to_group_id,
+};
 use kafka_protocol::messages::OffsetFetchRequest;
-use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use kafka_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
@@ -16,7 +20,10 @@ use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 
 fn key_by_topic_partition(offsets: OffsetsByPartition) -> BTreeMap<TopicPartition, i64> {
-    offsets.into_iter().map(|((topic, part), offset)| (TopicPartition::new(&topic, part), offset)).collect()
+    offsets
+        .into_iter()
+        .map(|((topic, part), offset)| (TopicPartition::new(&topic, part), offset))
+        .collect()
 }
 
 /// The names of all groups, in their order.
@@ -76,14 +83,18 @@ fn try_fetch_stable_offsets(
         topics.entry(&at.topic).or_default().push(at.partition);
     }
     let topic = |(name, partitions): (&str, Vec<i32>)| {
-        OffsetFetchRequestTopics::default().with_name(to_topic_name(name)).with_partition_indexes(partitions)
+        OffsetFetchRequestTopics::default()
+            .with_name(to_topic_name(name))
+            .with_partition_indexes(partitions)
     };
     let request_group = OffsetFetchRequestGroup::default()
         .with_group_id(to_group_id(group))
         .with_member_epoch(-1)
         .with_topics(Some(topics.into_iter().map(topic).collect()));
-    let request = OffsetFetchRequest::default().with_groups(vec![request_group]).with_require_stable(true);
-    let response = send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
+    let request =
+        OffsetFetchRequest::default().with_groups(vec![request_group]).with_require_stable(true);
+    let response =
+        send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
     let mut offsets = BTreeMap::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;
@@ -96,7 +107,8 @@ fn try_fetch_stable_offsets(
                     _ => check_error(group, part.error_code, None)?,
                 }
                 if part.committed_offset >= 0 {
-                    let metadata = part.metadata.map(|metadata| metadata.to_string()).unwrap_or_default();
+                    let metadata =
+                        part.metadata.map(|metadata| metadata.to_string()).unwrap_or_default();
                     let at = TopicPartition::new(&topic.name.0, part.partition_index);
                     offsets.insert(at, (part.committed_offset, metadata));
                 }
@@ -119,9 +131,9 @@ pub fn commit_as_member(
 ) -> Result<(), String> {
     let result = with_retries(transport, |transport| {
         let coordinator = find_coordinator(group, transport)?;
-        let offsets = offsets
-            .iter()
-            .map(|(at, (offset, metadata))| (at.topic.as_str(), at.partition, *offset, metadata.as_str()));
+        let offsets = offsets.iter().map(|(at, (offset, metadata))| {
+            (at.topic.as_str(), at.partition, *offset, metadata.as_str())
+        });
         commit_with_metadata(group, offsets, Some(&membership()), coordinator, transport)
     });
     result.map_err(|error| error.into_message(transport))

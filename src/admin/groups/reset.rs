@@ -6,7 +6,8 @@
 
 use super::super::{AdminError, Transport, last_records, topics, with_retries};
 use super::{
-    OffsetsByPartition, PLACEHOLDER, commit_offsets, describe, fetch_committed, find_coordinator, share_groups,
+    OffsetsByPartition, PLACEHOLDER, commit_offsets, describe, fetch_committed, find_coordinator,
+    share_groups,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafkarium_base::format::{format_counted_noun, format_table};
@@ -38,13 +39,16 @@ pub(super) fn reset_topic(
     let notice = assumed_zone_notice(to, transport);
     reset(group, execute, notice, transport, |before, transport| {
         let found = match partition {
-            Some(number) => topics::select_partition(topics::fetch_current_topic(topic, transport)?, number)?,
+            Some(number) => {
+                topics::select_partition(topics::fetch_current_topic(topic, transport)?, number)?
+            }
             None => topics::fetch_topic_or_partition(topic, transport)?.0,
         };
 
         let after = resolve_position(&found, to, before, transport)?;
         if after.is_empty() {
-            let place = partition.map_or_else(|| topic.to_owned(), |number| format!("{topic}-{number}"));
+            let place =
+                partition.map_or_else(|| topic.to_owned(), |number| format!("{topic}-{number}"));
             return Err(AdminError::new(format!(
                 "{to} counts from the committed offset, and {group} has none in {place}"
             )));
@@ -54,7 +58,12 @@ pub(super) fn reset_topic(
 }
 
 /// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
-pub fn reset_all_topics(group: &str, to: ResetPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
+pub fn reset_all_topics(
+    group: &str,
+    to: ResetPosition,
+    execute: bool,
+    transport: &mut dyn Transport,
+) -> Reply {
     let notice = assumed_zone_notice(to, transport);
     let reply = reset(group, execute, notice, transport, |before, transport| {
         let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
@@ -96,7 +105,10 @@ fn reset(
     execute: bool,
     notice: Option<String>,
     transport: &mut dyn Transport,
-    new_offsets: impl Fn(&OffsetsByPartition, &mut dyn Transport) -> Result<OffsetsByPartition, AdminError>,
+    new_offsets: impl Fn(
+        &OffsetsByPartition,
+        &mut dyn Transport,
+    ) -> Result<OffsetsByPartition, AdminError>,
 ) -> Result<Reply, AdminError> {
     let PlannedReset { is_share, before, after } = with_retries(transport, |transport| {
         let coordinator = find_coordinator(group, transport)?;
@@ -127,15 +139,23 @@ fn resolve_position(
         ResetPosition::Log(position) => {
             let offsets = resolve_log_position(topic, position, transport)?;
             if offsets.len() < topic.partitions.len() {
-                return Err(AdminError::new_retriable(format!("not every partition of {name} has a leader")));
+                return Err(AdminError::new_retriable(format!(
+                    "not every partition of {name} has a leader"
+                )));
             }
-            Ok(offsets.into_iter().map(|(partition, offset)| ((name.clone(), partition), offset)).collect())
+            Ok(offsets
+                .into_iter()
+                .map(|(partition, offset)| ((name.clone(), partition), offset))
+                .collect())
         }
         ResetPosition::Forward(count) => {
             let mut wanted = BTreeMap::new();
             for number in topic.partitions.iter().map(|partition| partition.partition_index) {
                 if let Some(offset) = committed.get(&(name.clone(), number)) {
-                    wanted.insert(TopicPartition::new(&name, number), offset.saturating_add_unsigned(count));
+                    wanted.insert(
+                        TopicPartition::new(&name, number),
+                        offset.saturating_add_unsigned(count),
+                    );
                 }
             }
             clamp_to_logs(&wanted, transport)
@@ -157,9 +177,13 @@ fn clamp_to_logs(
         for (at, offset) in offsets.iter().filter(|(at, _)| at.topic == name) {
             if !topic.partitions.iter().any(|part| part.partition_index == at.partition) {
                 let has = format_counted_noun(topic.partitions.len(), "partition");
-                return Err(AdminError::new(format!("{name} has {has}: there is no {}", at.partition)));
+                return Err(AdminError::new(format!(
+                    "{name} has {has}: there is no {}",
+                    at.partition
+                )));
             }
-            let (Some(start), Some(end)) = (starts.get(&at.partition), ends.get(&at.partition)) else {
+            let (Some(start), Some(end)) = (starts.get(&at.partition), ends.get(&at.partition))
+            else {
                 return Err(AdminError::new_retriable(format!("{at} has no leader that answers")));
             };
             clamped.insert((name.to_owned(), at.partition), *offset.clamp(start, end));
@@ -196,7 +220,11 @@ fn alter_group_offsets(
 }
 
 /// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a share group.
-fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Transport) -> Result<bool, AdminError> {
+fn require_no_members(
+    name: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<bool, AdminError> {
     match describe::describe_group(name, coordinator, transport) {
         Ok(group) if !group.members.is_empty() => {
             let members = format_counted_noun(group.members.len(), "member");
@@ -219,17 +247,22 @@ fn offset_reset_reply(
     execute: bool,
     notice: Option<String>,
 ) -> Reply {
-    let render = |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
+    let render =
+        |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
     let row = |(at, offset): (&(String, i32), &i64)| {
         vec![format!("{}-{}", at.0, at.1), render(before.get(at)), offset.to_string()]
     };
     let rows: Vec<Vec<String>> = after.iter().map(row).collect();
     let last = if execute { "Committed." } else { "Nothing has changed: --execute does it." };
     let notice = notice.map(|notice| format!("{notice}\n")).unwrap_or_default();
-    let text = format!("{}\n{notice}{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
+    let text =
+        format!("{}\n{notice}{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
     let partition = |(at, offset): (&(String, i32), &i64)| json!({"topic": at.0, "partition": at.1, "before": before.get(at), "after": offset});
     let partitions: Vec<Value> = after.iter().map(partition).collect();
-    Reply::success_with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
+    Reply::success_with_data(
+        text,
+        json!({"group": name, "executed": execute, "partitions": partitions}),
+    )
 }
 
 /// The offset of a position in each partition whose leader answers, within its log.
@@ -247,14 +280,18 @@ fn resolve_log_position(
             (to, starts.get(&number), ends.get(&number))
         {
             let source = (&TopicPartition::new(name, number), BrokerId(part.leader_id.0));
-            last_starts.insert(number, last_records::find_start_offset(source, *start..*end, count, transport)?);
+            last_starts.insert(
+                number,
+                last_records::find_start_offset(source, *start..*end, count, transport)?,
+            );
         }
     }
     let timestamp_ms = match to.time() {
         Some(TimeArg::Timestamp(at_ms)) => Some(at_ms),
         time => time.zip(transport.wall_ms()).map(|(time, now_ms)| time.to_epoch_ms_in_utc(now_ms)),
     };
-    let at_timestamp = timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
+    let at_timestamp =
+        timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
     let target = |(part, end): (i32, i64)| {
         let start = starts.get(&part).copied()?;
         let wanted = match to {

@@ -4,7 +4,9 @@
 //! Invariant: the start offset changes only while the group has no members, as the cluster requires.
 
 use super::super::{AdminError, Transport, check_error, send_request, topics};
-use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
+use super::description::{
+    GroupDescription, MemberDescription, format_heading, group_json, member_display_names,
+};
 use super::{OffsetsByPartition, PLACEHOLDER, to_group_id};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
@@ -28,8 +30,12 @@ pub(super) fn describe_share_group(
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
-    let Ok(response) = send_request!(transport, DestinationBroker::Broker(coordinator), ShareGroupDescribe, request)
-    else {
+    let Ok(response) = send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        ShareGroupDescribe,
+        request
+    ) else {
         return Ok(None);
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
@@ -75,18 +81,24 @@ fn fetch_offsets_and_lags(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(OffsetsByPartition, OffsetsByPartition), AdminError> {
-    let request_group =
-        DescribeShareGroupOffsetsRequestGroup::default().with_group_id(to_group_id(group)).with_topics(None);
+    let request_group = DescribeShareGroupOffsetsRequestGroup::default()
+        .with_group_id(to_group_id(group))
+        .with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
-    let response =
-        send_request!(transport, DestinationBroker::Broker(coordinator), DescribeShareGroupOffsets, request)?;
+    let response = send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        DescribeShareGroupOffsets,
+        request
+    )?;
     let mut offsets = OffsetsByPartition::new();
     let mut lags = OffsetsByPartition::new();
     for found in response.groups {
         check_error(group, found.error_code, found.error_message.as_ref())?;
         for topic in found.topics {
             let name = topic.topic_name.0.to_string();
-            let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
+            let known =
+                topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
             for one in known {
                 let partition = (name.clone(), one.partition_index);
                 let lag = LAG.get(&one.unknown_tagged_fields);
@@ -105,7 +117,8 @@ pub(super) fn alter_start_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    let mut topics: BTreeMap<&str, Vec<alter::AlterShareGroupOffsetsRequestPartition>> = BTreeMap::new();
+    let mut topics: BTreeMap<&str, Vec<alter::AlterShareGroupOffsetsRequestPartition>> =
+        BTreeMap::new();
     for ((topic, partition), offset) in offsets {
         let partition = alter::AlterShareGroupOffsetsRequestPartition::default()
             .with_partition_index(*partition)
@@ -120,7 +133,12 @@ pub(super) fn alter_start_offsets(
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(to_group_id(group))
         .with_topics(topics.into_iter().map(topic).collect());
-    let response = send_request!(transport, DestinationBroker::Broker(coordinator), AlterShareGroupOffsets, request)?;
+    let response = send_request!(
+        transport,
+        DestinationBroker::Broker(coordinator),
+        AlterShareGroupOffsets,
+        request
+    )?;
     check_error(group, response.error_code, response.error_message.as_ref())?;
     let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|one| check_error(group, one.error_code, one.error_message.as_ref()))
@@ -157,10 +175,19 @@ pub(super) fn describe(
         // Without the coordinator's lag, acknowledged records beyond the start offset count too.
         let lag = lags.get(partition).copied().or_else(|| Some((end? - start?).max(0)));
         let members: Vec<&MemberDescription> = readers.get(partition).cloned().unwrap_or_default();
-        let shown: Vec<&str> = members.iter().map(|member| names[member.id.as_str()].as_str()).collect();
+        let shown: Vec<&str> =
+            members.iter().map(|member| names[member.id.as_str()].as_str()).collect();
         let shown = if shown.is_empty() { PLACEHOLDER.to_owned() } else { shown.join(", ") };
-        let render = |number: Option<i64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
-        rows.push(vec![format!("{}-{}", partition.0, partition.1), render(start), render(end), render(lag), shown]);
+        let render = |number: Option<i64>| {
+            number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string())
+        };
+        rows.push(vec![
+            format!("{}-{}", partition.0, partition.1),
+            render(start),
+            render(end),
+            render(lag),
+            shown,
+        ]);
         data.push(json!({
             "topic": partition.0, "partition": partition.1, "start": start, "end": end, "lag": lag,
             "members": members.iter().map(|member| member.id.as_str()).collect::<Vec<_>>(),

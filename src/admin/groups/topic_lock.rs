@@ -19,8 +19,8 @@ use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::consumer_protocol::{
-    ConsumerSubscription, TopicPartitionList, decode_assignment, decode_subscription, encode_assignment,
-    encode_subscription,
+    ConsumerSubscription, TopicPartitionList, decode_assignment, decode_subscription,
+    encode_assignment, encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -138,7 +138,9 @@ impl TopicLockGroupMember {
                 match self.heartbeat(to, transport)? {
                     CoordinatorRequestOutcome::Done => {}
                     CoordinatorRequestOutcome::Rejoin => break,
-                    CoordinatorRequestOutcome::UnknownMember => return Ok(self.session_expired_status()),
+                    CoordinatorRequestOutcome::UnknownMember => {
+                        return Ok(self.session_expired_status());
+                    }
                 }
             }
         }
@@ -156,7 +158,8 @@ impl TopicLockGroupMember {
         &mut self,
         coordinator: BrokerId,
         transport: &mut dyn Transport,
-    ) -> Result<Result<Vec<(String, ConsumerSubscription)>, CoordinatorRequestOutcome>, AdminError> {
+    ) -> Result<Result<Vec<(String, ConsumerSubscription)>, CoordinatorRequestOutcome>, AdminError>
+    {
         let topics: BTreeSet<&String> = self.partitions.iter().map(|(topic, _)| topic).collect();
         let subscription = ConsumerSubscription {
             topics: topics.into_iter().cloned().collect(),
@@ -171,8 +174,12 @@ impl TopicLockGroupMember {
             .with_member_id(str_bytes(&self.membership.member_id))
             .with_protocol_type(str_bytes(PROTOCOL_TYPE))
             .with_protocols(vec![protocol.with_metadata(encode_subscription(&subscription))]);
-        let response: JoinGroupResponse =
-            send_request!(transport, DestinationBroker::Coordinator(coordinator), JoinGroup, request)?;
+        let response: JoinGroupResponse = send_request!(
+            transport,
+            DestinationBroker::Coordinator(coordinator),
+            JoinGroup,
+            request
+        )?;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {}
             // KIP-394: so that a lost response does not leave an unused member behind.
@@ -192,11 +199,15 @@ impl TopicLockGroupMember {
             }
             error => return Err(AdminError::from_code(&self.group, error, None)),
         }
-        self.membership =
-            MemberIdAndGeneration { member_id: response.member_id.to_string(), generation: response.generation_id };
+        self.membership = MemberIdAndGeneration {
+            member_id: response.member_id.to_string(),
+            generation: response.generation_id,
+        };
         let subscription = |metadata| decode_subscription(metadata).unwrap_or_default();
         let members = response.members.into_iter();
-        Ok(Ok(members.map(|member| (member.member_id.to_string(), subscription(member.metadata))).collect()))
+        Ok(Ok(members
+            .map(|member| (member.member_id.to_string(), subscription(member.metadata)))
+            .collect()))
     }
 
     /// Gets the assignment, or sends it as the leader. Returns whether this member has its partitions.
@@ -207,7 +218,8 @@ impl TopicLockGroupMember {
         transport: &mut dyn Transport,
     ) -> Result<Result<bool, CoordinatorRequestOutcome>, AdminError> {
         let assignment = |(member, assigned): (&str, TopicPartitionList)| {
-            let assignment = SyncGroupRequestAssignment::default().with_member_id(str_bytes(member));
+            let assignment =
+                SyncGroupRequestAssignment::default().with_member_id(str_bytes(member));
             assignment.with_assignment(encode_assignment(&assigned))
         };
         let request = SyncGroupRequest::default()
@@ -217,10 +229,16 @@ impl TopicLockGroupMember {
             .with_protocol_type(Some(str_bytes(PROTOCOL_TYPE)))
             .with_protocol_name(Some(str_bytes(PROTOCOL)))
             .with_assignments(assign_all_or_none(members).into_iter().map(assignment).collect());
-        let response = send_request!(transport, DestinationBroker::Coordinator(coordinator), SyncGroup, request)?;
+        let response = send_request!(
+            transport,
+            DestinationBroker::Coordinator(coordinator),
+            SyncGroup,
+            request
+        )?;
         Ok(match self.classify_error(response.error_code)? {
             CoordinatorRequestOutcome::Done => {
-                Ok(decode_assignment(response.assignment).is_some_and(|assigned| !assigned.is_empty()))
+                Ok(decode_assignment(response.assignment)
+                    .is_some_and(|assigned| !assigned.is_empty()))
             }
             outcome => Err(outcome),
         })
@@ -235,7 +253,10 @@ impl TopicLockGroupMember {
             .with_group_id(to_group_id(&self.group))
             .with_generation_id(self.membership.generation)
             .with_member_id(str_bytes(&self.membership.member_id));
-        match transport.send_best_effort(DestinationBroker::Coordinator(coordinator), Request::Heartbeat(request)) {
+        match transport.send_best_effort(
+            DestinationBroker::Coordinator(coordinator),
+            Request::Heartbeat(request),
+        ) {
             Ok(Response::Heartbeat(response)) => self.classify_error(response.error_code),
             Ok(_) => Err(AdminError::new("the answer to Heartbeat is of another kind")),
             Err(reason) => Err(AdminError::no_response(reason)),
@@ -245,7 +266,9 @@ impl TopicLockGroupMember {
     fn classify_error(&self, code: i16) -> Result<CoordinatorRequestOutcome, AdminError> {
         match ErrorCode::from_code(code) {
             ErrorCode::None => Ok(CoordinatorRequestOutcome::Done),
-            ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => Ok(CoordinatorRequestOutcome::Rejoin),
+            ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => {
+                Ok(CoordinatorRequestOutcome::Rejoin)
+            }
             ErrorCode::UnknownMemberId => Ok(CoordinatorRequestOutcome::UnknownMember),
             error => Err(AdminError::from_code(&self.group, error, None)),
         }
@@ -257,14 +280,21 @@ impl TopicLockGroupMember {
         let request = LeaveGroupRequest::default()
             .with_group_id(to_group_id(&self.group))
             .with_members(vec![MemberIdentity::default().with_member_id(member)]);
-        let _ = transport.send_best_effort(DestinationBroker::Coordinator(coordinator), Request::LeaveGroup(request));
+        let _ = transport.send_best_effort(
+            DestinationBroker::Coordinator(coordinator),
+            Request::LeaveGroup(request),
+        );
     }
 }
 
 /// Assigns each member all its partitions, or none. Members that hold a lock come first, then the others by their ids.
-fn assign_all_or_none(members: &[(String, ConsumerSubscription)]) -> BTreeMap<&str, TopicPartitionList> {
+fn assign_all_or_none(
+    members: &[(String, ConsumerSubscription)],
+) -> BTreeMap<&str, TopicPartitionList> {
     let mut order: Vec<&(String, ConsumerSubscription)> = members.iter().collect();
-    order.sort_by_key(|(id, subscription)| (subscription.generation < 0, subscription.generation, id));
+    order.sort_by_key(|(id, subscription)| {
+        (subscription.generation < 0, subscription.generation, id)
+    });
     let mut taken: BTreeSet<&str> = BTreeSet::new();
     let mut assigned = BTreeMap::new();
     for (id, subscription) in order {
@@ -290,12 +320,24 @@ mod tests {
         };
         let winners = |members: &[(String, ConsumerSubscription)]| -> Vec<String> {
             let assigned = assign_all_or_none(members);
-            assigned.iter().filter(|(_, assigned)| !assigned.is_empty()).map(|(id, _)| (*id).to_owned()).collect()
+            assigned
+                .iter()
+                .filter(|(_, assigned)| !assigned.is_empty())
+                .map(|(id, _)| (*id).to_owned())
+                .collect()
         };
         let old = member("z", 3, &["orders"]);
         let new = member("a", -1, &["orders", "payments"]);
         assert_eq!(winners(&[new.clone(), old.clone()]), ["z"], "who has it keeps it");
-        assert_eq!(winners(&[old.clone(), member("a", -1, &["payments"])]), ["a", "z"], "other topics are free");
-        assert_eq!(winners(&[member("b", -1, &["orders"]), new]), ["a"], "of two that come at once one gets it");
+        assert_eq!(
+            winners(&[old.clone(), member("a", -1, &["payments"])]),
+            ["a", "z"],
+            "other topics are free"
+        );
+        assert_eq!(
+            winners(&[member("b", -1, &["orders"]), new]),
+            ["a"],
+            "of two that come at once one gets it"
+        );
     }
 }

@@ -15,10 +15,13 @@ mod tests;
 mod throttle;
 
 pub(super) use progress::list_ongoing_reassignments;
-pub use reassigner::{ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner, ReassignmentStateMachine};
+pub use reassigner::{
+    ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner, ReassignmentStateMachine,
+};
 
 use super::{
-    AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_broker_id, partitions, with_retries,
+    AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_broker_id, partitions,
+    with_retries,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafkarium_command::placement::{
@@ -39,12 +42,17 @@ type StartedReassignment = (Reply, Option<ReassignmentStateMachine>);
 
 /// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has to drive the reassigner until it has
 /// ended.
-pub fn start_command(command: &Command, transport: &mut dyn Transport) -> Option<StartedReassignment> {
+pub fn start_command(
+    command: &Command,
+    transport: &mut dyn Transport,
+) -> Option<StartedReassignment> {
     let outcome = match command {
         Command::Reassign(ReassignCommand::Cancel { partitions }) => {
             with_retries(transport, |transport| cancel(partitions, transport))
         }
-        _ if command.reassign_options().is_some() && ReassignmentGoal::from_command(command).is_none() => {
+        _ if command.reassign_options().is_some()
+            && ReassignmentGoal::from_command(command).is_none() =>
+        {
             Err(AdminError::new("name the brokers by their ids"))
         }
         _ => {
@@ -55,7 +63,8 @@ pub fn start_command(command: &Command, transport: &mut dyn Transport) -> Option
             let started = with_retries(transport, |transport| match &request {
                 _ if moving.plan => {
                     let (layout, moves) = plan_moves(&request, true, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
+                    let plan =
+                        ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
                     Ok((Reply::success_with_data(plan.to_text(), plan.to_json()), None))
                 }
                 ReassignmentGoal::Explicit { partitions, to } if is_plain => {
@@ -63,14 +72,16 @@ pub fn start_command(command: &Command, transport: &mut dyn Transport) -> Option
                 }
                 ReassignmentGoal::Drain { brokers, only_leaders } => {
                     let (layout, moves) = plan_moves(&request, false, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
+                    let plan =
+                        ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
                     BrokerDrainOptions { brokers, only_leaders: *only_leaders, waits: is_plain }
                         .start_drain(&layout, plan, transport)
                 }
                 _ => {
                     let is_old = matches!(request, ReassignmentGoal::Spread { over: Some(_), .. });
                     let (layout, moves) = plan_moves(&request, !is_old, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
+                    let plan =
+                        ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
                     if let ReassignmentGoal::Spread { topics, over: None } = &request {
                         elect_preferred_leaders(&layout, topics, transport);
                     }
@@ -98,15 +109,21 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
     let Some(known) = &reassigner else { return (reply, reassigner) };
     let throttle = match known.permanently_throttled_topics() {
         [] => None,
-        topics => Some(format!("The brokers' throttle for {} holds for this, too.", topics.join(", "))),
+        topics => {
+            Some(format!("The brokers' throttle for {} holds for this, too.", topics.join(", ")))
+        }
     };
     let rejections = known.rejection_summary();
     let warnings: Vec<&str> =
         known.obstacles().iter().chain(&throttle).chain(&rejections).map(String::as_str).collect();
     let reply = match reply {
         reply if warnings.is_empty() => reply,
-        Reply::Done { text, .. } if rejections.is_some() => Reply::failed(format!("{text} {}", warnings.join(" "))),
-        Reply::Done { text, data, .. } => Reply::success_with_data(format!("{text} {}", warnings.join(" ")), data),
+        Reply::Done { text, .. } if rejections.is_some() => {
+            Reply::failed(format!("{text} {}", warnings.join(" ")))
+        }
+        Reply::Done { text, data, .. } => {
+            Reply::success_with_data(format!("{text} {}", warnings.join(" ")), data)
+        }
         failed @ Reply::Failed { .. } => failed,
     };
     (reply, reassigner)
@@ -117,17 +134,28 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
     let mut leaving: BTreeMap<PartitionArg, Vec<BrokerId>> = BTreeMap::new();
     for topic in partitions::list_reassignments(transport)? {
         for part in topic.partitions {
-            let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            leaving.insert(partition, part.removing_replicas.into_iter().map(from_wire_broker_id).collect());
+            let partition =
+                PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
+            leaving.insert(
+                partition,
+                part.removing_replicas.into_iter().map(from_wire_broker_id).collect(),
+            );
         }
     }
     let found = fetch_metadata(None, transport)?;
     let placed = |name: &str, part: MetadataResponsePartition| {
         let partition = PartitionArg { topic: name.to_owned(), partition: part.partition_index };
         let leaves = leaving.get(&partition).map_or(&[][..], Vec::as_slice);
-        let replica_ids =
-            part.replica_nodes.into_iter().map(from_wire_broker_id).filter(|replica| !leaves.contains(replica));
-        let in_sync = part.isr_nodes.into_iter().map(from_wire_broker_id).filter(|replica| !leaves.contains(replica));
+        let replica_ids = part
+            .replica_nodes
+            .into_iter()
+            .map(from_wire_broker_id)
+            .filter(|replica| !leaves.contains(replica));
+        let in_sync = part
+            .isr_nodes
+            .into_iter()
+            .map(from_wire_broker_id)
+            .filter(|replica| !leaves.contains(replica));
         let leader = Some(from_wire_broker_id(part.leader_id)).filter(|leader| leader.0 >= 0);
         CurrentPartitionPlacement {
             replicas: replica_ids.collect(),
@@ -144,7 +172,9 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
     }
     partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
     let brokers = found.brokers.into_iter();
-    let brokers = brokers.map(|broker| (from_wire_broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
+    let brokers = brokers.map(|broker| {
+        (from_wire_broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string()))
+    });
     Ok(ClusterReplicaPlacement { brokers: brokers.collect(), partitions })
 }
 
@@ -153,17 +183,21 @@ fn plan_moves(
     goal: &ReassignmentGoal<'_>,
     with_sizes: bool,
     transport: &mut dyn Transport,
-) -> Result<(ClusterReplicaPlacement, Vec<kafkarium_command::placement::PartitionMove>), AdminError> {
+) -> Result<(ClusterReplicaPlacement, Vec<kafkarium_command::placement::PartitionMove>), AdminError>
+{
     let layout = fetch_placement(transport)?;
     let mut moves = layout.plan_moves(goal).map_err(AdminError::new)?;
     if with_sizes {
         let leaders = moves.iter().filter(|planned| planned.added_replicas().next().is_some());
-        let wanted = leaders.filter_map(|planned| Some((planned.current.leader?, planned.current.partition.clone())));
+        let wanted = leaders.filter_map(|planned| {
+            Some((planned.current.leader?, planned.current.partition.clone()))
+        });
         let sizes = progress::fetch_replica_sizes(&wanted.collect(), transport);
         for planned in &mut moves {
             let leader = planned.current.leader;
-            planned.current.size_bytes =
-                leader.and_then(|leader| sizes.get(&(leader, planned.current.partition.clone())).copied());
+            planned.current.size_bytes = leader.and_then(|leader| {
+                sizes.get(&(leader, planned.current.partition.clone())).copied()
+            });
         }
     }
     Ok((layout, moves))
@@ -183,21 +217,31 @@ fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str>
     if !transport.wait_before_retry(progress::BATCH_GAP) || !is_quiet(transport) {
         return None;
     }
-    throttle::remove(&left, transport).ok().map(|()| "An earlier move had left its throttles: they are removed.")
+    throttle::remove(&left, transport)
+        .ok()
+        .map(|()| "An earlier move had left its throttles: they are removed.")
 }
 
 /// A note about throttles that an earlier move has left, for other commands; `None`: there are none, or we may not read them.
 pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<String> {
-    let topics = throttle::fetch_stale_throttled_topics(transport).ok().filter(|topics| !topics.is_empty())?;
+    let topics = throttle::fetch_stale_throttled_topics(transport)
+        .ok()
+        .filter(|topics| !topics.is_empty())?;
     let what = match topics.as_slice() {
         [topic] => topic.clone(),
         topics => format_counted_noun(topics.len(), "topic"),
     };
-    Some(format!("an earlier move has left its throttles, on {what}, and nothing moves: `reassign list` removes them"))
+    Some(format!(
+        "an earlier move has left its throttles, on {what}, and nothing moves: `reassign list` removes them"
+    ))
 }
 
 /// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without a reassigner.
-fn elect_preferred_leaders(layout: &ClusterReplicaPlacement, topics: &[String], transport: &mut dyn Transport) {
+fn elect_preferred_leaders(
+    layout: &ClusterReplicaPlacement,
+    topics: &[String],
+    transport: &mut dyn Transport,
+) {
     let is_misplaced = |held: &&CurrentPartitionPlacement| {
         let preferred = held.replicas.first();
         held.leader.is_some()
@@ -221,13 +265,22 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
         let to = to.into_iter().collect::<Vec<_>>();
         let message = match moving {
             0 => format!("{what}: spread evenly over {} already.", join_ids(&to)),
-            moving => format!("{what}: {} moving, spread over {}.", format_partitions_are(moving), join_ids(&to)),
+            moving => format!(
+                "{what}: {} moving, spread over {}.",
+                format_partitions_are(moving),
+                join_ids(&to)
+            ),
         };
         let to: Vec<i32> = to.iter().map(|id| id.0).collect();
-        return Reply::success_with_data(message, json!({"topics": topics, "to": to, "moving": moving}));
+        return Reply::success_with_data(
+            message,
+            json!({"topics": topics, "to": to, "moving": moving}),
+        );
     }
     let sentence = match (moving, goal) {
-        (0, ReassignmentGoal::Spread { .. }) => "Spread evenly already: nothing has to move.".to_owned(),
+        (0, ReassignmentGoal::Spread { .. }) => {
+            "Spread evenly already: nothing has to move.".to_owned()
+        }
         (0, ReassignmentGoal::ReplicationFactor { topic, count }) => {
             format!("{topic} has {} of each partition already.", format_replica_count(*count))
         }
@@ -242,7 +295,10 @@ fn format_replica_count(number: usize) -> String {
 }
 
 /// Cancels the moves of some partitions, or all. Throttles are removed as soon as nothing moves.
-fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<StartedReassignment, AdminError> {
+fn cancel(
+    named: &[PartitionArg],
+    transport: &mut dyn Transport,
+) -> Result<StartedReassignment, AdminError> {
     let all;
     let selected = if named.is_empty() {
         all = partitions::fetch_moving_partitions(transport)?.into_iter().collect::<Vec<_>>();
@@ -251,7 +307,10 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
         named
     };
     let reply = match selected {
-        [] => Reply::success_with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
+        [] => Reply::success_with_data(
+            "no reassignment in progress",
+            json!({"partitions": [], "to": Value::Null}),
+        ),
         selected => partitions::start_or_cancel_moves(selected, None, transport)?,
     };
     Ok((reply, transport.allows_cleanup().then(ReassignmentStateMachine::new_cleanup_only)))
@@ -277,17 +336,24 @@ impl BrokerDrainOptions<'_> {
             let leaders = layout
                 .plan_moves(&ReassignmentGoal::Drain { brokers: self.brokers, only_leaders: true })
                 .map_err(AdminError::new)?;
-            let moves: Vec<_> = leaders.iter().map(|one| (&one.current.partition, Some(one.to.as_slice()))).collect();
+            let moves: Vec<_> = leaders
+                .iter()
+                .map(|one| (&one.current.partition, Some(one.to.as_slice())))
+                .collect();
             if !moves.is_empty() {
                 partitions::alter_reassignments(&moves, transport)?;
             }
             self.move_leaders_away(layout, transport);
         }
-        let mut reassigner =
-            if plan.moves.is_empty() { None } else { Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?) };
+        let mut reassigner = if plan.moves.is_empty() {
+            None
+        } else {
+            Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?)
+        };
         self.move_leaders_away(layout, transport);
-        let is_touched =
-            |held: &&CurrentPartitionPlacement| held.replicas.iter().any(|replica| self.brokers.contains(replica));
+        let is_touched = |held: &&CurrentPartitionPlacement| {
+            held.replicas.iter().any(|replica| self.brokers.contains(replica))
+        };
         let touched = layout.partitions.iter().filter(is_touched).count();
         let leaves = |to: &[BrokerId]| !to.iter().any(|replica| self.brokers.contains(replica));
         let moved = plan.moves.iter().filter(|planned| leaves(&planned.to)).count();
@@ -301,8 +367,10 @@ impl BrokerDrainOptions<'_> {
 
     /// Elects the preferred leaders of their partitions, which are other brokers now.
     fn move_leaders_away(&self, layout: &ClusterReplicaPlacement, transport: &mut dyn Transport) {
-        let led =
-            layout.partitions.iter().filter(|held| held.leader.is_some_and(|leader| self.brokers.contains(&leader)));
+        let led = layout
+            .partitions
+            .iter()
+            .filter(|held| held.leader.is_some_and(|leader| self.brokers.contains(&leader)));
         let led: Vec<PartitionArg> = led.map(|held| held.partition.clone()).collect();
         if !led.is_empty() {
             // Partitions without another possible leader are counted below.
@@ -320,13 +388,18 @@ impl BrokerDrainOptions<'_> {
         let (moved, kept) = planned;
         let (leads, copies) = loop {
             let held = fetch_placement(transport)?;
-            let is_led =
-                |held: &&CurrentPartitionPlacement| held.leader.is_some_and(|leader| drained.contains(&leader));
+            let is_led = |held: &&CurrentPartitionPlacement| {
+                held.leader.is_some_and(|leader| drained.contains(&leader))
+            };
             let leads = held.partitions.iter().filter(is_led).count();
             let in_progress = partitions::list_reassignments(transport)?;
             let parts = in_progress.iter().flat_map(|topic| &topic.partitions);
             let copies = parts
-                .filter(|part| part.removing_replicas.iter().any(|id| drained.contains(&from_wire_broker_id(*id))))
+                .filter(|part| {
+                    part.removing_replicas
+                        .iter()
+                        .any(|id| drained.contains(&from_wire_broker_id(*id)))
+                })
                 .count();
             let is_settled = leads == 0 && (copies == 0 || !self.waits);
             if is_settled || !transport.wait_before_retry(POLL_INTERVAL) {
@@ -334,11 +407,16 @@ impl BrokerDrainOptions<'_> {
             }
         };
         let subject = if drained.len() == 1 { "Broker" } else { "Brokers" };
-        let verb = |one: &'static str, many: &'static str| if drained.len() == 1 { one } else { many };
+        let verb =
+            |one: &'static str, many: &'static str| if drained.len() == 1 { one } else { many };
         let subject = format!("{subject} {}", join_ids(drained));
         let mut text = match leads {
             0 => format!("{subject} {} no partition.", verb("leads", "lead")),
-            leads => format!("{subject} still {} {}.", verb("leads", "lead"), format_counted_noun(leads, "partition")),
+            leads => format!(
+                "{subject} still {} {}.",
+                verb("leads", "lead"),
+                format_counted_noun(leads, "partition")
+            ),
         };
         if copies > 0 {
             text.push_str(&format!(
@@ -349,7 +427,10 @@ impl BrokerDrainOptions<'_> {
             text.push_str(&format!(" {} copied to others.", format_partitions_were(moved)));
         }
         if kept > 0 && !self.only_leaders {
-            text.push_str(&format!(" {} here: there are no more brokers than replicas.", format_partitions_keep(kept)));
+            text.push_str(&format!(
+                " {} here: there are no more brokers than replicas.",
+                format_partitions_keep(kept)
+            ));
         }
         let brokers: Vec<i32> = drained.iter().map(|id| id.0).collect();
         let data = json!({"brokers": brokers, "leads": leads, "copying": copies, "moved": moved - copies.min(moved), "kept": kept});
@@ -358,11 +439,19 @@ impl BrokerDrainOptions<'_> {
 }
 
 fn format_partitions_are(number: usize) -> String {
-    format!("{} {}", format_counted_noun(number, "partition"), if number == 1 { "is" } else { "are" })
+    format!(
+        "{} {}",
+        format_counted_noun(number, "partition"),
+        if number == 1 { "is" } else { "are" }
+    )
 }
 
 fn format_partitions_were(number: usize) -> String {
-    format!("{} {}", format_counted_noun(number, "partition"), if number == 1 { "was" } else { "were" })
+    format!(
+        "{} {}",
+        format_counted_noun(number, "partition"),
+        if number == 1 { "was" } else { "were" }
+    )
 }
 
 fn format_partitions_keep(number: usize) -> String {

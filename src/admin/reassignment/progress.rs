@@ -5,7 +5,9 @@
 //!
 //! Not here: moving partitions.
 
-use super::super::{AdminError, Transport, format_broker_ids, format_counted_noun, partitions, topics};
+use super::super::{
+    AdminError, Transport, format_broker_ids, format_counted_noun, partitions, topics,
+};
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -35,20 +37,33 @@ pub(super) fn fetch_replica_sizes(
 ) -> BTreeMap<(BrokerId, PartitionArg), u64> {
     let mut of_broker: BTreeMap<BrokerId, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
     for (broker, partition) in replicas {
-        of_broker.entry(*broker).or_default().entry(&partition.topic).or_default().push(partition.partition);
+        of_broker
+            .entry(*broker)
+            .or_default()
+            .entry(&partition.topic)
+            .or_default()
+            .push(partition.partition);
     }
     let mut found = BTreeMap::new();
     for (broker, topics) in of_broker {
         let topics = topics.into_iter().map(|(name, numbers)| {
-            DescribableLogDirTopic::default().with_topic(to_topic_name(name)).with_partitions(numbers)
+            DescribableLogDirTopic::default()
+                .with_topic(to_topic_name(name))
+                .with_partitions(numbers)
         });
         let request = DescribeLogDirsRequest::default().with_topics(Some(topics.collect()));
-        let result = transport.send(DestinationBroker::Broker(broker), Request::DescribeLogDirs(request));
+        let result =
+            transport.send(DestinationBroker::Broker(broker), Request::DescribeLogDirs(request));
         let Ok(Response::DescribeLogDirs(response)) = result else { continue };
         for topic in response.results.iter().flat_map(|dir| &dir.topics) {
             for log in topic.partitions.iter().filter(|log| !log.is_future_key) {
-                let partition = PartitionArg { topic: topic.name.0.to_string(), partition: log.partition_index };
-                found.extend(u64::try_from(log.partition_size).ok().map(|size| ((broker, partition), size)));
+                let partition = PartitionArg {
+                    topic: topic.name.0.to_string(),
+                    partition: log.partition_index,
+                };
+                found.extend(
+                    u64::try_from(log.partition_size).ok().map(|size| ((broker, partition), size)),
+                );
             }
         }
     }
@@ -66,20 +81,29 @@ struct OngoingReassignment {
 
 impl OngoingReassignment {
     /// The bytes in its new replicas, now and at the end; `None` if that is unknown.
-    fn copied_and_total_bytes(&self, sizes: &BTreeMap<(BrokerId, PartitionArg), u64>) -> Option<(u64, u64)> {
+    fn copied_and_total_bytes(
+        &self,
+        sizes: &BTreeMap<(BrokerId, PartitionArg), u64>,
+    ) -> Option<(u64, u64)> {
         let size = |broker: BrokerId| sizes.get(&(broker, self.partition.clone())).copied();
         let total_bytes = size(self.leader?)?;
-        let copied: u64 = self.adding.iter().map(|broker| size(*broker).unwrap_or(0).min(total_bytes)).sum();
+        let copied: u64 =
+            self.adding.iter().map(|broker| size(*broker).unwrap_or(0).min(total_bytes)).sum();
         Some((copied, total_bytes.saturating_mul(self.adding.len() as u64)))
     }
 }
 
-fn fetch_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingReassignment>, AdminError> {
+fn fetch_ongoing_reassignments(
+    transport: &mut dyn Transport,
+) -> Result<Vec<OngoingReassignment>, AdminError> {
     let mut all = Vec::new();
     for topic in &partitions::list_reassignments(transport)? {
         for part in &topic.partitions {
-            let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            let list = |ids: &[kafka_protocol::messages::BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
+            let partition =
+                PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
+            let list = |ids: &[kafka_protocol::messages::BrokerId]| {
+                ids.iter().map(|id| id.0).collect::<Vec<_>>()
+            };
             let adding = format_broker_ids(&part.adding_replicas);
             let removing = format_broker_ids(&part.removing_replicas);
             all.push(OngoingReassignment {
@@ -108,14 +132,19 @@ fn fetch_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<Ongo
 }
 
 /// The reply without moves. Any throttles are leftovers.
-fn clean_up_idle_throttles(stale: &throttle::ConfiguredReplicationThrottles, transport: &mut dyn Transport) -> Reply {
+fn clean_up_idle_throttles(
+    stale: &throttle::ConfiguredReplicationThrottles,
+    transport: &mut dyn Transport,
+) -> Reply {
     let text = match () {
         () if stale.is_empty() => "no reassignment in progress".to_owned(),
         () if !transport.allows_cleanup() => {
-            "no reassignment in progress; throttles of earlier reassignments are still set".to_owned()
+            "no reassignment in progress; throttles of earlier reassignments are still set"
+                .to_owned()
         }
         () => match throttle::remove(stale, transport) {
-            Ok(()) => "no reassignment in progress; throttles of earlier reassignments are removed".to_owned(),
+            Ok(()) => "no reassignment in progress; throttles of earlier reassignments are removed"
+                .to_owned(),
             Err(error) => {
                 format!(
                     "no reassignment in progress; throttles of earlier reassignments cannot be removed: {}",
@@ -128,7 +157,9 @@ fn clean_up_idle_throttles(stale: &throttle::ConfiguredReplicationThrottles, tra
 }
 
 /// Lists the moves in progress.
-pub(crate) fn list_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+pub(crate) fn list_ongoing_reassignments(
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
     let mut all = fetch_ongoing_reassignments(transport)?;
     if all.is_empty() {
         // Without the right to read settings, the moves are still listed.
@@ -142,7 +173,12 @@ pub(crate) fn list_ongoing_reassignments(transport: &mut dyn Transport) -> Resul
         }
     }
     let replicas = all.iter().flat_map(|moving| {
-        moving.adding.iter().copied().chain(moving.leader).map(|broker| (broker, moving.partition.clone()))
+        moving
+            .adding
+            .iter()
+            .copied()
+            .chain(moving.leader)
+            .map(|broker| (broker, moving.partition.clone()))
     });
     let replicas: ReplicaIds = replicas.collect();
     let total = |sizes: &BTreeMap<_, _>| {
@@ -173,7 +209,12 @@ pub(crate) fn list_ongoing_reassignments(transport: &mut dyn Transport) -> Resul
             Some(absent) => format!(" · waits for broker {absent}, which does not run"),
             None => String::new(),
         };
-        lines.push(format!("{} · {}{}{waits}", moving.partition, moving.replicas, shown.unwrap_or_default()));
+        lines.push(format!(
+            "{} · {}{}{waits}",
+            moving.partition,
+            moving.replicas,
+            shown.unwrap_or_default()
+        ));
         let mut fields = moving.fields.clone();
         fields["bytes"] = json!(known.map(|(_, total_bytes)| total_bytes));
         fields["bytes_left"] = json!(known.map(|(copied, total_bytes)| total_bytes - copied));
@@ -189,7 +230,11 @@ pub(crate) fn list_ongoing_reassignments(transport: &mut dyn Transport) -> Resul
         });
         let moving = format_counted_noun(all.len(), "partition");
         let estimate = estimate.unwrap_or_default();
-        lines.push(format!("{moving} · {} of {} to copy{estimate}", format_bytes(left), format_bytes(total_bytes)));
+        lines.push(format!(
+            "{moving} · {} of {} to copy{estimate}",
+            format_bytes(left),
+            format_bytes(total_bytes)
+        ));
     }
     Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))
 }

@@ -102,8 +102,10 @@ impl ReassignmentStateMachine {
     /// A reassigner that has not started any move.
     pub fn new(plan: &ReassignmentPlan) -> ReassignmentStateMachine {
         // If only leaders change, there is no copying to throttle.
-        let plan =
-            ReassignmentPlan { throttle: plan.throttle.filter(|_| plan.new_replica_count() > 0), ..plan.clone() };
+        let plan = ReassignmentPlan {
+            throttle: plan.throttle.filter(|_| plan.new_replica_count() > 0),
+            ..plan.clone()
+        };
         let idle_polls_required = plan.throttle.map(|_| 0);
         ReassignmentStateMachine {
             states: vec![PartitionMoveState::Pending; plan.moves.len()],
@@ -121,7 +123,12 @@ impl ReassignmentStateMachine {
 
     /// A reassigner without moves: it waits until all current moves have ended, and removes the throttles.
     pub(crate) fn new_cleanup_only() -> ReassignmentStateMachine {
-        let nothing = ReassignmentPlan { moves: Vec::new(), throttle: None, batch_size: 1, obstacles: Vec::new() };
+        let nothing = ReassignmentPlan {
+            moves: Vec::new(),
+            throttle: None,
+            batch_size: 1,
+            obstacles: Vec::new(),
+        };
         ReassignmentStateMachine {
             idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL),
             ..ReassignmentStateMachine::new(&nothing)
@@ -143,7 +150,8 @@ impl ReassignmentStateMachine {
         ReassignmentProgress {
             done: count(&[PartitionMoveState::Done]),
             moving: count(&[PartitionMoveState::InProgress, PartitionMoveState::Unconfirmed]),
-            total: self.states.len() - count(&[PartitionMoveState::Cancelled, PartitionMoveState::TopicDeleted]),
+            total: self.states.len()
+                - count(&[PartitionMoveState::Cancelled, PartitionMoveState::TopicDeleted]),
         }
     }
 
@@ -208,7 +216,10 @@ impl ReassignmentStateMachine {
     }
 
     /// Checks all moves, and takes the next step.
-    pub(super) fn try_poll(&self, transport: &mut dyn Transport) -> Result<ReassignmentStateMachine, AdminError> {
+    pub(super) fn try_poll(
+        &self,
+        transport: &mut dyn Transport,
+    ) -> Result<ReassignmentStateMachine, AdminError> {
         let mut next = ReassignmentStateMachine { failures: 0, ..self.clone() };
         let in_progress = partitions::fetch_moving_partitions(transport)?;
         next.record_ended_moves(&in_progress, transport)?;
@@ -234,11 +245,17 @@ impl ReassignmentStateMachine {
     ) -> Result<(), AdminError> {
         let started: Vec<usize> = (0..self.states.len())
             .filter(|index| {
-                matches!(self.states[*index], PartitionMoveState::InProgress | PartitionMoveState::Unconfirmed)
+                matches!(
+                    self.states[*index],
+                    PartitionMoveState::InProgress | PartitionMoveState::Unconfirmed
+                )
             })
             .collect();
-        let ended: Vec<usize> =
-            started.iter().copied().filter(|index| !in_progress.contains(self.partition_of_move(*index))).collect();
+        let ended: Vec<usize> = started
+            .iter()
+            .copied()
+            .filter(|index| !in_progress.contains(self.partition_of_move(*index)))
+            .collect();
         if ended.is_empty() {
             return Ok(());
         }
@@ -246,7 +263,9 @@ impl ReassignmentStateMachine {
         for index in ended {
             let replicas = now.get(self.partition_of_move(index));
             self.states[index] = match self.states[index] {
-                _ if replicas.is_some_and(|replicas| same_brokers(replicas, &self.plan.moves[index].to)) => {
+                _ if replicas
+                    .is_some_and(|replicas| same_brokers(replicas, &self.plan.moves[index].to)) =>
+                {
                     PartitionMoveState::Done
                 }
                 PartitionMoveState::InProgress => PartitionMoveState::Unconfirmed,
@@ -254,7 +273,9 @@ impl ReassignmentStateMachine {
                 _ => PartitionMoveState::Cancelled,
             };
         }
-        if !started.is_empty() && started.iter().all(|index| self.states[*index] == PartitionMoveState::Cancelled) {
+        if !started.is_empty()
+            && started.iter().all(|index| self.states[*index] == PartitionMoveState::Cancelled)
+        {
             self.cancel_unstarted_moves();
         }
         Ok(())
@@ -266,7 +287,8 @@ impl ReassignmentStateMachine {
         indexes: &[usize],
         transport: &mut dyn Transport,
     ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
-        let names: BTreeSet<&String> = indexes.iter().map(|index| &self.partition_of_move(*index).topic).collect();
+        let names: BTreeSet<&String> =
+            indexes.iter().map(|index| &self.partition_of_move(*index).topic).collect();
         topics::fetch_replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
     }
 
@@ -288,38 +310,58 @@ impl ReassignmentStateMachine {
             let is_throttled = |state: &PartitionMoveState| {
                 matches!(
                     state,
-                    PartitionMoveState::Pending | PartitionMoveState::InProgress | PartitionMoveState::Unconfirmed
+                    PartitionMoveState::Pending
+                        | PartitionMoveState::InProgress
+                        | PartitionMoveState::Unconfirmed
                 )
             };
-            let moving = self.plan.moves.iter().zip(&self.states).filter(|(_, state)| is_throttled(state));
+            let moving =
+                self.plan.moves.iter().zip(&self.states).filter(|(_, state)| is_throttled(state));
             let throttled = moving.map(|(planned, _)| ThrottledMove {
                 partition: &planned.current.partition,
                 from: &planned.current.replicas,
                 to: &planned.to,
             });
             let throttled = throttled.collect::<Vec<_>>();
-            self.throttled = Some(throttle::set(rate, &throttled, is_only_move, self.throttled.as_ref(), transport)?);
+            self.throttled = Some(throttle::set(
+                rate,
+                &throttled,
+                is_only_move,
+                self.throttled.as_ref(),
+                transport,
+            )?);
         }
         let moves: Vec<_> = chosen
             .iter()
-            .map(|index| (self.partition_of_move(*index), Some(self.plan.moves[*index].to.as_slice())))
+            .map(|index| {
+                (self.partition_of_move(*index), Some(self.plan.moves[*index].to.as_slice()))
+            })
             .collect();
         let rejected = partitions::alter_reassignments(&moves, transport);
         if rejected.is_err() && is_only_move && self.plan.throttle.is_some() {
             // The throttles are for moves that did not start.
-            let _ = throttle::fetch(transport).and_then(|found| throttle::remove(&found, transport));
+            let _ =
+                throttle::fetch(transport).and_then(|found| throttle::remove(&found, transport));
         }
         let rejected = rejected?;
         for index in chosen {
             let is_refused = rejected.contains_key(self.partition_of_move(index));
-            self.states[index] = if is_refused { PartitionMoveState::Rejected } else { PartitionMoveState::InProgress };
+            self.states[index] = if is_refused {
+                PartitionMoveState::Rejected
+            } else {
+                PartitionMoveState::InProgress
+            };
         }
         self.rejected.extend(rejected);
         Ok(())
     }
 
     /// None of its partitions moves any more. Throttles apply to brokers, so moves of others need them as well.
-    fn finish(&mut self, has_other_moves: bool, transport: &mut dyn Transport) -> Result<(), AdminError> {
+    fn finish(
+        &mut self,
+        has_other_moves: bool,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
         self.has_other_moves = has_other_moves;
         if let Some(idle_polls_required) = self.idle_polls_required {
             self.idle_polls = if has_other_moves { 0 } else { self.idle_polls + 1 };
@@ -387,7 +429,12 @@ pub struct ReassignmentRunner {
 impl ReassignmentRunner {
     /// A runner that polls for the first time after a pause.
     pub fn new(reassigner: ReassignmentStateMachine, now_ms: u64) -> ReassignmentRunner {
-        ReassignmentRunner { reassigner, runner: None, next_poll_ms: now_ms + POLL_INTERVAL_MS, last_request_id: 0 }
+        ReassignmentRunner {
+            reassigner,
+            runner: None,
+            next_poll_ms: now_ms + POLL_INTERVAL_MS,
+            last_request_id: 0,
+        }
     }
 
     /// Whether it has ended.
@@ -398,7 +445,8 @@ impl ReassignmentRunner {
     /// Starts no further moves.
     pub fn cancel_unstarted_moves(&mut self) {
         // The next check finds the results of the interrupted one again.
-        self.last_request_id = self.runner.take().map_or(self.last_request_id, |runner| runner.next_request_id());
+        self.last_request_id =
+            self.runner.take().map_or(self.last_request_id, |runner| runner.next_request_id());
         self.reassigner.cancel_unstarted_moves();
     }
 

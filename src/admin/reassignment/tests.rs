@@ -5,7 +5,9 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
+};
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -75,7 +77,8 @@ impl FakeCluster {
                 .with_isr_nodes(ids(now))
         });
         let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("orders")));
-        let brokers = (1..=self.brokers).map(|id| MetadataResponseBroker::default().with_node_id(m::BrokerId(id)));
+        let brokers = (1..=self.brokers)
+            .map(|id| MetadataResponseBroker::default().with_node_id(m::BrokerId(id)));
         let response = m::MetadataResponse::default().with_brokers(brokers.collect());
         Response::Metadata(response.with_topics(vec![topic.with_partitions(partitions.collect())]))
     }
@@ -94,16 +97,22 @@ impl FakeCluster {
                 .with_removing_replicas(ids(removing))
         };
         let parts: Vec<_> = self.moving().into_iter().map(part).collect();
-        let topic =
-            OngoingTopicReassignment::default().with_name(to_topic_name("orders")).with_partitions(parts.clone());
+        let topic = OngoingTopicReassignment::default()
+            .with_name(to_topic_name("orders"))
+            .with_partitions(parts.clone());
         let topics = if parts.is_empty() { Vec::new() } else { vec![topic] };
-        Response::ListPartitionReassignments(m::ListPartitionReassignmentsResponse::default().with_topics(topics))
+        Response::ListPartitionReassignments(
+            m::ListPartitionReassignmentsResponse::default().with_topics(topics),
+        )
     }
 
     fn reassign(&mut self, request: &m::AlterPartitionReassignmentsRequest) -> Response {
         let requested = request.topics.iter().flat_map(|topic| &topic.partitions);
-        for part in requested.filter(|part| !self.rejected_partitions.contains(&part.partition_index)) {
-            let position = &mut self.partitions[usize::try_from(part.partition_index).expect("positive")];
+        for part in
+            requested.filter(|part| !self.rejected_partitions.contains(&part.partition_index))
+        {
+            let position =
+                &mut self.partitions[usize::try_from(part.partition_index).expect("positive")];
             position.1 = part.replicas.as_ref().map(|to| to.iter().map(|id| id.0).collect());
             // Without new replicas it is done at once.
             position
@@ -119,14 +128,19 @@ impl FakeCluster {
         };
         let topic = ReassignableTopicResponse::default().with_name(to_topic_name("orders"));
         let topic = topic.with_partitions(self.rejected_partitions.iter().map(refused).collect());
-        let response = m::AlterPartitionReassignmentsResponse::default().with_responses(vec![topic]);
+        let response =
+            m::AlterPartitionReassignmentsResponse::default().with_responses(vec![topic]);
         Response::AlterPartitionReassignments(response)
     }
 
     fn alter_configs(&mut self, request: &m::IncrementalAlterConfigsRequest) -> Response {
         for resource in &request.resources {
             for config in &resource.configs {
-                let key = (resource.resource_type, resource.resource_name.to_string(), config.name.to_string());
+                let key = (
+                    resource.resource_type,
+                    resource.resource_name.to_string(),
+                    config.name.to_string(),
+                );
                 match config.value.as_ref().filter(|_| config.config_operation == 0) {
                     Some(value) => self.settings.insert(key, value.to_string()),
                     None => self.settings.remove(&key),
@@ -148,7 +162,9 @@ impl FakeCluster {
                     .with_config_source(if kind == 2 { 1 } else { 2 })
             });
             let result = DescribeConfigsResult::default().with_resource_type(kind);
-            result.with_resource_name(requested.resource_name.clone()).with_configs(configs.collect())
+            result
+                .with_resource_name(requested.resource_name.clone())
+                .with_configs(configs.collect())
         };
         let results = request.resources.iter().map(result).collect();
         Response::DescribeConfigs(m::DescribeConfigsResponse::default().with_results(results))
@@ -164,9 +180,15 @@ impl FakeCluster {
                 false => return None,
             };
             let size = i64::try_from(size).expect("small");
-            Some(DescribeLogDirsPartition::default().with_partition_index(index).with_partition_size(size))
+            Some(
+                DescribeLogDirsPartition::default()
+                    .with_partition_index(index)
+                    .with_partition_size(size),
+            )
         });
-        let topic = DescribeLogDirsTopic::default().with_name(to_topic_name("orders")).with_partitions(parts.collect());
+        let topic = DescribeLogDirsTopic::default()
+            .with_name(to_topic_name("orders"))
+            .with_partitions(parts.collect());
         let result = DescribeLogDirsResult::default().with_topics(vec![topic]);
         Response::DescribeLogDirs(m::DescribeLogDirsResponse::default().with_results(vec![result]))
     }
@@ -187,7 +209,11 @@ impl FakeCluster {
 }
 
 impl Transport for FakeCluster {
-    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         Ok(match &request {
             Request::Metadata(_) => self.metadata(),
             Request::ListPartitionReassignments(_) => self.list_reassignments(),
@@ -197,7 +223,11 @@ impl Transport for FakeCluster {
             Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
             Request::DescribeLogDirs(_) => match to {
                 DestinationBroker::Broker(broker) => self.describe_log_dirs(broker.0),
-                _ => return Err(ClientRequestError::connection_failed("only a single broker reports sizes")),
+                _ => {
+                    return Err(ClientRequestError::connection_failed(
+                        "only a single broker reports sizes",
+                    ));
+                }
             },
             other => return Err(ClientRequestError::connection_failed(format!("{other:?}"))),
         })
@@ -219,8 +249,12 @@ fn moves_run_in_batches_and_throttles_are_removed_after_the_last() {
     let (text, rest) = fake.start_command("topic replicate orders 3 --batch 2 --throttle 1MB/s");
     assert!(text.starts_with("6 partitions move: 6 new replicas, 24.0 MB to copy."), "{text}");
     let throttles = fake.throttles();
-    assert!(throttles.contains(&"3 leader.replication.throttled.rate=1000000".to_owned()), "{throttles:?}");
-    let of_topic = throttles.iter().find(|line| line.starts_with("orders leader")).expect("the topic's");
+    assert!(
+        throttles.contains(&"3 leader.replication.throttled.rate=1000000".to_owned()),
+        "{throttles:?}"
+    );
+    let of_topic =
+        throttles.iter().find(|line| line.starts_with("orders leader")).expect("the topic's");
     assert!(of_topic.ends_with("0:1,0:2,1:1,1:2,2:1,2:2,3:1,3:2,4:1,4:2,5:1,5:2"), "{of_topic}");
     let mut reassigner = rest.expect("four wait");
     for done in 1..=6 {
@@ -231,14 +265,19 @@ fn moves_run_in_batches_and_throttles_are_removed_after_the_last() {
     reassigner = reassigner.poll(&mut fake);
     assert_eq!((reassigner.outcome, fake.max_concurrent), (Some(ReassignmentOutcome::Done), 2));
     assert_eq!(fake.throttles(), [""; 0]);
-    assert_eq!(fake.start_command("topic replicate orders 3").0, "orders has 3 replicas of each partition already.");
+    assert_eq!(
+        fake.start_command("topic replicate orders 3").0,
+        "orders has 3 replicas of each partition already."
+    );
 }
 
 #[test]
 fn a_cancelled_move_is_not_started_again() {
     let mut fake = FakeCluster::new(4, 6);
-    let mut reassigner =
-        fake.start_command("topic replicate orders 3 --batch 2 --throttle 1MB/s").1.expect("four wait");
+    let mut reassigner = fake
+        .start_command("topic replicate orders 3 --batch 2 --throttle 1MB/s")
+        .1
+        .expect("four wait");
     // A cancelled one: the others continue.
     let first = fake.moving()[0];
     fake.start_command(&format!("reassign cancel orders-{first}"));
@@ -251,7 +290,10 @@ fn a_cancelled_move_is_not_started_again() {
     for _ in 0..3 {
         reassigner = reassigner.poll(&mut fake);
     }
-    assert_eq!((reassigner.outcome, fake.moving().len()), (Some(ReassignmentOutcome::Cancelled), 0));
+    assert_eq!(
+        (reassigner.outcome, fake.moving().len()),
+        (Some(ReassignmentOutcome::Cancelled), 0)
+    );
     assert!(fake.partitions.iter().all(|(now, _)| *now == [1, 2]), "everything is where it was");
     let mut cleanup = rest.expect("throttles are looked for");
     while cleanup.outcome.is_none() {
@@ -269,21 +311,36 @@ fn listing_removes_stale_throttles() {
     };
     let mut fake = FakeCluster::new(3, 2);
     drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
-    assert!(list(&mut fake).contains("orders-0 · replicas 1,2,3 · adding 3 · removing none · 2.0 MB of 4.0 MB copied"));
+    assert!(list(&mut fake).contains(
+        "orders-0 · replicas 1,2,3 · adding 3 · removing none · 2.0 MB of 4.0 MB copied"
+    ));
     (0..2).for_each(|_| fake.complete_first_move());
     fake.may_change = false;
-    assert_eq!(list(&mut fake), "no reassignment in progress; throttles of earlier reassignments are still set");
+    assert_eq!(
+        list(&mut fake),
+        "no reassignment in progress; throttles of earlier reassignments are still set"
+    );
     fake.may_change = true;
-    assert_eq!(list(&mut fake), "no reassignment in progress; throttles of earlier reassignments are removed");
-    assert_eq!((list(&mut fake).as_str(), fake.throttles().len()), ("no reassignment in progress", 0));
+    assert_eq!(
+        list(&mut fake),
+        "no reassignment in progress; throttles of earlier reassignments are removed"
+    );
+    assert_eq!(
+        (list(&mut fake).as_str(), fake.throttles().len()),
+        ("no reassignment in progress", 0)
+    );
     // These are permanent.
-    let permanent =
-        |kind, name: &str, key: &str, value: &str| ((kind, name.to_owned(), key.to_owned()), value.to_owned());
+    let permanent = |kind, name: &str, key: &str, value: &str| {
+        ((kind, name.to_owned(), key.to_owned()), value.to_owned())
+    };
     fake.settings.extend([
         permanent(4, "1", "leader.replication.throttled.rate", "5"),
         permanent(2, "orders", "leader.replication.throttled.replicas", "*"),
     ]);
-    assert_eq!((list(&mut fake).as_str(), fake.throttles().len()), ("no reassignment in progress", 2));
+    assert_eq!(
+        (list(&mut fake).as_str(), fake.throttles().len()),
+        ("no reassignment in progress", 2)
+    );
 }
 
 /// The program that began the first move has ended before it: its throttles do not limit the next one.
@@ -296,10 +353,17 @@ fn a_move_without_a_throttle_removes_what_an_earlier_one_has_left() {
     fake.waits = 0;
     let (text, _) = fake.start_command("drain 1");
     assert!(text.contains("An earlier move had left its throttles"), "{text}");
-    assert_eq!((fake.moving().len(), fake.throttles().len()), (2, 0), "a move without a throttle has none");
+    assert_eq!(
+        (fake.moving().len(), fake.throttles().len()),
+        (2, 0),
+        "a move without a throttle has none"
+    );
 }
 
-fn expect_failure(fake: &mut FakeCluster, line: &str) -> (String, Option<ReassignmentStateMachine>) {
+fn expect_failure(
+    fake: &mut FakeCluster,
+    line: &str,
+) -> (String, Option<ReassignmentStateMachine>) {
     match start_command(&parse_line(line).expect("a command"), fake).expect("it moves") {
         (Reply::Failed { reason, .. }, rest) => (reason, rest),
         (reply, _) => panic!("{line}: {reply:?}"),
@@ -315,7 +379,10 @@ fn a_rejected_move_leaves_no_throttle_and_other_moves_are_reported() {
     assert_eq!(fake.throttles(), [""; 0]);
     fake.rejected_partitions = vec![1];
     let (reason, rest) = expect_failure(&mut fake, "topic replicate orders 3 --throttle 1MB/s");
-    assert!(reason.contains("3 partitions move") && reason.contains("Refused: orders-1: "), "{reason}");
+    assert!(
+        reason.contains("3 partitions move") && reason.contains("Refused: orders-1: "),
+        "{reason}"
+    );
     let mut reassigner = rest.expect("two move");
     assert_eq!(fake.moving(), [0, 2]);
     (0..2).for_each(|_| fake.complete_first_move());
@@ -331,8 +398,9 @@ fn a_rejected_move_leaves_no_throttle_and_other_moves_are_reported() {
 #[test]
 fn a_permanent_throttle_applies_to_moves_and_stays() {
     let mut fake = FakeCluster::new(3, 1);
-    let permanent =
-        |kind, name: &str, key: &str, value: &str| ((kind, name.to_owned(), key.to_owned()), value.to_owned());
+    let permanent = |kind, name: &str, key: &str, value: &str| {
+        ((kind, name.to_owned(), key.to_owned()), value.to_owned())
+    };
     fake.settings.extend([
         permanent(4, "1", "leader.replication.throttled.rate", "5"),
         permanent(2, "orders", "leader.replication.throttled.replicas", "*"),
@@ -348,7 +416,8 @@ fn a_permanent_throttle_applies_to_moves_and_stays() {
     // Without rates it has no effect, and those of a move belong to the move.
     fake.settings.retain(|(kind, ..), _| *kind == 2);
     let before = fake.throttles();
-    let mut reassigner = fake.start_command("topic replicate orders 2 --throttle 2MB/s").1.expect("it moves");
+    let mut reassigner =
+        fake.start_command("topic replicate orders 2 --throttle 2MB/s").1.expect("it moves");
     (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
     assert_eq!((reassigner.outcome, fake.throttles()), (Some(ReassignmentOutcome::Done), before));
 }
@@ -356,7 +425,8 @@ fn a_permanent_throttle_applies_to_moves_and_stays() {
 #[test]
 fn a_broker_that_is_down_at_the_end_is_named_for_it_keeps_its_throttle() {
     let mut fake = FakeCluster::new(4, 1);
-    let mut reassigner = fake.start_command("topic replicate orders 3 --throttle 2MB/s").1.expect("it moves");
+    let mut reassigner =
+        fake.start_command("topic replicate orders 3 --throttle 2MB/s").1.expect("it moves");
     fake.complete_first_move();
     fake.brokers = 3;
     (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
@@ -384,7 +454,10 @@ fn a_plan_reports_what_blocks_it() {
     assert!(listed.contains("waits for broker 3, which does not run"), "{listed}");
     for (line, reason) in [
         ("reassign start orders-0 --to 1,9 --plan", "there is no broker 9"),
-        ("reassign start orders-0 --to 1,1 --plan", "broker 1 is named twice: it can hold one copy"),
+        (
+            "reassign start orders-0 --to 1,1 --plan",
+            "broker 1 is named twice: it can hold one copy",
+        ),
     ] {
         assert_eq!(expect_failure(&mut fake, line).0, reason);
     }
@@ -398,7 +471,11 @@ fn a_watcher_of_an_ongoing_move_removes_its_throttles_at_the_end() {
     for _ in 0..10 {
         watching = watching.poll(&mut fake);
     }
-    assert_eq!((watching.outcome.as_ref(), fake.throttles().is_empty()), (None, false), "it moves still");
+    assert_eq!(
+        (watching.outcome.as_ref(), fake.throttles().is_empty()),
+        (None, false),
+        "it moves still"
+    );
     fake.complete_first_move();
     for _ in 0..10 {
         watching = watching.poll(&mut fake);
@@ -411,7 +488,8 @@ fn a_plan_moves_nothing_and_a_drain_moves_leaders_before_replica_batches() {
     let mut fake = FakeCluster::new(4, 4);
     let (text, rest) = fake.start_command("drain 1 --plan --throttle 1MB/s");
     assert!(
-        text.contains("4 new replicas, 16.0 MB to copy") && text.contains("orders-3 · replicas 1,2 → 2,"),
+        text.contains("4 new replicas, 16.0 MB to copy")
+            && text.contains("orders-3 · replicas 1,2 → 2,"),
         "{text}"
     );
     assert!(rest.is_none() && fake.moving().is_empty() && fake.throttles().is_empty());

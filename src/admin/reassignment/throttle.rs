@@ -17,7 +17,8 @@ use kafkarium_command::{ConfigResourceArg, PartitionArg};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
-const RATE_CONFIGS: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+const RATE_CONFIGS: [&str; 2] =
+    ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
 const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 /// All replicas of a topic.
@@ -53,7 +54,9 @@ fn new_setting(key: &str, value: String) -> KeyValueArg {
 }
 
 /// The brokers that are running.
-pub(super) fn fetch_running_brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, AdminError> {
+pub(super) fn fetch_running_brokers(
+    transport: &mut dyn Transport,
+) -> Result<Vec<BrokerId>, AdminError> {
     let found = fetch_metadata(None, transport)?;
     Ok(found.brokers.iter().map(|broker| BrokerId(broker.node_id.0)).collect())
 }
@@ -98,7 +101,9 @@ pub(super) fn set(
         transport,
     )
     .unwrap_or_default();
-    let is_permanent = |topic: &str| own.iter().any(|(name, _, value)| name == topic && value.trim() == ALL_REPLICAS);
+    let is_permanent = |topic: &str| {
+        own.iter().any(|(name, _, value)| name == topic && value.trim() == ALL_REPLICAS)
+    };
     let changes: Vec<_> = topics
         .into_iter()
         .filter(|(topic, _)| !is_permanent(topic))
@@ -114,9 +119,14 @@ pub(super) fn set(
         ConfigResourceArg::Topic(topic) => Some(topic.clone()),
         _ => None,
     });
-    let mut found =
-        ConfiguredReplicationThrottles { brokers: Vec::new(), topics: listed.collect(), permanent: Vec::new() };
-    let listed = changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::alter_entities(changes, transport));
+    let mut found = ConfiguredReplicationThrottles {
+        brokers: Vec::new(),
+        topics: listed.collect(),
+        permanent: Vec::new(),
+    };
+    let listed = changes
+        .chunks(TOPICS_PER_REQUEST)
+        .try_for_each(|changes| configs::alter_entities(changes, transport));
     let rated = listed.and_then(|()| {
         brokers.iter().try_for_each(|broker| {
             configs::alter_entity(
@@ -147,10 +157,13 @@ fn fetch_dynamic_configs(
 ) -> Result<Vec<(String, String, String)>, AdminError> {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
     let resource = |name: &String| {
-        let resource = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(name));
+        let resource = DescribeConfigsResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(text(name));
         resource.with_configuration_keys(Some(keys.iter().map(|key| text(key)).collect()))
     };
-    let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+    let request =
+        DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
     let response = send_request!(transport, to, DescribeConfigs, request)?;
     let mut found = Vec::new();
     for result in &response.results {
@@ -166,7 +179,9 @@ fn fetch_dynamic_configs(
 }
 
 /// The throttles of moves, now or earlier, and the permanent ones.
-pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ConfiguredReplicationThrottles, AdminError> {
+pub(super) fn fetch(
+    transport: &mut dyn Transport,
+) -> Result<ConfiguredReplicationThrottles, AdminError> {
     let cluster = fetch_metadata(None, transport)?;
     let mut brokers = Vec::new();
     for broker in cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0)) {
@@ -215,18 +230,24 @@ fn fetch_throttled_topics(
 }
 
 /// Topics that a move has left throttled, if nothing moves: a quick check, which skips clusters with more topics than one request asks for.
-pub(super) fn fetch_stale_throttled_topics(transport: &mut dyn Transport) -> Result<Vec<String>, AdminError> {
+pub(super) fn fetch_stale_throttled_topics(
+    transport: &mut dyn Transport,
+) -> Result<Vec<String>, AdminError> {
     let cluster = fetch_metadata(None, transport)?;
     if cluster.topics.len() > TOPICS_PER_REQUEST {
         return Ok(Vec::new());
     }
     let (topics, _) = fetch_throttled_topics(&cluster, transport)?;
-    let is_needed = !topics.is_empty() && !partitions::fetch_moving_partitions(transport)?.is_empty();
+    let is_needed =
+        !topics.is_empty() && !partitions::fetch_moving_partitions(transport)?.is_empty();
     Ok(if is_needed { Vec::new() } else { topics })
 }
 
 /// Removes throttles.
-pub(super) fn remove(found: &ConfiguredReplicationThrottles, transport: &mut dyn Transport) -> Result<(), AdminError> {
+pub(super) fn remove(
+    found: &ConfiguredReplicationThrottles,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
     for broker in &found.brokers {
         configs::alter_entity(
             &ConfigResourceArg::Broker((*broker).into()),
@@ -238,5 +259,7 @@ pub(super) fn remove(found: &ConfiguredReplicationThrottles, transport: &mut dyn
     let keys = || vec![LEADER_REPLICAS.to_owned(), FOLLOWER_REPLICAS.to_owned()];
     let of_topic = |topic: &String| (ConfigResourceArg::Topic(topic.clone()), Vec::new(), keys());
     let changes: Vec<_> = found.topics.iter().map(of_topic).collect();
-    changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::alter_entities(changes, transport))
+    changes
+        .chunks(TOPICS_PER_REQUEST)
+        .try_for_each(|changes| configs::alter_entities(changes, transport))
 }

@@ -34,9 +34,9 @@ pub(super) fn find_situation(
     if let Some(reason) = &record.skipped {
         return Err(reason.clone());
     }
-    let has_effect = findings
-        .iter()
-        .any(|finding| finding.scenario == record.scenario && (finding.is_failure || record.scenario.only_warns()));
+    let has_effect = findings.iter().any(|finding| {
+        finding.scenario == record.scenario && (finding.is_failure || record.scenario.only_warns())
+    });
     match requirements(evidence, record).into_iter().find(|(is_met, _)| !is_met && !has_effect) {
         Some((_, reason)) => Err(reason.to_owned()),
         None => Ok(Situation(())),
@@ -46,20 +46,25 @@ pub(super) fn find_situation(
 /// What has to have happened in a scenario, each with the reason to report if it has not.
 fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'static str)> {
     use WriteOutcome::{Acknowledged, Failed, Held, Unanswered};
-    const NO_WRITE: &str = "no write met the fault: --writes names the topics, and --stuck-after waits longer";
+    const NO_WRITE: &str =
+        "no write met the fault: --writes names the topics, and --stuck-after waits longer";
     let traffic = &evidence.traffic;
     let times_ms = record.start_ms..record.end_ms + 1;
     let writes = || traffic.output_writes().filter(|write| times_ms.contains(&write.at_ms));
     let has_write = |outcome| writes().any(|write| write.outcome == outcome);
-    let interruptions = || evidence.interruptions.iter().filter(|(at_ms, _)| times_ms.contains(at_ms));
-    let time_of = |kind: Interruption| interruptions().find(|(_, how)| *how == kind).map(|(at_ms, _)| *at_ms);
+    let interruptions =
+        || evidence.interruptions.iter().filter(|(at_ms, _)| times_ms.contains(at_ms));
+    let time_of =
+        |kind: Interruption| interruptions().find(|(_, how)| *how == kind).map(|(at_ms, _)| *at_ms);
     let outputs = || evidence.ledger.of_scenario(record.scenario).flat_map(|input| &input.outputs);
     let has_join = traffic.joins.iter().any(|at_ms| times_ms.contains(at_ms));
     let mut all = match record.scenario {
         Scenario::NoFaults => return Vec::new(),
         Scenario::LeaderDies => vec![(writes().next().is_some(), NO_WRITE)],
         Scenario::LostResponse => vec![(has_write(Unanswered), NO_WRITE)],
-        Scenario::RetriableError => vec![(has_write(Failed(ErrorCode::NotEnoughReplicas)), NO_WRITE)],
+        Scenario::RetriableError => {
+            vec![(has_write(Failed(ErrorCode::NotEnoughReplicas)), NO_WRITE)]
+        }
         Scenario::FinalError => vec![
             (
                 [ErrorCode::TopicAuthorizationFailed, ErrorCode::UnknownServerError]
@@ -85,16 +90,22 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'st
                 "no output was held back at the kill: --writes names the topics",
             ),
             (
-                time_of(Interruption::Killed).is_some_and(|kill_ms| could_commit(evidence, record.start_ms, kill_ms)),
+                time_of(Interruption::Killed)
+                    .is_some_and(|kill_ms| could_commit(evidence, record.start_ms, kill_ms)),
                 "no commit came before the kill: let the service commit at least every 5 s for the check",
             ),
         ],
         Scenario::Sigterm => {
-            vec![(time_of(Interruption::Terminated).is_some(), "the service did not run at the signal")]
+            vec![(
+                time_of(Interruption::Terminated).is_some(),
+                "the service did not run at the signal",
+            )]
         }
         Scenario::KillBeforeCommit => {
-            let has_output_before =
-                |kill_ms| outputs().any(|output| output.at_ms <= kill_ms) || had_uncommitted_output(evidence, kill_ms);
+            let has_output_before = |kill_ms| {
+                outputs().any(|output| output.at_ms <= kill_ms)
+                    || had_uncommitted_output(evidence, kill_ms)
+            };
             vec![(
                 time_of(Interruption::Killed).is_some_and(has_output_before),
                 "no output came while its commit was held back",
@@ -105,7 +116,10 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'st
         }
         // A request has triggered these, or the check has written their input itself.
         Scenario::CoordinatorDies | Scenario::RollingRestart | Scenario::Outage => Vec::new(),
-        Scenario::AbortedInput | Scenario::RepeatedInput | Scenario::NewPartitions | Scenario::BadRecord => Vec::new(),
+        Scenario::AbortedInput
+        | Scenario::RepeatedInput
+        | Scenario::NewPartitions
+        | Scenario::BadRecord => Vec::new(),
     };
     all.push((
         outputs().next().is_some() || has_write(Acknowledged),
@@ -119,8 +133,12 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'st
 fn had_uncommitted_output(evidence: &Evidence, kill_ms: u64) -> bool {
     let traffic = &evidence.traffic;
     evidence.ledger.records.iter().enumerate().any(|(index, input)| {
-        let sent =
-            evidence.attempts.get(&index).into_iter().flatten().map(|attempt| traffic.writes[attempt.write].at_ms);
+        let sent = evidence
+            .attempts
+            .get(&index)
+            .into_iter()
+            .flatten()
+            .map(|attempt| traffic.writes[attempt.write].at_ms);
         sent.chain(input.outputs.iter().map(|output| output.at_ms)).any(|at_ms| at_ms <= kill_ms)
             && input.commit(traffic).is_none_or(|commit| commit.at_ms > kill_ms)
     })
@@ -130,10 +148,19 @@ fn had_uncommitted_output(evidence: &Evidence, kill_ms: u64) -> bool {
 /// enough that it commits in time without faults.
 fn could_commit(evidence: &Evidence, start_ms: u64, kill_ms: u64) -> bool {
     let traffic = &evidence.traffic;
-    let has_commit = traffic.commits.values().flatten().any(|commit| (start_ms..=kill_ms).contains(&commit.at_ms));
-    let is_timely =
-        evidence.ledger.of_scenario(Scenario::NoFaults).filter(|input| !input.outputs.is_empty()).all(|input| {
-            input.commit(traffic).is_some_and(|commit| commit.at_ms <= input.outputs[0].at_ms + COMMIT_INTERVAL_MS)
+    let has_commit = traffic
+        .commits
+        .values()
+        .flatten()
+        .any(|commit| (start_ms..=kill_ms).contains(&commit.at_ms));
+    let is_timely = evidence
+        .ledger
+        .of_scenario(Scenario::NoFaults)
+        .filter(|input| !input.outputs.is_empty())
+        .all(|input| {
+            input
+                .commit(traffic)
+                .is_some_and(|commit| commit.at_ms <= input.outputs[0].at_ms + COMMIT_INTERVAL_MS)
         });
     has_commit || is_timely || traffic.input_topics.is_empty() || traffic.is_share_consumer
 }
@@ -142,10 +169,18 @@ fn could_commit(evidence: &Evidence, start_ms: u64, kill_ms: u64) -> bool {
 pub(super) fn unchecked_parts(evidence: &Evidence) -> Vec<String> {
     let traffic = &evidence.traffic;
     let written: BTreeSet<&String> = traffic.writes.iter().map(|write| &write.topic).collect();
-    let faulted: BTreeSet<&String> =
-        traffic.output_topics.iter().take(TARGET_TOPICS_MAX).chain(&traffic.faulted_retry_topics).collect();
+    let faulted: BTreeSet<&String> = traffic
+        .output_topics
+        .iter()
+        .take(TARGET_TOPICS_MAX)
+        .chain(&traffic.faulted_retry_topics)
+        .collect();
     let has_input = |topic: &String| {
-        evidence.ledger.records.iter().any(|input| *input.source.topic == **topic && !input.outputs.is_empty())
+        evidence
+            .ledger
+            .records
+            .iter()
+            .any(|input| *input.source.topic == **topic && !input.outputs.is_empty())
     };
     let is_unused = |topic: &&String| !written.contains(topic) && !is_internal_topic(topic);
     let kinds: [(Vec<&String>, &str, &str); 3] = [
@@ -166,12 +201,15 @@ pub(super) fn unchecked_parts(evidence: &Evidence) -> Vec<String> {
             " (--value)",
         ),
     ];
-    let of_topics = kinds.into_iter().filter(|(topics, ..)| !topics.is_empty()).map(|(topics, what, options)| {
-        format!("{what} {}{options}", Vec::from_iter(topics.into_iter().cloned()).join(", "))
-    });
-    let of_database =
-        evidence.is_checked(NO_TOPIC).then(|| "an early commit before a write to the database".to_owned());
-    let of_producer =
-        (!evidence.has_input).then(|| "records that it has not sent when it is killed (--send)".to_owned());
+    let of_topics = kinds.into_iter().filter(|(topics, ..)| !topics.is_empty()).map(
+        |(topics, what, options)| {
+            format!("{what} {}{options}", Vec::from_iter(topics.into_iter().cloned()).join(", "))
+        },
+    );
+    let of_database = evidence
+        .is_checked(NO_TOPIC)
+        .then(|| "an early commit before a write to the database".to_owned());
+    let of_producer = (!evidence.has_input)
+        .then(|| "records that it has not sent when it is killed (--send)".to_owned());
     of_database.into_iter().chain(of_producer).chain(of_topics).collect()
 }

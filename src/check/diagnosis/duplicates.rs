@@ -19,15 +19,28 @@ impl Diagnosis<'_> {
     }
 
     /// Why the service wrote an output at `at_ms` that it had written at `first_ms`.
-    fn explain_duplicate(&self, first: Option<&WriteAttempt>, first_ms: u64, at_ms: u64) -> Explanation {
+    fn explain_duplicate(
+        &self,
+        first: Option<&WriteAttempt>,
+        first_ms: u64,
+        at_ms: u64,
+    ) -> Explanation {
         let service = &self.evidence.service;
         // The first writer may have run on, while another instance ended.
         let has_ended = first.is_none_or(|write| {
-            self.evidence.traffic.closed.get(&write.connection).is_some_and(|closed| *closed <= at_ms)
+            self.evidence
+                .traffic
+                .closed
+                .get(&write.connection)
+                .is_some_and(|closed| *closed <= at_ms)
         });
         let is_zombie = self.scenario_at(at_ms) == Scenario::Zombie;
         let since_ms = if is_zombie {
-            self.evidence.scenarios.iter().find(|it| it.scenario == Scenario::Zombie).map_or(0, |it| it.start_ms)
+            self.evidence
+                .scenarios
+                .iter()
+                .find(|it| it.scenario == Scenario::Zombie)
+                .map_or(0, |it| it.start_ms)
         } else {
             first_ms
         };
@@ -36,14 +49,19 @@ impl Diagnosis<'_> {
             .interruptions
             .iter()
             .find(|(at, _)| (since_ms..=at_ms).contains(at) && (has_ended || is_zombie));
-        let has_rejoined = self.evidence.traffic.joins.iter().any(|join_ms| (first_ms..=at_ms).contains(join_ms));
+        let has_rejoined =
+            self.evidence.traffic.joins.iter().any(|join_ms| (first_ms..=at_ms).contains(join_ms));
         let (cause, detail) = match (interruption, first) {
-            (Some(_), Some(write)) if write.is_transactional && self.evidence.traffic.has_plain_commits => (
-                Cause::OffsetsOutsideTransaction,
-                format!(
-                    "{service} committed their transaction, and was interrupted before its separate commit of the offsets."
-                ),
-            ),
+            (Some(_), Some(write))
+                if write.is_transactional && self.evidence.traffic.has_plain_commits =>
+            {
+                (
+                    Cause::OffsetsOutsideTransaction,
+                    format!(
+                        "{service} committed their transaction, and was interrupted before its separate commit of the offsets."
+                    ),
+                )
+            }
             (Some(_), Some(write)) if write.is_transactional && is_zombie => (
                 Cause::UnfencedZombie,
                 format!(
@@ -52,9 +70,13 @@ impl Diagnosis<'_> {
             ),
             (Some(_), _) => (
                 Cause::NoTransaction,
-                format!("{service} was interrupted between their outputs and its commit, so it processed them again."),
+                format!(
+                    "{service} was interrupted between their outputs and its commit, so it processed them again."
+                ),
             ),
-            (None, Some(write)) if write.outcome != WriteOutcome::Acknowledged && !write.is_idempotent => {
+            (None, Some(write))
+                if write.outcome != WriteOutcome::Acknowledged && !write.is_idempotent =>
+            {
                 return self.no_idempotence(write);
             }
             _ if has_rejoined && self.scenario_at(at_ms) == Scenario::SecondInstance => (
@@ -71,8 +93,13 @@ impl Diagnosis<'_> {
                 ),
             ),
             // The response was lost with its connection.
-            (None, Some(write)) if has_ended && !write.is_idempotent => return self.no_idempotence(write),
-            _ => (Cause::WrittenTwice, format!("{service} sent them again, without a restart or a rebalance.")),
+            (None, Some(write)) if has_ended && !write.is_idempotent => {
+                return self.no_idempotence(write);
+            }
+            _ => (
+                Cause::WrittenTwice,
+                format!("{service} sent them again, without a restart or a rebalance."),
+            ),
         };
         Explanation { cause, at_ms: interruption.map_or(at_ms, |(at_ms, _)| *at_ms), detail }
     }
@@ -90,17 +117,27 @@ impl Diagnosis<'_> {
 
     pub(super) fn find_duplicates(&mut self) {
         let Some(known) = &self.evidence.ledger.specification else { return };
-        for (index, record) in
-            self.evidence.ledger.records.iter().enumerate().filter(|(_, it)| it.kind != InputKind::Malformed)
+        for (index, record) in self
+            .evidence
+            .ledger
+            .records
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.kind != InputKind::Malformed)
         {
             for topic in &known.checked {
                 let (expected, mut repeated) = known.expected_and_repeated(record, topic);
                 let outputs: Vec<&Output> = record.outputs_in(topic).collect();
                 if record.kind == InputKind::Repeated && repeated > 0 {
-                    let detail =
-                        format!("{} processes an input again that it has processed before.", self.evidence.service);
-                    let explanation =
-                        Explanation { cause: Cause::RepeatedInput, at_ms: outputs[outputs.len() - 1].at_ms, detail };
+                    let detail = format!(
+                        "{} processes an input again that it has processed before.",
+                        self.evidence.service
+                    );
+                    let explanation = Explanation {
+                        cause: Cause::RepeatedInput,
+                        at_ms: outputs[outputs.len() - 1].at_ms,
+                        detail,
+                    };
                     self.add_duplicate(record.scenario, explanation, Some(&record.key));
                     repeated = 0;
                 }
@@ -124,16 +161,20 @@ impl Diagnosis<'_> {
         // The broker drops the retry of an idempotent producer.
         let mut sequences = BTreeSet::new();
         let stored = self.attempts(index, topic).filter(|(write, _)| may_be_stored(write));
-        let stored = stored.filter(|(_, sequence)| sequence.is_none_or(|sequence| sequences.insert(sequence)));
+        let stored = stored
+            .filter(|(_, sequence)| sequence.is_none_or(|sequence| sequences.insert(sequence)));
         let writes: Vec<&WriteAttempt> = stored.map(|(write, _)| write).collect();
-        let (first, first_ms, at_ms) = match writes.len().checked_sub(outputs.len()).map(|lost| &writes[lost..]) {
-            Some(writes) => {
-                let unanswered = writes[earlier.clone()].iter().rfind(|it| it.outcome != WriteOutcome::Acknowledged);
-                let first = *unanswered.unwrap_or(&writes[earlier.start]);
-                (Some(first), first.at_ms, writes[earlier.end].at_ms)
-            }
-            None => (None, outputs[earlier.start].at_ms, outputs[earlier.end].at_ms),
-        };
+        let (first, first_ms, at_ms) =
+            match writes.len().checked_sub(outputs.len()).map(|lost| &writes[lost..]) {
+                Some(writes) => {
+                    let unanswered = writes[earlier.clone()]
+                        .iter()
+                        .rfind(|it| it.outcome != WriteOutcome::Acknowledged);
+                    let first = *unanswered.unwrap_or(&writes[earlier.start]);
+                    (Some(first), first.at_ms, writes[earlier.end].at_ms)
+                }
+                None => (None, outputs[earlier.start].at_ms, outputs[earlier.end].at_ms),
+            };
         (self.explain_duplicate(first, first_ms, at_ms), at_ms)
     }
 
@@ -141,11 +182,17 @@ impl Diagnosis<'_> {
     pub(super) fn find_reordered(&mut self) {
         let evidence = self.evidence;
         let records = &evidence.ledger.records;
-        for (topic, index) in
-            evidence.traffic.output_topics.iter().flat_map(|topic| evidence.attempts.keys().map(move |it| (topic, *it)))
+        for (topic, index) in evidence
+            .traffic
+            .output_topics
+            .iter()
+            .flat_map(|topic| evidence.attempts.keys().map(move |it| (topic, *it)))
         {
-            let position = |record: &InputRecord| record.outputs_in(topic).next().and_then(|output| output.position);
-            let first_write = |index: usize| self.attempts(index, topic).next().map(|(write, _)| write);
+            let position = |record: &InputRecord| {
+                record.outputs_in(topic).next().and_then(|output| output.position)
+            };
+            let first_write =
+                |index: usize| self.attempts(index, topic).next().map(|(write, _)| write);
             let record = &records[index];
             let last = self.attempts(index, topic).last();
             let (Some(first), Some((last, _)), Some((partition, offset))) =
@@ -153,12 +200,17 @@ impl Diagnosis<'_> {
             else {
                 continue;
             };
-            let (WriteOutcome::Failed(error), false) = (first.outcome, first.is_idempotent) else { continue };
-            let is_same_process =
-                !evidence.interruptions.iter().any(|(at_ms, _)| (first.at_ms..=last.at_ms).contains(at_ms));
+            let (WriteOutcome::Failed(error), false) = (first.outcome, first.is_idempotent) else {
+                continue;
+            };
+            let is_same_process = !evidence
+                .interruptions
+                .iter()
+                .any(|(at_ms, _)| (first.at_ms..=last.at_ms).contains(at_ms));
             let has_overtaken = |later: usize| {
                 records[later].source == record.source
-                    && position(&records[later]).is_some_and(|it| it.0 == partition && it.1 < offset)
+                    && position(&records[later])
+                        .is_some_and(|it| it.0 == partition && it.1 < offset)
                     && first_write(later).is_some_and(|write| write.index >= first.index)
             };
             // Input commands run at the same time, and so have no order.
@@ -181,11 +233,18 @@ impl Diagnosis<'_> {
     }
 
     pub(super) fn find_aborted_inputs(&mut self) {
-        for record in self.evidence.ledger.records.iter().filter(|record| record.kind == InputKind::Aborted) {
-            if let Some(output) = record.outputs.iter().find(|output| self.evidence.is_checked(&output.topic)) {
-                let detail =
-                    format!("{} reads records whether their transaction commits or not.", self.evidence.service);
-                let explanation = Explanation { cause: Cause::ReadUncommitted, at_ms: output.at_ms, detail };
+        for record in
+            self.evidence.ledger.records.iter().filter(|record| record.kind == InputKind::Aborted)
+        {
+            if let Some(output) =
+                record.outputs.iter().find(|output| self.evidence.is_checked(&output.topic))
+            {
+                let detail = format!(
+                    "{} reads records whether their transaction commits or not.",
+                    self.evidence.service
+                );
+                let explanation =
+                    Explanation { cause: Cause::ReadUncommitted, at_ms: output.at_ms, detail };
                 self.add(record.scenario, explanation, Some(&record.key), 1);
             }
         }
@@ -199,13 +258,16 @@ impl Diagnosis<'_> {
                 && !write.is_idempotent
                 && self.scenario_at(write.at_ms) == Scenario::LostResponse
         };
-        let Some(lost) = self.evidence.traffic.output_writes().find(is_lost_response) else { return };
+        let Some(lost) = self.evidence.traffic.output_writes().find(is_lost_response) else {
+            return;
+        };
         let retries = self
             .evidence
             .traffic
             .output_writes()
             .filter(|it| it.at_ms >= lost.at_ms && it.outcome == WriteOutcome::Acknowledged);
-        let retries = retries.filter(|write| self.scenario_at(write.at_ms) == Scenario::LostResponse);
+        let retries =
+            retries.filter(|write| self.scenario_at(write.at_ms) == Scenario::LostResponse);
         let stored: BTreeSet<_> = retries.flat_map(WriteAttempt::decode).map(identity).collect();
         for _ in lost.decode().into_iter().map(identity).filter(|record| stored.contains(record)) {
             self.add_duplicate(Scenario::LostResponse, self.no_idempotence(lost), None);

@@ -117,19 +117,33 @@ impl Evidence {
         let options = run.options;
         let mut attempts: BTreeMap<usize, Vec<OutputAttempt>> = BTreeMap::new();
         for write in traffic.output_writes().filter(|_| !run.sources.is_empty()) {
-            let header = write.batch.as_ref().map(|batch| &batch.header).filter(|_| write.is_idempotent);
+            let header =
+                write.batch.as_ref().map(|batch| &batch.header).filter(|_| write.is_idempotent);
             for (number, record) in (0..).zip(write.decode()) {
                 let sequence = header.map(|it| {
-                    (it.producer_id, it.producer_epoch, write.partition, i64::from(it.base_sequence) + number)
+                    (
+                        it.producer_id,
+                        it.producer_epoch,
+                        write.partition,
+                        i64::from(it.base_sequence) + number,
+                    )
                 });
                 for index in run.ledger.inputs_of(&options.matcher.to_text(&record)) {
-                    attempts.entry(index).or_default().push(OutputAttempt { write: write.index, sequence });
+                    attempts
+                        .entry(index)
+                        .or_default()
+                        .push(OutputAttempt { write: write.index, sequence });
                 }
             }
         }
         let of_command = options.command.iter().find_map(|word| ClientLibrary::from_command(word));
         Evidence {
-            service: traffic.group.as_ref().or(traffic.client_id.as_ref()).unwrap_or(&options.command[0]).clone(),
+            service: traffic
+                .group
+                .as_ref()
+                .or(traffic.client_id.as_ref())
+                .unwrap_or(&options.command[0])
+                .clone(),
             library: options.client.or(traffic.library.max(run.log.framework()).max(of_command)),
             guarantee: options.guarantee,
             strict: options.strict.clone(),
@@ -173,7 +187,9 @@ fn may_be_stored(write: &WriteAttempt) -> bool {
         write.outcome,
         WriteOutcome::Acknowledged
             | WriteOutcome::Unanswered
-            | WriteOutcome::Failed(NotEnoughReplicasAfterAppend | NotLeaderOrFollower | RequestTimedOut)
+            | WriteOutcome::Failed(
+                NotEnoughReplicasAfterAppend | NotLeaderOrFollower | RequestTimedOut
+            )
     )
 }
 
@@ -192,13 +208,22 @@ impl<'a> Diagnosis<'a> {
     }
 
     fn scenario_at(&self, at_ms: u64) -> Scenario {
-        let has_run = |record: &&ScenarioRecord| record.start_ms <= at_ms && record.end_ms > record.start_ms;
-        self.evidence.scenarios.iter().rev().find(has_run).map_or(Scenario::NoFaults, |record| record.scenario)
+        let has_run =
+            |record: &&ScenarioRecord| record.start_ms <= at_ms && record.end_ms > record.start_ms;
+        self.evidence
+            .scenarios
+            .iter()
+            .rev()
+            .find(has_run)
+            .map_or(Scenario::NoFaults, |record| record.scenario)
     }
 
     fn add(&mut self, scenario: Scenario, explanation: Explanation, key: Option<&str>, count: u64) {
-        let (_, records, keys) =
-            self.findings.entry((scenario, explanation.cause)).or_insert((explanation, 0, Vec::new()));
+        let (_, records, keys) = self.findings.entry((scenario, explanation.cause)).or_insert((
+            explanation,
+            0,
+            Vec::new(),
+        ));
         *records += count;
         keys.extend(key.filter(|_| keys.len() < KEYS_SHOWN).map(str::to_owned));
     }
@@ -226,9 +251,16 @@ impl<'a> Diagnosis<'a> {
             && !self.evidence.scenarios.iter().any(|scenario| scenario.stall.is_some())
             && self.longest_uptime_ms() > self.evidence.startup_ms + interval_ms
         {
-            let detail =
-                format!("{} reads but commits nothing, so each start repeats or skips records.", self.evidence.service);
-            self.add(Scenario::NoFaults, Explanation { cause: Cause::NoCommits, at_ms: 0, detail }, None, 0);
+            let detail = format!(
+                "{} reads but commits nothing, so each start repeats or skips records.",
+                self.evidence.service
+            );
+            self.add(
+                Scenario::NoFaults,
+                Explanation { cause: Cause::NoCommits, at_ms: 0, detail },
+                None,
+                0,
+            );
         }
     }
 
@@ -237,14 +269,20 @@ impl<'a> Diagnosis<'a> {
         let records = format_counted_noun(count as usize, "record");
         let (has, is) = if count == 1 { ("has", "is") } else { ("have", "are") };
         let known = self.evidence.ledger.specification.as_ref().zip(first);
-        let mut topics: BTreeSet<&str> = known.iter().flat_map(|(known, first)| known.missing_topics(first)).collect();
-        let is_partial = first.is_some_and(|first| topics.iter().any(|topic| first.outputs_in(topic).next().is_some()));
+        let mut topics: BTreeSet<&str> =
+            known.iter().flat_map(|(known, first)| known.missing_topics(first)).collect();
+        let is_partial = first.is_some_and(|first| {
+            topics.iter().any(|topic| first.outputs_in(topic).next().is_some())
+        });
         if topics.is_empty() {
             topics.extend(self.evidence.traffic.output_topics.iter().map(String::as_str));
         }
         topics.remove(NO_TOPIC);
-        let place =
-            if topics.is_empty() { String::new() } else { format!(" in {}", Vec::from_iter(topics).join(" or ")) };
+        let place = if topics.is_empty() {
+            String::new()
+        } else {
+            format!(" in {}", Vec::from_iter(topics).join(" or "))
+        };
         if !self.evidence.has_input {
             return match cause {
                 Cause::Stuck => format!("No new record arrives{place}. "),
@@ -252,14 +290,19 @@ impl<'a> Diagnosis<'a> {
                 _ => format!("{records} {is} lost{place}. "),
             };
         }
-        let inputs = Vec::from_iter(self.evidence.traffic.input_topics.iter().map(String::as_str)).join(" or ");
+        let inputs = Vec::from_iter(self.evidence.traffic.input_topics.iter().map(String::as_str))
+            .join(" or ");
         let input = if inputs.is_empty() { "the input" } else { &inputs };
         match cause {
             Cause::NoCommits => String::new(),
             Cause::Reordered => format!("{records} of {input} {is} out of order{place}. "),
-            Cause::ReadUncommitted => format!("{records} of an aborted transaction {has} an output{place}. "),
+            Cause::ReadUncommitted => {
+                format!("{records} of an aborted transaction {has} an output{place}. ")
+            }
             _ if cause.is_stall() => format!("{records} of {input} {is} not processed. "),
-            _ if cause.is_loss() && is_partial => format!("{records} of {input} {has} too few outputs{place}. "),
+            _ if cause.is_loss() && is_partial => {
+                format!("{records} of {input} {has} too few outputs{place}. ")
+            }
             _ if cause.is_loss() => format!("{records} of {input} {has} no output{place}. "),
             _ => format!("{records} of {input} {has} a second output{place}. "),
         }
@@ -280,39 +323,49 @@ impl<'a> Diagnosis<'a> {
 
     fn findings(&self) -> Vec<Finding> {
         let evidence = self.evidence;
-        let findings = self.findings.iter().map(|(&(scenario, cause), (explanation, records, keys))| {
-            let first_index = evidence.ledger.records.iter().position(|record| keys.first() == Some(&record.key));
-            let first = first_index.map(|index| &evidence.ledger.records[index]);
-            let timing = first_index.map_or(CommitTiming::Other, |index| self.commit_timing(index));
-            let exception =
-                evidence.scenarios.iter().find(|it| it.scenario == scenario).and_then(|it| it.exception.clone());
-            Finding {
-                scenario,
-                cause,
-                is_failure: self.is_failure(scenario, cause),
-                records: *records,
-                keys: keys.clone(),
-                evidence: self.describe_symptom(cause, *records, first) + &explanation.detail,
-                remedy: remedy(cause, timing, evidence.library, &evidence.traffic),
-                exception: exception.filter(|_| cause.is_loss() || cause.is_stall()),
-                at_ms: explanation.at_ms,
-            }
-        });
+        let findings =
+            self.findings.iter().map(|(&(scenario, cause), (explanation, records, keys))| {
+                let first_index = evidence
+                    .ledger
+                    .records
+                    .iter()
+                    .position(|record| keys.first() == Some(&record.key));
+                let first = first_index.map(|index| &evidence.ledger.records[index]);
+                let timing =
+                    first_index.map_or(CommitTiming::Other, |index| self.commit_timing(index));
+                let exception = evidence
+                    .scenarios
+                    .iter()
+                    .find(|it| it.scenario == scenario)
+                    .and_then(|it| it.exception.clone());
+                Finding {
+                    scenario,
+                    cause,
+                    is_failure: self.is_failure(scenario, cause),
+                    records: *records,
+                    keys: keys.clone(),
+                    evidence: self.describe_symptom(cause, *records, first) + &explanation.detail,
+                    remedy: remedy(cause, timing, evidence.library, &evidence.traffic),
+                    exception: exception.filter(|_| cause.is_loss() || cause.is_stall()),
+                    at_ms: explanation.at_ms,
+                }
+            });
         findings.collect()
     }
 
     fn scenario_result(&self, record: &ScenarioRecord, findings: &[Finding]) -> ScenarioResult {
         let own = || findings.iter().filter(|finding| finding.scenario == record.scenario);
         let (verdict, reason) = match coverage::find_situation(self.evidence, record, findings) {
-            _ if own().any(|finding| finding.is_failure) => (Verdict::Failed, record.skipped.clone()),
+            _ if own().any(|finding| finding.is_failure) => {
+                (Verdict::Failed, record.skipped.clone())
+            }
             Ok(situation) => (situation.into_verdict(), None),
             Err(reason) => (Verdict::NotChecked, Some(reason)),
         };
-        let written = self
-            .evidence
-            .traffic
-            .output_writes()
-            .filter(|it| it.outcome == WriteOutcome::Acknowledged && self.scenario_at(it.at_ms) == record.scenario);
+        let written = self.evidence.traffic.output_writes().filter(|it| {
+            it.outcome == WriteOutcome::Acknowledged
+                && self.scenario_at(it.at_ms) == record.scenario
+        });
         let records = match self.evidence.has_input {
             true => self.evidence.ledger.of_scenario(record.scenario).count() as u64,
             false => written.map(|write| write.record_count() as u64).sum(),
@@ -324,7 +377,9 @@ impl<'a> Diagnosis<'a> {
             reason,
             records,
             missing: own()
-                .filter(|finding| finding.cause.is_loss() || finding.cause.is_stall() && record.is_stuck())
+                .filter(|finding| {
+                    finding.cause.is_loss() || finding.cause.is_stall() && record.is_stuck()
+                })
                 .map(|finding| finding.records)
                 .sum(),
             duplicates: self.duplicates.get(&record.scenario).copied().unwrap_or(0),
@@ -335,7 +390,8 @@ impl<'a> Diagnosis<'a> {
 }
 
 pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
-    let mut diagnosis = Diagnosis { evidence, findings: BTreeMap::new(), duplicates: BTreeMap::new() };
+    let mut diagnosis =
+        Diagnosis { evidence, findings: BTreeMap::new(), duplicates: BTreeMap::new() };
     if evidence.scenarios[0].skipped.is_none() {
         if !evidence.has_input {
             diagnosis.find_producer_losses();
@@ -348,12 +404,17 @@ pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
         diagnosis.find_aborted_inputs();
     }
     let findings = diagnosis.findings();
-    let results: Vec<_> =
-        evidence.scenarios.iter().map(|record| diagnosis.scenario_result(record, &findings)).collect();
+    let results: Vec<_> = evidence
+        .scenarios
+        .iter()
+        .map(|record| diagnosis.scenario_result(record, &findings))
+        .collect();
     let has_checked_a_fault = results[1..].iter().any(|result| result.verdict == Verdict::Passed);
     let verdict = match results[0].verdict {
         _ if findings.iter().any(|finding| finding.is_failure) => Verdict::Failed,
-        _ if evidence.needs_all && results.iter().any(|result| result.verdict == Verdict::NotChecked) => {
+        _ if evidence.needs_all
+            && results.iter().any(|result| result.verdict == Verdict::NotChecked) =>
+        {
             Verdict::NotChecked
         }
         Verdict::Passed if has_checked_a_fault || results.len() == 1 => Verdict::Passed,
@@ -367,7 +428,11 @@ pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
         stuck_after_ms: evidence.stuck_ms,
         held_for_ms: evidence.held_for_ms,
         learned: evidence.ledger.specification.iter().flat_map(|known| known.describe()).collect(),
-        unchecked: if results[0].verdict == Verdict::Passed { coverage::unchecked_parts(evidence) } else { Vec::new() },
+        unchecked: if results[0].verdict == Verdict::Passed {
+            coverage::unchecked_parts(evidence)
+        } else {
+            Vec::new()
+        },
         scenarios: results,
         findings,
         last_output: evidence.last_output.clone(),

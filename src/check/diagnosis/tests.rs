@@ -29,18 +29,23 @@ fn evidence_at_start(scenario: Scenario, guarantee: Guarantee) -> Evidence {
         Scenario::RepeatedInput => InputKind::Repeated,
         _ => InputKind::Plain,
     };
-    let records = [(Scenario::NoFaults, InputKind::Plain), (scenario, kind), (scenario, InputKind::Plain)];
+    let records =
+        [(Scenario::NoFaults, InputKind::Plain), (scenario, kind), (scenario, InputKind::Plain)];
     for (offset, (scenario, kind)) in (0..).zip(records) {
         let index = ledger.add(scenario, orders.clone(), 0, kind);
         ledger.records[index].delivery = Delivery::Written(offset);
     }
     add_output(&mut ledger, 0, "invoices", 0);
-    ledger.set_specification(Specification::learn(&[&ledger.records[0]], |_| true).expect("learned"));
+    ledger
+        .set_specification(Specification::learn(&[&ledger.records[0]], |_| true).expect("learned"));
     let mut traffic = Traffic::default();
     traffic.input_topics = ["orders".to_owned()].into();
     traffic.output_topics = ["invoices".to_owned()].into();
     traffic.commits.insert(orders, vec![Commit { at_ms: 0, offset: 1, writes_before: 0 }]);
-    let record = |scenario, start_ms, end_ms| ScenarioRecord { end_ms, ..ScenarioRecord::new(scenario, start_ms) };
+    let record = |scenario, start_ms, end_ms| ScenarioRecord {
+        end_ms,
+        ..ScenarioRecord::new(scenario, start_ms)
+    };
     Evidence {
         service: "billing".to_owned(),
         library: None,
@@ -48,7 +53,10 @@ fn evidence_at_start(scenario: Scenario, guarantee: Guarantee) -> Evidence {
         strict: Vec::new(),
         needs_all: false,
         has_input: true,
-        scenarios: vec![record(Scenario::NoFaults, 0, STEP_MS), record(scenario, STEP_MS, 100 * STEP_MS)],
+        scenarios: vec![
+            record(Scenario::NoFaults, 0, STEP_MS),
+            record(scenario, STEP_MS, 100 * STEP_MS),
+        ],
         ledger,
         traffic,
         attempts: BTreeMap::new(),
@@ -122,17 +130,24 @@ fn evidence_after(scenario: Scenario, guarantee: Guarantee, history: &str) -> Ev
             "suspend" => interruption = Some(Interruption::Suspended),
             "exit" => interruption = Some(Interruption::Exited("exit code 1".to_owned())),
             "stall" | "stall for good" => {
-                let keys = evidence.ledger.missing(scenario).map(|record| record.key.clone()).collect();
-                evidence.scenarios[1].stall = Some(Stall { at_ms, keys, has_recovered: event == "stall" });
+                let keys =
+                    evidence.ledger.missing(scenario).map(|record| record.key.clone()).collect();
+                evidence.scenarios[1].stall =
+                    Some(Stall { at_ms, keys, has_recovered: event == "stall" });
             }
-            "only produces" => (evidence.has_input, evidence.ledger) = (false, RecordLedger::new(0)),
+            "only produces" => {
+                (evidence.has_input, evidence.ledger) = (false, RecordLedger::new(0))
+            }
             "resets" => traffic.has_reset_to_latest = true,
             "reads dead letters" => evidence.ledger.add_step("dead"),
             "strict" => evidence.strict.push(scenario),
             _ => add_write(&mut evidence, at_ms, &event.split(' ').collect::<Vec<_>>()),
         }
         if let Some(interruption) = interruption {
-            evidence.traffic.closed.insert(ConnectionId(evidence.interruptions.len() as u64), at_ms);
+            evidence
+                .traffic
+                .closed
+                .insert(ConnectionId(evidence.interruptions.len() as u64), at_ms);
             evidence.interruptions.push((at_ms, interruption));
         }
     }
@@ -149,7 +164,13 @@ fn each_history_gets_its_cause_and_its_verdict() {
     use Verdict::{Failed, Passed};
     let table: &[(Scenario, Guarantee, &str, &[Cause], Verdict)] = &[
         (Scenario::LeaderDies, AtLeastOnce, "a unanswered lost, a ok, b ok, commit", &[], Passed),
-        (Scenario::LeaderDies, AtLeastOnce, "a ok acks=1 lost, b ok acks=1, commit", &[WeakAcks], Failed),
+        (
+            Scenario::LeaderDies,
+            AtLeastOnce,
+            "a ok acks=1 lost, b ok acks=1, commit",
+            &[WeakAcks],
+            Failed,
+        ),
         (
             Scenario::LostResponse,
             AtLeastOnce,
@@ -158,10 +179,34 @@ fn each_history_gets_its_cause_and_its_verdict() {
             Failed,
         ),
         (Scenario::FinalError, AtLeastOnce, "a denied, b ok, commit", &[IgnoredError], Failed),
-        (Scenario::FinalError, AtLeastOnce, "a denied, commit, exit, b ok", &[IgnoredError], Failed),
-        (Scenario::FinalError, AtLeastOnce, "a denied, commit, leave, exit, b ok", &[CommitBeforeOutput], Failed),
-        (Scenario::FinalError, AtLeastOnce, "a denied, commit, b ok, leave, exit", &[IgnoredError], Failed),
-        (Scenario::FinalError, AtLeastOnce, "a denied, exit, b ok, commit", &[SkippedInput], Failed),
+        (
+            Scenario::FinalError,
+            AtLeastOnce,
+            "a denied, commit, exit, b ok",
+            &[IgnoredError],
+            Failed,
+        ),
+        (
+            Scenario::FinalError,
+            AtLeastOnce,
+            "a denied, commit, leave, exit, b ok",
+            &[CommitBeforeOutput],
+            Failed,
+        ),
+        (
+            Scenario::FinalError,
+            AtLeastOnce,
+            "a denied, commit, b ok, leave, exit",
+            &[IgnoredError],
+            Failed,
+        ),
+        (
+            Scenario::FinalError,
+            AtLeastOnce,
+            "a denied, exit, b ok, commit",
+            &[SkippedInput],
+            Failed,
+        ),
         (Scenario::FinalError, AtLeastOnce, "a denied, exit, a ok, b ok, commit", &[], Passed),
         (
             Scenario::RetriableError,
@@ -170,20 +215,62 @@ fn each_history_gets_its_cause_and_its_verdict() {
             &[IgnoredError],
             Failed,
         ),
-        (Scenario::RetriableError, AtLeastOnce, "a refused, a ok dead-letter, b ok, commit", &[], Passed),
+        (
+            Scenario::RetriableError,
+            AtLeastOnce,
+            "a refused, a ok dead-letter, b ok, commit",
+            &[],
+            Passed,
+        ),
         (Scenario::Outage, AtLeastOnce, "a held, commit, b ok", &[IgnoredError], Failed),
-        (Scenario::KillAfterCommit, AtLeastOnce, "commit, a held, kill, b ok", &[CommitBeforeOutput], Failed),
-        (Scenario::KillAfterCommit, AtLeastOnce, "a held, b ok, commit, kill", &[CommitBeforeOutput], Failed),
-        (Scenario::Sigterm, AtLeastOnce, "a held, sigterm, commit, exit, b ok", &[ShutdownWithoutFlush], Failed),
+        (
+            Scenario::KillAfterCommit,
+            AtLeastOnce,
+            "commit, a held, kill, b ok",
+            &[CommitBeforeOutput],
+            Failed,
+        ),
+        (
+            Scenario::KillAfterCommit,
+            AtLeastOnce,
+            "a held, b ok, commit, kill",
+            &[CommitBeforeOutput],
+            Failed,
+        ),
+        (
+            Scenario::Sigterm,
+            AtLeastOnce,
+            "a held, sigterm, commit, exit, b ok",
+            &[ShutdownWithoutFlush],
+            Failed,
+        ),
         (Scenario::KillBeforeCommit, AtLeastOnce, "kill, b ok, commit", &[SkippedInput], Failed),
         (Scenario::FinalError, AtLeastOnce, "a denied, stall, kill, a ok, b ok", &[Stuck], Failed),
         (Scenario::FinalError, AtLeastOnce, "a denied, stall for good", &[Stuck], Failed),
-        (Scenario::FinalError, AtLeastOnce, "a denied, commit, stall, kill, b ok", &[IgnoredError, Stuck], Failed),
+        (
+            Scenario::FinalError,
+            AtLeastOnce,
+            "a denied, commit, stall, kill, b ok",
+            &[IgnoredError, Stuck],
+            Failed,
+        ),
         (Scenario::LostResponse, AtLeastOnce, "a unanswered, a ok, b ok", &[NoIdempotence], Passed),
         (Scenario::LostResponse, ExactlyOnce, "a unanswered, a ok, b ok", &[NoIdempotence], Failed),
-        (Scenario::SecondInstance, AtLeastOnce, "a ok, join, a ok, b ok", &[NoCommitOnRevocation], Passed),
+        (
+            Scenario::SecondInstance,
+            AtLeastOnce,
+            "a ok, join, a ok, b ok",
+            &[NoCommitOnRevocation],
+            Passed,
+        ),
         (Scenario::KillBeforeCommit, AtLeastOnce, "a ok, kill, a ok, b ok", &[], Passed),
-        (Scenario::KillBeforeCommit, ExactlyOnce, "a ok, kill, a ok, b ok", &[NoTransaction], Failed),
+        (
+            Scenario::KillBeforeCommit,
+            ExactlyOnce,
+            "a ok, kill, a ok, b ok",
+            &[NoTransaction],
+            Failed,
+        ),
         (
             Scenario::KillBeforeCommit,
             ExactlyOnce,
@@ -191,38 +278,101 @@ fn each_history_gets_its_cause_and_its_verdict() {
             &[OffsetsOutsideTransaction],
             Failed,
         ),
-        (Scenario::Zombie, ExactlyOnce, "suspend, a ok txn, a ok txn, b ok txn", &[UnfencedZombie], Failed),
-        (Scenario::RollingRestart, AtLeastOnce, "a ok idempotent, a ok idempotent, b ok", &[WrittenTwice], Passed),
+        (
+            Scenario::Zombie,
+            ExactlyOnce,
+            "suspend, a ok txn, a ok txn, b ok txn",
+            &[UnfencedZombie],
+            Failed,
+        ),
+        (
+            Scenario::RollingRestart,
+            AtLeastOnce,
+            "a ok idempotent, a ok idempotent, b ok",
+            &[WrittenTwice],
+            Passed,
+        ),
         (Scenario::RetriableError, AtLeastOnce, "a refused, b ok, a ok", &[Reordered], Passed),
         (Scenario::AbortedInput, ExactlyOnce, "b ok", &[], Passed),
         (Scenario::AbortedInput, ExactlyOnce, "a ok, b ok", &[ReadUncommitted], Failed),
         (Scenario::RollingRestart, ExactlyOnce, "no commits, a ok, b ok", &[NoCommits], Passed),
         (Scenario::RepeatedInput, ExactlyOnce, "a ok, a ok, b ok", &[RepeatedInput], Passed),
-        (Scenario::RepeatedInput, AtLeastOnce, "strict, a ok, a ok, b ok", &[RepeatedInput], Failed),
+        (
+            Scenario::RepeatedInput,
+            AtLeastOnce,
+            "strict, a ok, a ok, b ok",
+            &[RepeatedInput],
+            Failed,
+        ),
         (Scenario::NewPartitions, AtLeastOnce, "kill, b ok, commit", &[UnreadPartition], Passed),
-        (Scenario::NewPartitions, AtLeastOnce, "strict, kill, b ok, stall", &[UnreadPartition], Failed),
-        (Scenario::BadRecord, AtLeastOnce, "exit, exit, exit, stall for good", &[BlockedByRecord], Passed),
+        (
+            Scenario::NewPartitions,
+            AtLeastOnce,
+            "strict, kill, b ok, stall",
+            &[UnreadPartition],
+            Failed,
+        ),
+        (
+            Scenario::BadRecord,
+            AtLeastOnce,
+            "exit, exit, exit, stall for good",
+            &[BlockedByRecord],
+            Passed,
+        ),
         (Scenario::BadRecord, AtLeastOnce, "strict, stall for good", &[BlockedByRecord], Failed),
-        (Scenario::RetriableError, AtLeastOnce, "a refused, b ok, only produces", &[IgnoredError], Failed),
-        (Scenario::RetriableError, AtLeastOnce, "a refused, a refused, b ok, a ok, only produces", &[], Passed),
-        (Scenario::RetriableError, AtLeastOnce, "a refused, exit, b ok, only produces", &[], Passed),
-        (Scenario::LostResponse, AtLeastOnce, "a unanswered, a ok, only produces", &[NoIdempotence], Passed),
+        (
+            Scenario::RetriableError,
+            AtLeastOnce,
+            "a refused, b ok, only produces",
+            &[IgnoredError],
+            Failed,
+        ),
+        (
+            Scenario::RetriableError,
+            AtLeastOnce,
+            "a refused, a refused, b ok, a ok, only produces",
+            &[],
+            Passed,
+        ),
+        (
+            Scenario::RetriableError,
+            AtLeastOnce,
+            "a refused, exit, b ok, only produces",
+            &[],
+            Passed,
+        ),
+        (
+            Scenario::LostResponse,
+            AtLeastOnce,
+            "a unanswered, a ok, only produces",
+            &[NoIdempotence],
+            Passed,
+        ),
     ];
     for (scenario, guarantee, history, causes, verdict) in table {
         let report = build_report(&evidence_after(*scenario, *guarantee, history));
         let found: Vec<Cause> = report.findings.iter().map(|finding| finding.cause).collect();
-        assert_eq!((&found[..], report.verdict), (*causes, *verdict), "{}: {history}", scenario.name());
+        assert_eq!(
+            (&found[..], report.verdict),
+            (*causes, *verdict),
+            "{}: {history}",
+            scenario.name()
+        );
     }
 }
 
 #[test]
 fn a_stall_that_a_restart_ends_has_no_missing_records() {
-    let report =
-        build_report(&evidence_after(Scenario::FinalError, Guarantee::AtLeastOnce, "a denied, stall, a ok, b ok"));
+    let report = build_report(&evidence_after(
+        Scenario::FinalError,
+        Guarantee::AtLeastOnce,
+        "a denied, stall, a ok, b ok",
+    ));
     assert_eq!((report.scenarios[1].stalled, report.scenarios[1].missing), (true, 0));
     let evidence = &report.findings[0].evidence;
     assert!(
-        evidence.starts_with("2 records of orders are not processed.") && evidence.ends_with("after a restart."),
+        evidence.starts_with("2 records of orders are not processed.")
+            && evidence.ends_with("after a restart."),
         "{evidence}"
     );
 }
@@ -235,7 +385,11 @@ fn a_scenario_passes_only_if_its_situation_arose() {
         (Scenario::RetriableError, "a ok, b ok, commit", NotChecked),
         (Scenario::FinalError, "a denied, b ok, only produces", NotChecked),
         (Scenario::FinalError, "a denied, exit, b ok, only produces", Passed),
-        (Scenario::FinalError, "a denied, a ok dead-letter, reads dead letters, b ok, commit", Failed),
+        (
+            Scenario::FinalError,
+            "a denied, a ok dead-letter, reads dead letters, b ok, commit",
+            Failed,
+        ),
         (Scenario::KillAfterCommit, "a held, kill, a ok, b ok, commit", Passed),
         (Scenario::KillAfterCommit, "no commits, a held, kill, a ok, b ok", NotChecked),
         (Scenario::KillBeforeCommit, "kill, a ok, b ok, commit", NotChecked),
@@ -255,7 +409,9 @@ fn a_scenario_passes_only_if_its_situation_arose() {
 
 #[test]
 fn advice_needs_its_evidence_and_a_topic_without_faults_is_named() {
-    let report = |history| build_report(&evidence_after(Scenario::KillBeforeCommit, Guarantee::AtLeastOnce, history));
+    let report = |history| {
+        build_report(&evidence_after(Scenario::KillBeforeCommit, Guarantee::AtLeastOnce, history))
+    };
     assert_eq!(report("kill, b ok, commit").findings[0].remedy, "");
     assert!(report("kill, resets, b ok, commit").findings[0].remedy.contains("earliest"));
     assert_eq!(report("a ok dead-letter, kill, b ok").unchecked, ["failed writes to dead"]);
@@ -264,11 +420,31 @@ fn advice_needs_its_evidence_and_a_topic_without_faults_is_named() {
 #[test]
 fn the_finding_fits_what_the_service_did_around_its_commit() {
     for (scenario, history, expected, unexpected) in [
-        (Scenario::FinalError, "a denied, commit, leave, exit, b ok", "automatic commits, close()", "continued"),
-        (Scenario::FinalError, "a denied, commit, exit, b ok", "and ended with exit code 1", "continued"),
-        (Scenario::FinalError, "a denied, b ok, commit", "gave up on them, and continued", "close()"),
+        (
+            Scenario::FinalError,
+            "a denied, commit, leave, exit, b ok",
+            "automatic commits, close()",
+            "continued",
+        ),
+        (
+            Scenario::FinalError,
+            "a denied, commit, exit, b ok",
+            "and ended with exit code 1",
+            "continued",
+        ),
+        (
+            Scenario::FinalError,
+            "a denied, b ok, commit",
+            "gave up on them, and continued",
+            "close()",
+        ),
         (Scenario::KillAfterCommit, "a held, commit, kill, b ok", "timeout", "close()"),
-        (Scenario::KillAfterCommit, "commit, a held, kill, b ok", "Commit after the output", "timeout"),
+        (
+            Scenario::KillAfterCommit,
+            "commit, a held, kill, b ok",
+            "Commit after the output",
+            "timeout",
+        ),
     ] {
         let report = build_report(&evidence_after(scenario, Guarantee::AtLeastOnce, history));
         let text = format!("{} {}", report.findings[0].evidence, report.findings[0].remedy);

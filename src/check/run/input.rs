@@ -9,7 +9,9 @@ use crate::process::ShellJob;
 use crate::traffic::{Commit, OWN_CLIENT_PREFIX};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{TransactionRecordsAndOffsets, TransactionalProducer, TxnProducerOptions};
+use kafkarium_client::transaction::{
+    TransactionRecordsAndOffsets, TransactionalProducer, TxnProducerOptions,
+};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 
 /// Neither UTF-8, JSON, Avro nor Protobuf, and no prefix of a schema registry.
@@ -24,20 +26,32 @@ pub(super) struct SendJob {
 
 impl CheckRun<'_> {
     /// Adds a record to the ledger. Values are used in turn; `needs_output` takes one that has outputs.
-    fn add_record(&mut self, source: &TopicPartition, kind: InputKind, needs_output: bool) -> usize {
+    fn add_record(
+        &mut self,
+        source: &TopicPartition,
+        kind: InputKind,
+        needs_output: bool,
+    ) -> usize {
         let topic = &*source.topic;
         let records = &self.ledger.records;
         let count = self.options.input.of_topic(topic).count();
         let template = match &self.ledger.specification {
             None => {
-                records.iter().filter(|it| *it.source.topic == *topic && it.delivery != Delivery::Refused).count()
+                records
+                    .iter()
+                    .filter(|it| *it.source.topic == *topic && it.delivery != Delivery::Refused)
+                    .count()
                     % count
             }
             Some(known) => {
-                let (productive, filtered): (Vec<_>, Vec<_>) = (0..count).partition(|it| known.has_outputs(topic, *it));
+                let (productive, filtered): (Vec<_>, Vec<_>) =
+                    (0..count).partition(|it| known.has_outputs(topic, *it));
                 let turn = records.iter().filter(|record| record.source == *source).count();
-                let templates =
-                    if needs_output || filtered.is_empty() || turn % 2 == 0 { productive } else { filtered };
+                let templates = if needs_output || filtered.is_empty() || turn % 2 == 0 {
+                    productive
+                } else {
+                    filtered
+                };
                 templates[(turn / 2 + source.partition.unsigned_abs() as usize) % templates.len()]
             }
         };
@@ -71,8 +85,10 @@ impl CheckRun<'_> {
         if let InputSource::Command(line) = &self.options.source {
             let value = record.value.unwrap_or_default();
             let text = String::from_utf8_lossy(&value).into_owned();
-            let command =
-                self.shell_command(line, &[("{key}", self.ledger.records[index].key.clone()), ("{value}", text)]);
+            let command = self.shell_command(
+                line,
+                &[("{key}", self.ledger.records[index].key.clone()), ("{value}", text)],
+            );
             let job = ShellJob::spawn(command, &self.command_errors, value.into())?;
             self.send_jobs.push(SendJob { index, started_ms: self.now_ms(), job });
         } else {
@@ -94,8 +110,16 @@ impl CheckRun<'_> {
     }
 
     /// Writes one record to each partition, and returns their indexes.
-    pub(crate) fn feed(&mut self, kind: InputKind, needs_output: bool) -> Result<Vec<usize>, CheckError> {
-        self.sources.clone().iter().map(|source| self.feed_one(source, kind, needs_output)).collect()
+    pub(crate) fn feed(
+        &mut self,
+        kind: InputKind,
+        needs_output: bool,
+    ) -> Result<Vec<usize>, CheckError> {
+        self.sources
+            .clone()
+            .iter()
+            .map(|source| self.feed_one(source, kind, needs_output))
+            .collect()
     }
 
     /// Writes one record to each partition in a transaction, and aborts it.
@@ -118,9 +142,10 @@ impl CheckRun<'_> {
             run.runtime.block_on(driver.step(TICK));
             driver.client.take_outcome().is_some()
         })?;
-        has_ended
-            .then_some(())
-            .ok_or_else(|| CheckError::Cluster { line: "abort".to_owned(), reason: "timeout".to_owned() })
+        has_ended.then_some(()).ok_or_else(|| CheckError::Cluster {
+            line: "abort".to_owned(),
+            reason: "timeout".to_owned(),
+        })
     }
 
     /// Starts another producer, which learns the present partitions. No record may be in flight.
@@ -136,10 +161,16 @@ impl CheckRun<'_> {
     /// Notes the acknowledgements of records, and the results of input commands.
     pub(super) fn collect_deliveries(&mut self, now_ms: u64) -> Result<(), CheckError> {
         for report in self.producer.client.take_delivery_reports() {
-            let failed = |error| CheckError::Cluster { line: "produce".to_owned(), reason: format!("{error}") };
-            let record =
-                &mut self.ledger.records[self.in_flight.remove(&report.record).expect("a record that was sent")];
-            record.delivery = report.outcome.as_ref().map_or(Delivery::Refused, |offset| Delivery::Written(*offset));
+            let failed = |error| CheckError::Cluster {
+                line: "produce".to_owned(),
+                reason: format!("{error}"),
+            };
+            let record = &mut self.ledger.records
+                [self.in_flight.remove(&report.record).expect("a record that was sent")];
+            record.delivery = report
+                .outcome
+                .as_ref()
+                .map_or(Delivery::Refused, |offset| Delivery::Written(*offset));
             report.outcome.map_err(failed)?;
         }
         if self.send_jobs.is_empty() {
@@ -151,7 +182,8 @@ impl CheckRun<'_> {
             let delivery = &mut self.ledger.records[*index].delivery;
             match job.exit_status() {
                 Some(status) if status.success() => {
-                    *delivery = Delivery::Accepted(Commit { at_ms: now_ms, offset: 0, writes_before })
+                    *delivery =
+                        Delivery::Accepted(Commit { at_ms: now_ms, offset: 0, writes_before })
                 }
                 None if now_ms < *started_ms + timeout_ms => return true,
                 // A repeated record may have been accepted before.

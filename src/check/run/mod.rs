@@ -12,7 +12,8 @@ use crate::options::{CheckError, CheckOptions, InputSource, OutputSource, Scenar
 use crate::process::{ShellJob, overload_factor};
 use crate::service_log::ServiceLog;
 use crate::traffic::{
-    Action, OWN_CLIENT_PREFIX, ServiceRequest, SharedTraffic, Traffic, WriteOutcome, is_internal_topic,
+    Action, OWN_CLIENT_PREFIX, ServiceRequest, SharedTraffic, Traffic, WriteOutcome,
+    is_internal_topic,
 };
 use input::SendJob;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
@@ -21,7 +22,9 @@ use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_command::{Reply, parse_line, quote_word};
 use kafkarium_live::LiveCluster;
 use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_view::cluster_api::{ClusterApi, ClusterReportScope, PartitionReport, ReportItemSelection};
+use kafkarium_view::cluster_api::{
+    ClusterApi, ClusterReportScope, PartitionReport, ReportItemSelection,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard};
@@ -105,7 +108,8 @@ impl<'a> CheckRun<'a> {
         cluster.set_interceptor(Arc::clone(&traffic) as _);
         let bootstrap = cluster.bootstrap_servers();
         let client_id = format!("{OWN_CLIENT_PREFIX}-check");
-        let reading = ConsumerOptions { read_committed: true, max_wait_ms: 100, ..Default::default() };
+        let reading =
+            ConsumerOptions { read_committed: true, max_wait_ms: 100, ..Default::default() };
         let run = CheckRun {
             cluster,
             api,
@@ -136,7 +140,8 @@ impl<'a> CheckRun<'a> {
             held_for_ms: None,
         };
         let existing = run.partitions();
-        let topics = [options.named_inputs(), options.named_outputs(), &options.other_topics].concat();
+        let topics =
+            [options.named_inputs(), options.named_outputs(), &options.other_topics].concat();
         for topic in topics.iter().collect::<BTreeSet<_>>() {
             if existing.iter().all(|partition| *partition.topic != **topic) {
                 create_topic(cluster, topic)?;
@@ -154,17 +159,26 @@ impl<'a> CheckRun<'a> {
     /// All partitions of the cluster.
     pub(crate) fn partitions(&self) -> Vec<PartitionReport> {
         self.api
-            .report(&ClusterReportScope { partitions: ReportItemSelection::All, groups: ReportItemSelection::None })
+            .report(&ClusterReportScope {
+                partitions: ReportItemSelection::All,
+                groups: ReportItemSelection::None,
+            })
             .partitions
     }
 
     /// Waits until a condition is true for each partition with several replicas. One with a single replica has no leader
     /// while its broker is down.
-    pub(crate) fn wait_for_partitions(&mut self, is_well: impl Fn(&PartitionReport) -> bool) -> Result<(), CheckError> {
+    pub(crate) fn wait_for_partitions(
+        &mut self,
+        is_well: impl Fn(&PartitionReport) -> bool,
+    ) -> Result<(), CheckError> {
         let until = self.now_ms() + RECOVERY_MS;
-        while let Some(found) = self.partitions().iter().find(|it| it.replicas.len() > 1 && !is_well(it)) {
+        while let Some(found) =
+            self.partitions().iter().find(|it| it.replicas.len() > 1 && !is_well(it))
+        {
             if self.now_ms() >= until {
-                let reason = format!("{}-{} has not recovered in a minute", found.topic, found.partition);
+                let reason =
+                    format!("{}-{} has not recovered in a minute", found.topic, found.partition);
                 return Err(CheckError::Cluster { line: "wait".to_owned(), reason });
             }
             self.run_for(REPORT_INTERVAL_MS)?;
@@ -174,7 +188,9 @@ impl<'a> CheckRun<'a> {
 
     /// Waits until every replica is in sync.
     pub(crate) fn wait_for_replicas(&mut self) -> Result<(), CheckError> {
-        self.wait_for_partitions(|partition| partition.leader.is_some() && !partition.under_replicated)
+        self.wait_for_partitions(|partition| {
+            partition.leader.is_some() && !partition.under_replicated
+        })
     }
 
     /// Whether the service has output topics, whose requests a scenario can hold or fail.
@@ -240,7 +256,10 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Waits for the first request that the rule does not let pass.
-    pub(crate) fn wait_for_trigger(&mut self, limit_ms: u64) -> Result<Option<ServiceRequest>, CheckError> {
+    pub(crate) fn wait_for_trigger(
+        &mut self,
+        limit_ms: u64,
+    ) -> Result<Option<ServiceRequest>, CheckError> {
         self.wait(limit_ms, |run| run.traffic().trigger.is_some())?;
         Ok(self.traffic().trigger.clone())
     }
@@ -249,8 +268,9 @@ impl<'a> CheckRun<'a> {
     pub(crate) fn execute(&mut self, line: &str) -> Result<(), CheckError> {
         let cluster = self.cluster.clone();
         let line = line.to_owned();
-        let command =
-            std::thread::Builder::new().name("command".to_owned()).spawn(move || execute_line(&cluster, &line))?;
+        let command = std::thread::Builder::new()
+            .name("command".to_owned())
+            .spawn(move || execute_line(&cluster, &line))?;
         while !command.is_finished() {
             self.tick()?;
         }
@@ -284,7 +304,9 @@ impl<'a> CheckRun<'a> {
         let traffic = self.traffic();
         let (committed, open): (Vec<_>, Vec<_>) =
             self.ledger.missing(self.scenario).partition(|it| it.commit(&traffic).is_some());
-        open.len() < self.unfinished_max && committed.len() < UNFINISHED_MAX && self.send_jobs.len() < SEND_JOBS_MAX
+        open.len() < self.unfinished_max
+            && committed.len() < UNFINISHED_MAX
+            && self.send_jobs.len() < SEND_JOBS_MAX
     }
 
     /// Reads every partition that the service has written to, as a consumer with `read_committed` does.
@@ -293,29 +315,45 @@ impl<'a> CheckRun<'a> {
             return;
         }
         let traffic = self.traffic.lock();
-        for write in &traffic.writes[std::mem::replace(&mut self.searched_writes, traffic.writes.len())..] {
+        for write in
+            &traffic.writes[std::mem::replace(&mut self.searched_writes, traffic.writes.len())..]
+        {
             let partition = TopicPartition::new(&write.topic, write.partition);
-            let is_own = is_internal_topic(&write.topic) || traffic.input_topics.contains(&write.topic);
-            if (!is_own || traffic.output_topics.contains(&write.topic)) && !self.reader.client.is_assigned(&partition)
+            let is_own =
+                is_internal_topic(&write.topic) || traffic.input_topics.contains(&write.topic);
+            if (!is_own || traffic.output_topics.contains(&write.topic))
+                && !self.reader.client.is_assigned(&partition)
             {
                 self.reader.client.assign(partition, StartOffset::Earliest, -1);
             }
         }
-        traffic.fetched.keys().filter(|topic| traffic.is_step(topic)).for_each(|topic| self.ledger.add_step(topic));
+        traffic
+            .fetched
+            .keys()
+            .filter(|topic| traffic.is_step(topic))
+            .for_each(|topic| self.ledger.add_step(topic));
         // Decoding can ask the schema registry, which needs the brokers: they must not wait for this lock meanwhile.
         drop(traffic);
         for read in self.reader.client.take_records() {
             let position = Some((read.partition.partition, read.record.offset));
-            let output =
-                Output { at_ms: now_ms, topic: read.partition.topic.to_string(), position, ..Output::default() };
+            let output = Output {
+                at_ms: now_ms,
+                topic: read.partition.topic.to_string(),
+                position,
+                ..Output::default()
+            };
             self.ledger.add_output(&self.options.matcher.to_text(&read.record), &output);
         }
     }
 
     /// Creates the missing topics that the service has asked for, before it learns that they are missing.
     fn create_wanted_topics(&self) {
-        let wanted =
-            self.traffic().wanted_topics.iter().find(|(_, is_tried)| !**is_tried).map(|(name, _)| name.clone());
+        let wanted = self
+            .traffic()
+            .wanted_topics
+            .iter()
+            .find(|(_, is_tried)| !**is_tried)
+            .map(|(name, _)| name.clone());
         if let Some(topic) = wanted {
             // The service may have created it meanwhile.
             let _ = create_topic(self.cluster, &topic);
@@ -326,9 +364,14 @@ impl<'a> CheckRun<'a> {
 
     /// Starts a scenario.
     pub(crate) fn begin(&mut self, scenario: Scenario) {
-        let times = || self.ledger.of_scenario(Scenario::NoFaults).filter_map(|it| Some(it.outputs.first()?.at_ms));
+        let times = || {
+            self.ledger
+                .of_scenario(Scenario::NoFaults)
+                .filter_map(|it| Some(it.outputs.first()?.at_ms))
+        };
         let duration_ms = times().max().zip(times().min()).map_or(0, |(last, first)| last - first);
-        let per_second = times().count() * 1_000 / usize::try_from(duration_ms).unwrap_or(usize::MAX).max(1);
+        let per_second =
+            times().count() * 1_000 / usize::try_from(duration_ms).unwrap_or(usize::MAX).max(1);
         self.unfinished_max = per_second.clamp(UNFINISHED_MIN, UNFINISHED_MAX);
         self.scenario = scenario;
         self.log.add_note(scenario.name());
@@ -340,11 +383,19 @@ impl<'a> CheckRun<'a> {
         if let Some(query) = self.query.take_if(|query| query.is_done()) {
             self.ledger.add_finished_keys(&query.into_output(), now_ms);
             self.next_query_ms = now_ms + QUERY_INTERVAL_MS;
-        } else if self.query.is_none() && now_ms >= self.next_query_ms && !self.ledger.records.is_empty() {
+        } else if self.query.is_none()
+            && now_ms >= self.next_query_ms
+            && !self.ledger.records.is_empty()
+        {
             let is_learning = self.ledger.specification.is_none();
-            let unfinished = self.ledger.records.iter().filter(|record| is_learning || !record.is_finished);
+            let unfinished =
+                self.ledger.records.iter().filter(|record| is_learning || !record.is_finished);
             let keys: String = unfinished.map(|record| format!("{}\n", record.key)).collect();
-            self.query = Some(ShellJob::spawn(self.shell_command(line, &[]), &self.command_errors, keys.into())?);
+            self.query = Some(ShellJob::spawn(
+                self.shell_command(line, &[]),
+                &self.command_errors,
+                keys.into(),
+            )?);
         }
         Ok(())
     }
@@ -357,7 +408,10 @@ impl<'a> CheckRun<'a> {
     /// The same, but the service is also stuck if a condition is true. That gets the time without progress.
     ///
     /// Records may still lack their output afterwards: the service has committed them, or has ignored them for the whole timeout.
-    pub(crate) fn settle_unless(&mut self, is_stuck: impl Fn(&Self, u64) -> bool) -> Result<bool, CheckError> {
+    pub(crate) fn settle_unless(
+        &mut self,
+        is_stuck: impl Fn(&Self, u64) -> bool,
+    ) -> Result<bool, CheckError> {
         self.next_feed_ms = None;
         if self.sources.is_empty() {
             return self.wait_for_write();
@@ -372,7 +426,9 @@ impl<'a> CheckRun<'a> {
             self.tick()?;
             let now_ms = self.now_ms();
             let (earlier, probes) = self.ledger.records.split_at(first_probe);
-            let is_working = probes.chunks(self.sources.len()).any(|round| round.iter().all(|it| it.is_finished));
+            let is_working = probes
+                .chunks(self.sources.len())
+                .any(|round| round.iter().all(|it| it.is_finished));
             // Probes of single partitions are no progress: another partition may be blocked.
             let counted = if is_working { &self.ledger.records } else { earlier };
             let count = counted.iter().filter(|record| record.is_finished).count();
@@ -380,11 +436,15 @@ impl<'a> CheckRun<'a> {
                 progress_ms = now_ms;
             }
             let traffic = self.traffic();
-            let is_committed = self.ledger.missing(scenario).all(|it: &InputRecord| it.commit(&traffic).is_some());
+            let is_committed =
+                self.ledger.missing(scenario).all(|it: &InputRecord| it.commit(&traffic).is_some());
             drop(traffic);
             let idle_ms = now_ms - progress_ms;
             let is_quiet = idle_ms >= QUIET_MS || self.ledger.missing(scenario).next().is_none();
-            if is_working && is_committed && is_quiet || idle_ms >= self.stuck_ms() || is_stuck(self, idle_ms) {
+            if is_working && is_committed && is_quiet
+                || idle_ms >= self.stuck_ms()
+                || is_stuck(self, idle_ms)
+            {
                 return Ok(is_working);
             }
             if !is_working && now_ms >= progress_ms.max(probe_ms) + PROBE_INTERVAL_MS {
@@ -409,11 +469,18 @@ impl<'a> CheckRun<'a> {
 
 fn new_producer(cluster: &LiveCluster) -> TcpClientDriver<Producer> {
     let client_id = format!("{OWN_CLIENT_PREFIX}-check");
-    TcpClientDriver::new(Producer::new(ProducerOptions::default()), &cluster.bootstrap_servers(), &client_id)
+    TcpClientDriver::new(
+        Producer::new(ProducerOptions::default()),
+        &cluster.bootstrap_servers(),
+        &client_id,
+    )
 }
 
 fn create_topic(cluster: &LiveCluster, topic: &str) -> Result<(), CheckError> {
-    execute_line(cluster, &format!("topic create --partitions {PARTITIONS} -- {}", quote_word(topic)))
+    execute_line(
+        cluster,
+        &format!("topic create --partitions {PARTITIONS} -- {}", quote_word(topic)),
+    )
 }
 
 fn execute_line(cluster: &LiveCluster, line: &str) -> Result<(), CheckError> {

@@ -55,8 +55,9 @@ impl CheckRun<'_> {
 
     fn service_command(&self, instance: usize) -> Command {
         let values = self.placeholders(instance);
-        let fill =
-            |word: &String| values.iter().fold(word.clone(), |word, (place, _, value)| word.replace(place, value));
+        let fill = |word: &String| {
+            values.iter().fold(word.clone(), |word, (place, _, value)| word.replace(place, value))
+        };
         let mut command = Command::new(fill(&self.options.command[0]));
         command.args(self.options.command[1..].iter().map(fill));
         command.envs(values.iter().map(|(_, name, value)| (name, value)));
@@ -66,7 +67,10 @@ impl CheckRun<'_> {
     /// A user's shell command, with the placeholders of the first instance and further ones.
     pub(super) fn shell_command(&self, line: &str, further: &[(&'static str, String)]) -> Command {
         let values = self.placeholders(0);
-        let places = values.iter().map(|(place, _, value)| (*place, value.clone())).chain(further.iter().cloned());
+        let places = values
+            .iter()
+            .map(|(place, _, value)| (*place, value.clone()))
+            .chain(further.iter().cloned());
         let mut command = Command::new("/bin/sh");
         command.args(["-c", &fill_placeholders(line, &places.collect::<Vec<_>>())]);
         command.envs(values.iter().map(|(_, name, value)| (name, value)));
@@ -144,9 +148,14 @@ impl CheckRun<'_> {
 
     pub(super) fn supervise(&mut self, now_ms: u64) -> Result<(), CheckError> {
         for index in 0..self.instances.len() {
-            let Instance { process: Some(process), is_stopping, .. } = &mut self.instances[index] else { continue };
+            let Instance { process: Some(process), is_stopping, .. } = &mut self.instances[index]
+            else {
+                continue;
+            };
             // A shell ends with SIGTERM at once, while the service that it has started still shuts down.
-            if let Some(status) = process.exit_status().filter(|_| !*is_stopping || process.has_ended()) {
+            if let Some(status) =
+                process.exit_status().filter(|_| !*is_stopping || process.has_ended())
+            {
                 self.on_process_ended(index);
                 self.record_interruption(index, Interruption::Exited(describe_exit(status)));
             }
@@ -163,7 +172,9 @@ impl CheckRun<'_> {
                     && last.at_ms + SILENT_MEMBER_MS < now_ms
             });
             // On a busy machine, a broker notices a closed connection only after the cleanup.
-            if let Some(ended_ms) = self.ended_at_ms.filter(|ended_ms| now_ms < ended_ms + LATE_CLOSE_MS) {
+            if let Some(ended_ms) =
+                self.ended_at_ms.filter(|ended_ms| now_ms < ended_ms + LATE_CLOSE_MS)
+            {
                 self.evict_members(|traffic, last| {
                     traffic.is_closed(last.connection) && last.at_ms <= ended_ms + CLOSE_DELAY_MS
                 });
@@ -172,14 +183,16 @@ impl CheckRun<'_> {
         }
         self.evict_members(|traffic, last| traffic.is_closed(last.connection));
         let mut traffic = self.traffic();
-        let ids = traffic.transactional_ids.iter().filter(|(_, last)| traffic.is_closed(last.connection));
+        let ids =
+            traffic.transactional_ids.iter().filter(|(_, last)| traffic.is_closed(last.connection));
         traffic.orphaned_ids = ids.map(|(id, _)| id.clone()).collect();
         drop(traffic);
         self.abort_orphaned_transactions();
         for index in 0..self.instances.len() {
             if self.instances[index].restarts && self.instances[index].process.is_none() {
                 let command = self.service_command(index);
-                self.instances[index].process = Some(ProcessGroup::spawn(command, &self.log, false)?);
+                self.instances[index].process =
+                    Some(ProcessGroup::spawn(command, &self.log, false)?);
             }
         }
         Ok(())
@@ -188,8 +201,12 @@ impl CheckRun<'_> {
     /// Ends the sessions of members, as their timeouts would.
     pub(crate) fn evict_members(&self, is_gone: impl Fn(&Traffic, &LastRequest) -> bool) {
         let traffic = self.traffic();
-        let gone: Vec<_> =
-            traffic.members.iter().filter(|(_, last)| is_gone(&traffic, last)).map(|(id, _)| id.clone()).collect();
+        let gone: Vec<_> = traffic
+            .members
+            .iter()
+            .filter(|(_, last)| is_gone(&traffic, last))
+            .map(|(id, _)| id.clone())
+            .collect();
         drop(traffic);
         for id in gone {
             let line = format!("evict -- {} {}", quote_word(&id.0), quote_word(&id.1));

@@ -45,17 +45,18 @@ pub(super) fn run_without_faults(run: &mut CheckRun) -> StepResult {
         Err(error) => return Ok(Err(describe_failure(run, Some(error)))),
     };
     if !known.is_exact() && run.options.guarantee == Guarantee::ExactlyOnce {
-        let reason =
-            "the number of outputs varies for one value, so a duplicate would not show: use --expect at-least-once";
+        let reason = "the number of outputs varies for one value, so a duplicate would not show: use --expect at-least-once";
         return Ok(Err(reason.to_owned()));
     }
     if let Some(reason) = describe_missing_work(run, &known) {
         return Ok(Err(reason));
     }
     let input = &run.options.input;
-    run.sources
-        .retain(|source| (0..input.of_topic(&source.topic).count()).any(|it| known.has_outputs(&source.topic, it)));
-    run.traffic().output_topics = known.checked.iter().filter(|topic| *topic != NO_TOPIC).cloned().collect();
+    run.sources.retain(|source| {
+        (0..input.of_topic(&source.topic).count()).any(|it| known.has_outputs(&source.topic, it))
+    });
+    run.traffic().output_topics =
+        known.checked.iter().filter(|topic| *topic != NO_TOPIC).cloned().collect();
     run.ledger.set_specification(known);
     add_steps(run);
     Ok(Ok(()))
@@ -63,11 +64,13 @@ pub(super) fn run_without_faults(run: &mut CheckRun) -> StepResult {
 
 /// Why the outputs are not those of the service's work; `None` if they are.
 fn describe_missing_work(run: &CheckRun, known: &Specification) -> Option<String> {
-    if matches!(run.options.output, OutputSource::Command(..)) && !known.checked.contains(NO_TOPIC) {
+    if matches!(run.options.output, OutputSource::Command(..)) && !known.checked.contains(NO_TOPIC)
+    {
         return Some(describe_failure(run, Some(LearningError::NoOutputs)));
     }
     let named = run.options.named_outputs();
-    let is_for_failures = |topic: &String| is_dead_letter_name(topic) || topic.to_lowercase().contains("retry");
+    let is_for_failures =
+        |topic: &String| is_dead_letter_name(topic) || topic.to_lowercase().contains("retry");
     let is_confirmed = !named.is_empty() && named.iter().all(is_for_failures);
     (known.checked.iter().all(is_for_failures) && !is_confirmed).then(|| {
         format!(
@@ -116,7 +119,9 @@ fn fetched_inputs(traffic: &Traffic) -> BTreeSet<String> {
         topic.split(['-', '.', '_']).skip(1).any(|word| ["retry", "dlt", "dlq"].contains(&word))
     };
     let is_input = |topic: &&String| {
-        !is_internal_topic(topic) && !is_for_failures(topic) && !traffic.output_topics.contains(*topic)
+        !is_internal_topic(topic)
+            && !is_for_failures(topic)
+            && !traffic.output_topics.contains(*topic)
     };
     traffic.fetched.keys().filter(is_input).cloned().collect()
 }
@@ -129,16 +134,23 @@ fn written_topics(traffic: &Traffic) -> BTreeSet<String> {
 /// Waits until the service fetches its input, or writes. Input begins only then, because it may start at the end of a topic.
 fn wait_for_requests(run: &mut CheckRun) -> Result<bool, CheckError> {
     // Topics with records from `--init` are tables.
-    let tables = run.partitions().into_iter().filter(|it| it.high_watermark > Some(0)).map(|it| it.topic.to_string());
+    let tables = run
+        .partitions()
+        .into_iter()
+        .filter(|it| it.high_watermark > Some(0))
+        .map(|it| it.topic.to_string());
     let tables: BTreeSet<String> = tables.collect();
     let is_ready = |run: &CheckRun| {
         let mut traffic = run.traffic();
         match &run.options.source {
-            InputSource::Topics(named) if !named.is_empty() => named.iter().all(|it| traffic.fetched.contains_key(it)),
+            InputSource::Topics(named) if !named.is_empty() => {
+                named.iter().all(|it| traffic.fetched.contains_key(it))
+            }
             InputSource::Topics(_) => {
                 traffic.fetched.retain(|topic, _| !tables.contains(topic));
                 traffic.input_topics = fetched_inputs(&traffic);
-                !traffic.input_topics.is_empty() || !written_topics(&traffic).is_empty() && traffic.joins.is_empty()
+                !traffic.input_topics.is_empty()
+                    || !written_topics(&traffic).is_empty() && traffic.joins.is_empty()
             }
             InputSource::None | InputSource::Command(_) => !traffic.writes.is_empty(),
         }
@@ -146,7 +158,9 @@ fn wait_for_requests(run: &mut CheckRun) -> Result<bool, CheckError> {
     run.wait(run.stuck_ms(), |run| is_ready(run) || keeps_exiting(run))?;
     if is_ready(run) && run.options.source == InputSource::Topics(Vec::new()) {
         // A service can write heartbeats before it subscribes.
-        run.wait(COMMIT_INTERVAL_MS, |run| is_ready(run) && !run.traffic().input_topics.is_empty())?;
+        run.wait(COMMIT_INTERVAL_MS, |run| {
+            is_ready(run) && !run.traffic().input_topics.is_empty()
+        })?;
         run.wait(run.stuck_ms(), |run| is_ready(run) || keeps_exiting(run))?;
         // It may have further consumers.
         run.run_for(QUIET_MS)?;
@@ -165,16 +179,19 @@ fn find_producer_topics(run: &CheckRun) {
 /// Takes the partitions of the input topics, and waits until the service fetches them all.
 fn select_sources(run: &mut CheckRun) -> Result<(), CheckError> {
     let topics = run.traffic().input_topics.clone();
-    let partitions =
-        run.partitions().into_iter().filter(|it| topics.contains(&*it.topic) && it.partition < SOURCES_MAX as i32);
+    let partitions = run
+        .partitions()
+        .into_iter()
+        .filter(|it| topics.contains(&*it.topic) && it.partition < SOURCES_MAX as i32);
     run.sources = partitions.map(|it| TopicPartition::new(&it.topic, it.partition)).collect();
     run.wait(COMMIT_INTERVAL_MS, |run| unfetched_count(run) == 0).map(drop)
 }
 
 fn unfetched_count(run: &CheckRun) -> usize {
     let traffic = run.traffic();
-    let is_fetched =
-        |it: &&TopicPartition| traffic.fetched.get(&*it.topic).is_some_and(|all| all.contains(&it.partition));
+    let is_fetched = |it: &&TopicPartition| {
+        traffic.fetched.get(&*it.topic).is_some_and(|all| all.contains(&it.partition))
+    };
     run.sources.len() - run.sources.iter().filter(is_fetched).count()
 }
 
@@ -204,13 +221,17 @@ fn learn(run: &CheckRun) -> Result<Specification, LearningError> {
         return Ok(all);
     }
     Specification::learn(&samples(run), |topic| match &run.options.output {
-        OutputSource::Command(_, named) => topic == NO_TOPIC || named.iter().any(|name| name == topic),
+        OutputSource::Command(_, named) => {
+            topic == NO_TOPIC || named.iter().any(|name| name == topic)
+        }
         OutputSource::Topics(named) => named.is_empty() || named.iter().any(|name| name == topic),
     })
 }
 
 /// Waits until no more outputs come. A record without any has to be committed first, or quiet for the whole timeout.
-fn wait_for_outputs(run: &mut CheckRun) -> Result<Result<Specification, LearningError>, CheckError> {
+fn wait_for_outputs(
+    run: &mut CheckRun,
+) -> Result<Result<Specification, LearningError>, CheckError> {
     let mut count = 0;
     let mut progress_ms = run.now_ms();
     loop {
@@ -221,10 +242,13 @@ fn wait_for_outputs(run: &mut CheckRun) -> Result<Result<Specification, Learning
         let learned = learn(run);
         let quiet_ms = run.now_ms() - progress_ms;
         let traffic = run.traffic();
-        let is_processed = samples(run).iter().all(|record| record.is_finished || record.commit(&traffic).is_some());
+        let is_processed = samples(run)
+            .iter()
+            .all(|record| record.is_finished || record.commit(&traffic).is_some());
         drop(traffic);
-        let has_all_topics =
-            |known: &Specification| run.options.named_outputs().iter().all(|it| known.checked.contains(it));
+        let has_all_topics = |known: &Specification| {
+            run.options.named_outputs().iter().all(|it| known.checked.contains(it))
+        };
         // What is irregular or missing may only be late.
         let wait_ms = match &learned {
             Ok(known) if is_processed && known.is_exact() && has_all_topics(known) => QUIET_MS,
@@ -232,7 +256,8 @@ fn wait_for_outputs(run: &mut CheckRun) -> Result<Result<Specification, Learning
             _ => u64::MAX,
         };
         if quiet_ms >= wait_ms.min(run.stuck_ms()) || keeps_exiting(run) {
-            let is_blocked = keeps_exiting(run) || !run.traffic().input_topics.is_empty() && unfetched_count(run) > 0;
+            let is_blocked = keeps_exiting(run)
+                || !run.traffic().input_topics.is_empty() && unfetched_count(run) > 0;
             let without_output = samples(run).iter().filter(|record| !record.is_finished).count();
             return Ok(learned.and_then(|known| match is_blocked && without_output > 0 {
                 true => Err(LearningError::Irregular { without_output }),
@@ -248,7 +273,8 @@ fn describe_failure(run: &CheckRun, error: Option<LearningError>) -> String {
         Interruption::Exited(status) => Some(format!("; it ended with {status}")),
         _ => None,
     });
-    error.map_or_else(|| describe_start(run), |error| describe_outputs(run, error)) + &exit.unwrap_or_default()
+    error.map_or_else(|| describe_start(run), |error| describe_outputs(run, error))
+        + &exit.unwrap_or_default()
 }
 
 fn list<'a>(topics: impl IntoIterator<Item = &'a String>) -> String {
@@ -257,10 +283,13 @@ fn list<'a>(topics: impl IntoIterator<Item = &'a String>) -> String {
 }
 
 fn describe_start(run: &CheckRun) -> String {
-    const ADDRESS: &str = "pass $KAFKA_BOOTSTRAP_SERVERS or {bootstrap} to the service, or use --port";
+    const ADDRESS: &str =
+        "pass $KAFKA_BOOTSTRAP_SERVERS or {bootstrap} to the service, or use --port";
     let traffic = run.traffic();
     let seconds = run.stuck_ms() / 1_000;
-    let unread = list(run.options.named_inputs().iter().filter(|topic| !traffic.fetched.contains_key(*topic)));
+    let unread = list(
+        run.options.named_inputs().iter().filter(|topic| !traffic.fetched.contains_key(*topic)),
+    );
     match &run.options.source {
         InputSource::Command(_) => {
             format!("the command of --send has not succeeded within {seconds} s (--stuck-after)")
@@ -286,7 +315,9 @@ fn describe_start(run: &CheckRun) -> String {
         InputSource::Topics(_) if traffic.fetched.is_empty() => {
             format!("it connects, and does not read {unread} within {seconds} s (--stuck-after)")
         }
-        InputSource::Topics(_) => format!("it reads {} instead of {unread}", list(traffic.fetched.keys())),
+        InputSource::Topics(_) => {
+            format!("it reads {} instead of {unread}", list(traffic.fetched.keys()))
+        }
     }
 }
 
@@ -302,10 +333,13 @@ fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
     let named = run.options.named_outputs();
     let written = written_topics(&traffic);
     let has_database = matches!(run.options.output, OutputSource::Command(..));
-    let is_checked =
-        |topic: &String| if has_database { topic == NO_TOPIC } else { named.is_empty() || named.contains(topic) };
+    let is_checked = |topic: &String| {
+        if has_database { topic == NO_TOPIC } else { named.is_empty() || named.contains(topic) }
+    };
     match (error, run.ledger.unmatched.iter().find(|(topic, _)| is_checked(topic))) {
-        (LearningError::Irregular { .. }, _) if unfetched > 0 && !traffic.input_topics.is_empty() => {
+        (LearningError::Irregular { .. }, _)
+            if unfetched > 0 && !traffic.input_topics.is_empty() =>
+        {
             let count = run.sources.len();
             let inputs = list(&traffic.input_topics);
             format!("it reads only {} of the {count} partitions of {inputs}", count - unfetched)
@@ -319,7 +353,9 @@ fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
              put {{key}} into a field that the service copies, with --value or --match",
             run.ledger.records[0].key
         ),
-        _ if has_database => format!("{reads}, and --finished prints no key: --value sets its input"),
+        _ if has_database => {
+            format!("{reads}, and --finished prints no key: --value sets its input")
+        }
         _ if written.is_empty() => {
             format!(
                 "{reads}, and writes nothing: --value sets its input, --writes creates its topic, --init fills its tables, and --finished reads a database"
@@ -331,6 +367,10 @@ fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
                 list(written.iter().filter(|it| is_checked(it)))
             )
         }
-        _ => format!("{reads}, and writes to {} instead of {}: --value sets its input", list(&written), list(named)),
+        _ => format!(
+            "{reads}, and writes to {} instead of {}: --value sets its input",
+            list(&written),
+            list(named)
+        ),
     }
 }

@@ -25,7 +25,12 @@ pub(super) fn kill_leaders(run: &mut CheckRun) -> StepResult {
     let applied = kill_leader(run)?;
     let is_weak = run.traffic().output_writes().any(|write| write.acks >= 0);
     for _ in 1..LEADER_KILLS_MAX {
-        if applied.is_err() || !is_weak || run.sources.is_empty() || !run.settle()? || !has_all_outputs(run) {
+        if applied.is_err()
+            || !is_weak
+            || run.sources.is_empty()
+            || !run.settle()?
+            || !has_all_outputs(run)
+        {
             break;
         }
         run.wait_for_replicas()?;
@@ -37,10 +42,13 @@ pub(super) fn kill_leaders(run: &mut CheckRun) -> StepResult {
 }
 
 fn kill_leader(run: &mut CheckRun) -> StepResult {
-    let Some(ServiceRequest { broker, at_ms, .. }) = hold_under_load(run, is_output, run.stuck_ms())? else {
+    let Some(ServiceRequest { broker, at_ms, .. }) =
+        hold_under_load(run, is_output, run.stuck_ms())?
+    else {
         return no_trigger();
     };
-    let followers: Vec<String> = BROKERS.iter().filter(|id| **id != broker).map(ToString::to_string).collect();
+    let followers: Vec<String> =
+        BROKERS.iter().filter(|id| **id != broker).map(ToString::to_string).collect();
     let link = format!("{broker} {}", followers.join(","));
     run.execute(&format!("link cut {link}"))?;
     run.clear_rule();
@@ -60,7 +68,9 @@ fn kill_leader(run: &mut CheckRun) -> StepResult {
 }
 
 pub(super) fn kill_coordinators(run: &mut CheckRun) -> StepResult {
-    let of_group = |request: &ServiceRequest| matches!(request.kind, RequestKind::Commit | RequestKind::Heartbeat);
+    let of_group = |request: &ServiceRequest| {
+        matches!(request.kind, RequestKind::Commit | RequestKind::Heartbeat)
+    };
     let of_transaction = |request: &ServiceRequest| request.kind == RequestKind::EndTransaction;
     let traffic = run.traffic();
     let coordinators: [(bool, RequestFilter); 2] = [
@@ -71,7 +81,9 @@ pub(super) fn kill_coordinators(run: &mut CheckRun) -> StepResult {
     let mut applied = Err("the service uses no coordinator".to_owned());
     for (_, is_trigger) in coordinators.into_iter().filter(|(is_used, _)| *is_used) {
         run.wait_for_replicas()?;
-        let Some(ServiceRequest { broker, .. }) = hold_under_load(run, is_trigger, 2 * COMMIT_INTERVAL_MS)? else {
+        let Some(ServiceRequest { broker, .. }) =
+            hold_under_load(run, is_trigger, 2 * COMMIT_INTERVAL_MS)?
+        else {
             continue;
         };
         run.execute(&format!("kill {broker}"))?;

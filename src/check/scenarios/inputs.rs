@@ -25,7 +25,8 @@ pub(super) fn settle(run: &mut CheckRun) -> Result<bool, CheckError> {
 /// Writes records again after their outputs, as a producer upstream does after its own restart.
 pub(super) fn repeat_input(run: &mut CheckRun) -> StepResult {
     let indexes = run.feed(InputKind::Repeated, true)?;
-    let is_finished = |run: &mut CheckRun| indexes.iter().all(|index| run.ledger.records[*index].is_finished);
+    let is_finished =
+        |run: &mut CheckRun| indexes.iter().all(|index| run.ledger.records[*index].is_finished);
     if !run.wait(run.stuck_ms(), |run| is_finished(run) && !run.is_sending())? {
         return no_trigger();
     }
@@ -38,7 +39,8 @@ pub(super) fn repeat_input(run: &mut CheckRun) -> StepResult {
 /// restart takes the place of that wait.
 pub(super) fn add_partition(run: &mut CheckRun) -> StepResult {
     let topic = run.sources[0].topic.to_string();
-    let count = run.partitions().iter().filter(|partition| *partition.topic == *topic).count() as i32;
+    let count =
+        run.partitions().iter().filter(|partition| *partition.topic == *topic).count() as i32;
     run.execute(&format!("topic alter --partitions {} -- {}", count + 1, quote_word(&topic)))?;
     let added = TopicPartition::new(&topic, count);
     run.wait(run.stuck_ms(), |run| !run.is_sending())?;
@@ -46,7 +48,9 @@ pub(super) fn add_partition(run: &mut CheckRun) -> StepResult {
     run.feed_one(&added, InputKind::Plain, true)?;
     run.wait(run.stuck_ms(), |run| !run.is_sending())?;
     run.kill(0);
-    let is_fetched = |run: &mut CheckRun| run.traffic().fetched.get(&topic).is_some_and(|it| it.contains(&count));
+    let is_fetched = |run: &mut CheckRun| {
+        run.traffic().fetched.get(&topic).is_some_and(|it| it.contains(&count))
+    };
     run.wait(2 * run.startup_ms + COMMIT_INTERVAL_MS, is_fetched)?;
     run.sources.push(added);
     Ok(Ok(()))

@@ -60,7 +60,8 @@ pub fn run_check(
             run.begin(scenario);
             match play(&mut run, &mut record) {
                 Err(CheckError::Cluster { reason, .. }) => {
-                    record.skipped = Some(format!("the check's own cluster failed at a step: {reason}"));
+                    record.skipped =
+                        Some(format!("the check's own cluster failed at a step: {reason}"));
                     // The next scenario shows whether the cluster has recovered.
                     run.clear_rule();
                     let _ = run.execute("heal");
@@ -78,15 +79,19 @@ pub fn run_check(
         records.push(record);
     }
     // A duplicate in another partition can become readable after the last record.
-    match wait_for_late_outputs(&mut run, &records, on_progress).and_then(|()| run.run_for(FAULT_MS)) {
+    match wait_for_late_outputs(&mut run, &records, on_progress)
+        .and_then(|()| run.run_for(FAULT_MS))
+    {
         Err(CheckError::Interrupted) => {}
         result => result?,
     }
     // A consumer that has started late was taken for a service that only produces.
-    let has_missed_input =
-        run.sources.is_empty() && options.source != InputSource::None && !run.traffic().joins.is_empty();
+    let has_missed_input = run.sources.is_empty()
+        && options.source != InputSource::None
+        && !run.traffic().joins.is_empty();
     // An input command that still runs has promised nothing.
-    let in_flight = run.ledger.records.iter_mut().filter(|record| record.delivery == Delivery::InFlight);
+    let in_flight =
+        run.ledger.records.iter_mut().filter(|record| record.delivery == Delivery::InFlight);
     in_flight.for_each(|record| record.delivery = Delivery::Refused);
     let mut evidence = Evidence::collect(run, records);
     evidence.needs_all |= is_interrupted || has_missed_input;
@@ -96,7 +101,11 @@ pub fn run_check(
 /// Ends a scenario before the service had the time for its outputs.
 fn abandon(run: &mut CheckRun, record: &mut ScenarioRecord) {
     record.skipped = Some(CheckError::Interrupted.to_string());
-    let open = run.ledger.records.iter_mut().filter(|input| input.scenario == record.scenario && input.lacks_output());
+    let open = run
+        .ledger
+        .records
+        .iter_mut()
+        .filter(|input| input.scenario == record.scenario && input.lacks_output());
     open.for_each(|input| input.delivery = Delivery::Refused);
 }
 
@@ -108,13 +117,15 @@ fn play(run: &mut CheckRun, record: &mut ScenarioRecord) -> Result<(), CheckErro
         return Ok(());
     }
     run.wait_for_replicas()?;
-    if (Scenario::FinalError..=Scenario::Zombie).contains(&scenario) || scenario >= Scenario::Outage {
+    if (Scenario::FinalError..=Scenario::Zombie).contains(&scenario) || scenario >= Scenario::Outage
+    {
         wait_for_first_commits(run)?;
     }
     let sources = run.sources.clone();
     record.skipped = inject(run, scenario)?.err();
     run.clear_rule();
-    let settle = |run: &mut CheckRun| if scenario.only_warns() { inputs::settle(run) } else { run.settle() };
+    let settle =
+        |run: &mut CheckRun| if scenario.only_warns() { inputs::settle(run) } else { run.settle() };
     let is_working = settle(run)?;
     run.sources = sources;
     if !is_working {
@@ -131,7 +142,8 @@ fn play(run: &mut CheckRun, record: &mut ScenarioRecord) -> Result<(), CheckErro
         run.wait_for_partitions(|partition| partition.leader.is_some())?;
         let ledgers = run.api.topic_ledgers().unwrap_or_default();
         let outputs = run.traffic().output_topics.clone();
-        record.lost_so_far = ledgers.iter().filter(|it| outputs.contains(&*it.topic)).map(|it| it.lost).sum();
+        record.lost_so_far =
+            ledgers.iter().filter(|it| outputs.contains(&*it.topic)).map(|it| it.lost).sum();
     }
     Ok(())
 }
@@ -147,10 +159,13 @@ fn wait_for_late_outputs(
     on_progress: &dyn Fn(Option<Scenario>),
 ) -> Result<(), CheckError> {
     let is_decided = |run: &mut CheckRun| {
-        let mut failing =
-            records[1..].iter().filter(|it| !it.scenario.only_warns() || run.options.strict.contains(&it.scenario));
+        let mut failing = records[1..]
+            .iter()
+            .filter(|it| !it.scenario.only_warns() || run.options.strict.contains(&it.scenario));
         let first = failing.find(|record| run.ledger.missing(record.scenario).next().is_some());
-        first.is_none_or(|record| record.is_stuck() || run.now_ms() >= record.end_ms + run.stuck_ms())
+        first.is_none_or(|record| {
+            record.is_stuck() || run.now_ms() >= record.end_ms + run.stuck_ms()
+        })
     };
     if !is_decided(run) {
         on_progress(None);
@@ -169,23 +184,39 @@ fn select_scenarios(options: &CheckOptions) -> impl Iterator<Item = Scenario> {
     })
 }
 
-fn reason_to_skip(run: &CheckRun, scenario: Scenario, earlier: &[ScenarioRecord]) -> Option<String> {
-    use Scenario::{CoordinatorDies, FinalError, KillAfterCommit, LeaderDies, LostResponse, Outage, RetriableError};
+fn reason_to_skip(
+    run: &CheckRun,
+    scenario: Scenario,
+    earlier: &[ScenarioRecord],
+) -> Option<String> {
+    use Scenario::{
+        CoordinatorDies, FinalError, KillAfterCommit, LeaderDies, LostResponse, Outage,
+        RetriableError,
+    };
     use Scenario::{RepeatedInput, RollingRestart, SecondInstance, Sigterm, Zombie};
-    let is_about_writes = matches!(scenario, LeaderDies | LostResponse | RetriableError | FinalError);
-    let needs_no_input = is_about_writes || matches!(scenario, CoordinatorDies | RollingRestart | Outage);
-    let needs_no_topic = needs_no_input || matches!(scenario, KillAfterCommit | Sigterm | RepeatedInput);
+    let is_about_writes =
+        matches!(scenario, LeaderDies | LostResponse | RetriableError | FinalError);
+    let needs_no_input =
+        is_about_writes || matches!(scenario, CoordinatorDies | RollingRestart | Outage);
+    let needs_no_topic =
+        needs_no_input || matches!(scenario, KillAfterCommit | Sigterm | RepeatedInput);
     let has_input_command = matches!(run.options.source, InputSource::Command(_));
     let reason = match scenario {
         Scenario::NoFaults => return None,
         _ if earlier[0].skipped.is_some() => "the run without faults has failed",
-        _ if earlier.iter().any(ScenarioRecord::is_stuck) => "the service is stuck, also after a restart",
-        _ if !run.writes_topics() && is_about_writes => "the service has no output topic: --writes names one",
+        _ if earlier.iter().any(ScenarioRecord::is_stuck) => {
+            "the service is stuck, also after a restart"
+        }
+        _ if !run.writes_topics() && is_about_writes => {
+            "the service has no output topic: --writes names one"
+        }
         _ if run.sources.is_empty() && !needs_no_input || has_input_command && !needs_no_topic => {
             "the service has no input topic: --reads names one"
         }
         SecondInstance | Zombie if run.traffic().members.is_empty() => "the service joins no group",
-        Zombie => return earlier.iter().find(|record| record.scenario == SecondInstance)?.skipped.clone(),
+        Zombie => {
+            return earlier.iter().find(|record| record.scenario == SecondInstance)?.skipped.clone();
+        }
         _ => return None,
     };
     Some(reason.to_owned())
@@ -198,7 +229,9 @@ fn inject(run: &mut CheckRun, scenario: Scenario) -> StepResult {
         Scenario::LostResponse => writes::lose_response(run),
         Scenario::RetriableError => for_each_target(run, writes::fail_with_retriable_error),
         Scenario::FinalError => for_each_target(run, writes::fail_with_final_error),
-        Scenario::KillAfterCommit if run.writes_topics() => for_each_target(run, processes::kill_with_output_held),
+        Scenario::KillAfterCommit if run.writes_topics() => {
+            for_each_target(run, processes::kill_with_output_held)
+        }
         Scenario::KillAfterCommit => processes::kill_at_commit(run),
         Scenario::Sigterm => processes::terminate_under_load(run),
         Scenario::KillBeforeCommit => processes::kill_before_commit(run),
@@ -226,7 +259,8 @@ impl OutputTarget {
     /// The first partition of the topic in a request, once the records before it have passed.
     fn partition_in(&mut self, request: &ServiceRequest) -> Option<i32> {
         let RequestKind::Output { partitions, .. } = &request.kind else { return None };
-        let of_topic = || partitions.iter().filter(|(partition, _)| *partition.topic == *self.topic);
+        let of_topic =
+            || partitions.iter().filter(|(partition, _)| *partition.topic == *self.topic);
         let partition = of_topic().next()?.0.partition;
         let records = of_topic().map(|(_, count)| count).sum();
         let left = self.passes.checked_sub(records);
@@ -240,7 +274,8 @@ fn output_targets(run: &CheckRun) -> Vec<OutputTarget> {
     let topics = run.traffic().output_topics.clone();
     let mut targets = Vec::new();
     for topic in topics.into_iter().take(TARGET_TOPICS_MAX) {
-        let outputs = run.ledger.specification.as_ref().map_or(1, |known| known.most_outputs(&topic));
+        let outputs =
+            run.ledger.specification.as_ref().map_or(1, |known| known.most_outputs(&topic));
         targets.push(OutputTarget { topic: topic.clone(), passes: 0 });
         targets.extend((outputs > 1).then(|| OutputTarget { topic, passes: outputs - 1 }));
     }
@@ -248,7 +283,10 @@ fn output_targets(run: &CheckRun) -> Vec<OutputTarget> {
 }
 
 /// Repeats a fault for each of the [`output_targets`], until one has an effect.
-fn for_each_target(run: &mut CheckRun, step: fn(&mut CheckRun, OutputTarget) -> StepResult) -> StepResult {
+fn for_each_target(
+    run: &mut CheckRun,
+    step: fn(&mut CheckRun, OutputTarget) -> StepResult,
+) -> StepResult {
     let targets = output_targets(run);
     let mut applied = Ok(());
     for (number, target) in targets.into_iter().enumerate() {
@@ -263,11 +301,18 @@ fn for_each_target(run: &mut CheckRun, step: fn(&mut CheckRun, OutputTarget) -> 
 
 /// Until a group has an offset for each partition, a restart follows `auto.offset.reset`. That is no steady state.
 fn wait_for_first_commits(run: &mut CheckRun) -> Result<(), CheckError> {
-    let first_ms = run.ledger.records.iter().flat_map(|record| &record.outputs).map(|output| output.at_ms).min();
+    let first_ms = run
+        .ledger
+        .records
+        .iter()
+        .flat_map(|record| &record.outputs)
+        .map(|output| output.at_ms)
+        .min();
     let left_ms = (first_ms.unwrap_or(0) + COMMIT_INTERVAL_MS).saturating_sub(run.now_ms());
     let has_commits = |run: &mut CheckRun| {
         let traffic = run.traffic();
-        traffic.input_topics.is_empty() || run.sources.iter().all(|source| traffic.commit_past(source, 0).is_some())
+        traffic.input_topics.is_empty()
+            || run.sources.iter().all(|source| traffic.commit_past(source, 0).is_some())
     };
     run.wait(left_ms, has_commits).map(drop)
 }
@@ -282,7 +327,10 @@ fn is_output(request: &ServiceRequest) -> bool {
 
 /// Whether a request makes output readable.
 fn publishes_output(request: &ServiceRequest) -> bool {
-    matches!(request.kind, RequestKind::Output { is_transactional: false, .. } | RequestKind::EndTransaction)
+    matches!(
+        request.kind,
+        RequestKind::Output { is_transactional: false, .. } | RequestKind::EndTransaction
+    )
 }
 
 /// Starts the load, and holds the requests of a kind from the first one on.

@@ -2,8 +2,8 @@
 
 use super::{COMMIT_INTERVAL_MS, DELAY_MS, FAULT_MS, OutputTarget, StepResult};
 use super::{
-    has_committed_unfinished, hold_if, hold_under_load, is_output, no_trigger, output_targets, publishes_output,
-    wait_for_output,
+    has_committed_unfinished, hold_if, hold_under_load, is_output, no_trigger, output_targets,
+    publishes_output, wait_for_output,
 };
 use crate::options::CheckError;
 use crate::run::{CheckRun, Interruption};
@@ -30,33 +30,40 @@ pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget
     let mut held: Option<TopicPartition> = None;
     run.set_rule(move |request| match &request.kind {
         RequestKind::Output { partitions, is_transactional: false, .. } => {
-            held = held
-                .take()
-                .or_else(|| target.partition_in(request).map(|number| TopicPartition::new(&target.topic, number)));
+            held = held.take().or_else(|| {
+                target
+                    .partition_in(request)
+                    .map(|number| TopicPartition::new(&target.topic, number))
+            });
             hold_if(partitions.iter().any(|(partition, _)| held.as_ref() == Some(partition)))
         }
         kind => hold_if(*kind == RequestKind::EndTransaction),
     });
     run.start_load();
-    if !run.wait(run.stuck_ms(), |run| has_committed_unfinished(run) || run.traffic().trigger.is_some())? {
+    if !run.wait(run.stuck_ms(), |run| {
+        has_committed_unfinished(run) || run.traffic().trigger.is_some()
+    })? {
         return no_trigger();
     }
 
     // A service may wait for its output with a timeout, and commit in spite of it. A held transaction only runs into its
     // own timeout, so it needs no such wait.
     let trigger = run.traffic().trigger.clone();
-    let holds_transaction = trigger.is_some_and(|request| request.kind == RequestKind::EndTransaction);
+    let holds_transaction =
+        trigger.is_some_and(|request| request.kind == RequestKind::EndTransaction);
     let limit_ms = if holds_transaction { COMMIT_INTERVAL_MS } else { hold_limit_ms(run) };
 
     // A correct service commits nothing past it, and is killed at the end. The check reads an output a moment after its commit.
     let has_committed = run.wait(limit_ms, |run| {
         let traffic = run.traffic();
         let now_ms = run.now_ms();
-        let mut commits = run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
+        let mut commits =
+            run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
         commits.any(|commit| commit.at_ms + DELAY_MS <= now_ms)
     })?;
     if !has_committed {
-        run.held_for_ms = Some(run.held_for_ms.map_or(limit_ms, |earlier_ms| earlier_ms.min(limit_ms)));
+        run.held_for_ms =
+            Some(run.held_for_ms.map_or(limit_ms, |earlier_ms| earlier_ms.min(limit_ms)));
     }
 
     // A service that exits at its timeout may be between two starts.
@@ -68,7 +75,9 @@ pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget
 /// Writes to a database cannot be held, but the process can.
 pub(super) fn kill_at_commit(run: &mut CheckRun) -> StepResult {
     let commit_count = |run: &CheckRun| run.traffic().commits.values().map(Vec::len).sum::<usize>();
-    if hold_under_load(run, |request| request.kind == RequestKind::Commit, COMMIT_INTERVAL_MS)?.is_some() {
+    if hold_under_load(run, |request| request.kind == RequestKind::Commit, COMMIT_INTERVAL_MS)?
+        .is_some()
+    {
         let commits = commit_count(run);
         run.signal(0, Signal::STOP);
         run.clear_rule();
@@ -112,7 +121,10 @@ pub(super) fn kill_before_commit(run: &mut CheckRun) -> StepResult {
 }
 
 /// Starts a second instance, and holds its request to join. The requests that `keeps` selects stay held.
-fn start_second_instance(run: &mut CheckRun, keeps: impl Fn(&ServiceRequest) -> bool + Send + 'static) -> StepResult {
+fn start_second_instance(
+    run: &mut CheckRun,
+    keeps: impl Fn(&ServiceRequest) -> bool + Send + 'static,
+) -> StepResult {
     let first = run.traffic().connections.clone();
     let ids_of_first = run.traffic().fencing_ids.clone();
     let (sender, requests) = std::sync::mpsc::channel();
@@ -137,9 +149,12 @@ fn start_second_instance(run: &mut CheckRun, keeps: impl Fn(&ServiceRequest) -> 
         request.is_some() || run.instances[1].process.is_none()
     })?;
     let reason = match request {
-        Some(RequestKind::ReusesId(setting, id)) => format!("two instances have the {setting} {id}: use {{instance}}"),
+        Some(RequestKind::ReusesId(setting, id)) => {
+            format!("two instances have the {setting} {id}: use {{instance}}")
+        }
         Some(_) => return Ok(Ok(())),
-        None => describe_second_exit(run).unwrap_or_else(|| "a second instance does not join the group".to_owned()),
+        None => describe_second_exit(run)
+            .unwrap_or_else(|| "a second instance does not join the group".to_owned()),
     };
     run.kill(1);
     run.run_for(DELAY_MS)?;
@@ -149,7 +164,8 @@ fn start_second_instance(run: &mut CheckRun, keeps: impl Fn(&ServiceRequest) -> 
 
 fn describe_second_exit(run: &CheckRun) -> Option<String> {
     let (_, Interruption::Exited(status)) = run.interruptions.last()? else { return None };
-    let reason = format!("a second instance ends with {status}: use {{instance}} for its port and files");
+    let reason =
+        format!("a second instance ends with {status}: use {{instance}} for its port and files");
     run.instances[1].process.is_none().then_some(reason)
 }
 
@@ -176,7 +192,9 @@ pub(super) fn add_second_instance(run: &mut CheckRun) -> StepResult {
     // The rebalance meets records that are processed and not committed.
     wait_for_output(run, COMMIT_INTERVAL_MS)?;
     run.clear_rule();
-    run.wait(TAKEOVER_MS, |run| !run.traffic().input_readers.is_subset(&first) || run.instances[1].process.is_none())?;
+    run.wait(TAKEOVER_MS, |run| {
+        !run.traffic().input_readers.is_subset(&first) || run.instances[1].process.is_none()
+    })?;
     let applied = describe_second_exit(run).map_or(Ok(()), Err);
     run.instances[1].restarts = applied.is_ok();
     stop_second_instance(run)?;
@@ -184,7 +202,9 @@ pub(super) fn add_second_instance(run: &mut CheckRun) -> StepResult {
 }
 
 pub(super) fn suspend_instance(run: &mut CheckRun) -> StepResult {
-    let is_write = |request: &ServiceRequest| is_output(request) || request.kind == RequestKind::AddToTransaction;
+    let is_write = |request: &ServiceRequest| {
+        is_output(request) || request.kind == RequestKind::AddToTransaction
+    };
     let is_triggered = match run.writes_topics() {
         true => hold_under_load(run, is_write, run.stuck_ms())?.is_some(),
         false => wait_for_output(run, run.stuck_ms())?,
@@ -204,7 +224,9 @@ pub(super) fn suspend_instance(run: &mut CheckRun) -> StepResult {
         run.set_rule(move |request| hold_if(of_zombie(request)));
         let unfinished = run.ledger.records.len();
         run.wait(TAKEOVER_MS, |run| {
-            run.ledger.records[..unfinished].iter().all(|it| it.scenario != run.scenario || !it.lacks_output())
+            run.ledger.records[..unfinished]
+                .iter()
+                .all(|it| it.scenario != run.scenario || !it.lacks_output())
         })?;
     }
     let joins = run.traffic().joins.len();

@@ -1,6 +1,9 @@
 //! The scenarios in which Produce requests fail or lose their response.
 
-use super::{DELAY_MS, OutputTarget, StepResult, has_all_outputs, hold_if, hold_under_load, is_output, no_trigger};
+use super::{
+    DELAY_MS, OutputTarget, StepResult, has_all_outputs, hold_if, hold_under_load, is_output,
+    no_trigger,
+};
 use crate::diagnosis::dropped_records;
 use crate::options::CheckError;
 use crate::run::CheckRun;
@@ -48,7 +51,10 @@ pub(super) fn fail_with_retriable_error(run: &mut CheckRun, target: OutputTarget
     if run.sources.is_empty() {
         let has_exited = run.interruptions.iter().any(|(at_ms, _)| *at_ms >= started_ms);
         let until = run.now_ms() + run.stuck_ms();
-        while !has_exited && run.now_ms() < until && !dropped_records(&run.traffic(), started_ms..u64::MAX).is_empty() {
+        while !has_exited
+            && run.now_ms() < until
+            && !dropped_records(&run.traffic(), started_ms..u64::MAX).is_empty()
+        {
             run.run_for(DELAY_MS)?;
         }
     }
@@ -68,7 +74,9 @@ pub(super) fn fail_with_final_error(run: &mut CheckRun, target: OutputTarget) ->
         return Ok(Err(reason));
     }
     run.clear_rule();
-    if run.settle_unless(|run, idle_ms| idle_ms >= FINAL_ERROR_MS + run.startup_ms)? && has_all_outputs(run) {
+    if run.settle_unless(|run, idle_ms| idle_ms >= FINAL_ERROR_MS + run.startup_ms)?
+        && has_all_outputs(run)
+    {
         fail_for(run, target.clone(), ErrorCode::UnknownServerError, FINAL_ERROR_MS)?;
         fail_retry_topics(run, target)?;
     }
@@ -107,7 +115,11 @@ fn fail_once(run: &mut CheckRun, target: &OutputTarget, error: ErrorCode) -> Ste
     if run.wait_for_trigger(run.stuck_ms())?.is_none() {
         return no_trigger();
     }
-    apply_once(run, move |request| failed.partition_in(request).is_some(), Action::Fail(error, target.topic.clone()))
+    apply_once(
+        run,
+        move |request| failed.partition_in(request).is_some(),
+        Action::Fail(error, target.topic.clone()),
+    )
 }
 
 /// Fails every request to a topic for a time, or until the service exits or has committed past a failed record. A service
@@ -130,8 +142,10 @@ fn fail_for(
     run.wait(duration_ms, |run| {
         let traffic = run.traffic();
         let now_ms = run.now_ms();
-        let mut commits = run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
-        run.interruptions.len() > interruptions || commits.any(|commit| commit.at_ms + duration_ms / 4 <= now_ms)
+        let mut commits =
+            run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
+        run.interruptions.len() > interruptions
+            || commits.any(|commit| commit.at_ms + duration_ms / 4 <= now_ms)
     })
     .map(drop)
 }

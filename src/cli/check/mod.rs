@@ -16,8 +16,8 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use input::CheckInputArgs;
 use kafkarium_check::{
-    CheckError, CheckOptions, CheckReport, ClientLibrary, Guarantee, InputSource, InputValues, OutputMatcher,
-    OutputSource, Scenario, Verdict, run_check,
+    CheckError, CheckOptions, CheckReport, ClientLibrary, Guarantee, InputSource, InputValues,
+    OutputMatcher, OutputSource, Scenario, Verdict, run_check,
 };
 use kafkarium_command::values::{KeyValueArg, parse_duration};
 use kafkarium_config::data_dir::DataDir;
@@ -41,8 +41,11 @@ use std::time::Duration;
 
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// No write with acks=all is lost with these, and a busy machine fences no broker.
-const BROKER_SETTINGS: [(&str, &str); 3] =
-    [("min.insync.replicas", "2"), ("broker.session.timeout.ms", "2000"), ("replica.lag.time.max.ms", "5000")];
+const BROKER_SETTINGS: [(&str, &str); 3] = [
+    ("min.insync.replicas", "2"),
+    ("broker.session.timeout.ms", "2000"),
+    ("replica.lag.time.max.ms", "5000"),
+];
 
 const LONG_HELP: &str = "\
 The service gets these values as variables, and in place of the placeholders in its arguments, in --send and in --finished:
@@ -149,14 +152,18 @@ fn scenario_parser(is_offered: fn(Scenario) -> bool) -> impl TypedValueParser<Va
 }
 
 fn parse_wait(text: &str) -> Result<Duration, String> {
-    let is_valid = |duration: &Duration| (Duration::from_secs(1)..=Duration::from_secs(3_600)).contains(duration);
+    let is_valid = |duration: &Duration| {
+        (Duration::from_secs(1)..=Duration::from_secs(3_600)).contains(duration)
+    };
     Some(parse_duration(text)?).filter(is_valid).ok_or_else(|| "use 1s to 1h".to_owned())
 }
 
 impl From<CheckError> for CliError {
     fn from(error: CheckError) -> CliError {
         let status = match &error {
-            CheckError::Spawn { error, .. } if error.kind() == io::ErrorKind::NotFound => ExitStatus::NoInput,
+            CheckError::Spawn { error, .. } if error.kind() == io::ErrorKind::NotFound => {
+                ExitStatus::NoInput
+            }
             CheckError::Spawn { .. } | CheckError::Io(_) => ExitStatus::Io,
             CheckError::Input(_) => ExitStatus::Usage,
             CheckError::Interrupted | CheckError::Cluster { .. } => ExitStatus::NotChecked,
@@ -169,8 +176,13 @@ impl From<CheckError> for CliError {
 fn save_file(extension: &str, mut content: impl Read) -> Result<PathBuf, String> {
     let named = std::env::var_os("KAFKARIUM_RECORDINGS").filter(|folder| !folder.is_empty());
     let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
-    let path = folder.join(format!("check-{}-{}.{extension}", kafkarium_net::wall_ms() / 1_000, std::process::id()));
-    let written = fs::create_dir_all(&folder).and_then(|()| io::copy(&mut content, &mut File::create_new(&path)?));
+    let path = folder.join(format!(
+        "check-{}-{}.{extension}",
+        kafkarium_net::wall_ms() / 1_000,
+        std::process::id()
+    ));
+    let written = fs::create_dir_all(&folder)
+        .and_then(|()| io::copy(&mut content, &mut File::create_new(&path)?));
     written.map_err(|error| format!("{}: {error}", path.display()))?;
     Ok(path)
 }
@@ -178,11 +190,16 @@ fn save_file(extension: &str, mut content: impl Read) -> Result<PathBuf, String>
 /// Saves the recording for the findings of a report, and the service's output unless it has passed without any.
 fn save_files(report: &CheckReport, api: &dyn ClusterApi, mut log: &File) -> SavedFiles {
     let keep = |what: &str, saved: Result<PathBuf, String>| {
-        saved.inspect_err(|reason| output::print_notice(&format!("kafkarium: no {what}: {reason}"))).ok()
+        saved
+            .inspect_err(|reason| output::print_notice(&format!("kafkarium: no {what}: {reason}")))
+            .ok()
     };
     let mut files = SavedFiles::default();
     if !report.findings.is_empty() {
-        files.recording = keep("recording", api.recording_file_bytes().and_then(|bytes| save_file("krec", &*bytes)));
+        files.recording = keep(
+            "recording",
+            api.recording_file_bytes().and_then(|bytes| save_file("krec", &*bytes)),
+        );
     }
     if !report.findings.is_empty() || report.verdict != Verdict::Passed {
         let rewound = log.rewind().map_err(|error| error.to_string());
@@ -198,7 +215,9 @@ impl CheckArgs {
             return Err(CliError::usage("--reads and --writes name the same topic"));
         }
         if self.skipped.contains(&Scenario::NoFaults) {
-            return Err(CliError::usage("--skip no-faults: that run shows which outputs the others have to have"));
+            return Err(CliError::usage(
+                "--skip no-faults: that run shows which outputs the others have to have",
+            ));
         }
         if self.watch && !(io::stdout().is_terminal() && io::stdin().is_terminal()) {
             return Err(CliError::usage("--watch needs a terminal"));
@@ -207,16 +226,17 @@ impl CheckArgs {
             kafkarium_protocol::topic_names::validate_name(topic).map_err(CliError::usage)?;
         }
         // Before the check, so that a wrong path costs no time. A check that ends early leaves this report.
-        let write_junit = |write: &dyn Fn(&mut Vec<u8>) -> io::Result<()>| match self.junit.as_deref() {
-            Some(path) => {
-                let mut report = Vec::new();
-                write(&mut report)?;
-                kafkarium_text::replace_file(path, report)
-                    .map(drop)
-                    .map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
-            }
-            None => Ok(()),
-        };
+        let write_junit =
+            |write: &dyn Fn(&mut Vec<u8>) -> io::Result<()>| match self.junit.as_deref() {
+                Some(path) => {
+                    let mut report = Vec::new();
+                    write(&mut report)?;
+                    kafkarium_text::replace_file(path, report)
+                        .map(drop)
+                        .map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
+                }
+                None => Ok(()),
+            };
         write_junit(&|file| print::write_junit_error("the check has not ended", file))?;
         let (report, files) = self.check().or_else(|error| {
             write_junit(&|file| print::write_junit_error(&error.reason, file))?;
@@ -225,7 +245,9 @@ impl CheckArgs {
         write_junit(&|file| print::write_junit(&report, &files, file))?;
         let printed = match self.output {
             OutputFormat::Text => output::print_text(&print::format_report(&report, &files)),
-            OutputFormat::Json => output::print_json(&print::JsonReport { report: &report, files: &files }),
+            OutputFormat::Json => {
+                output::print_json(&print::JsonReport { report: &report, files: &files })
+            }
         };
         match report.verdict {
             Verdict::Passed => printed,
@@ -270,7 +292,8 @@ impl CheckArgs {
     }
 
     fn start_cluster(&self) -> Result<LiveCluster, CliError> {
-        let defaults = BROKER_SETTINGS.map(|(key, value)| KeyValueArg { key: key.to_owned(), value: value.to_owned() });
+        let defaults = BROKER_SETTINGS
+            .map(|(key, value)| KeyValueArg { key: key.to_owned(), value: value.to_owned() });
         let options = ClusterOptions {
             first_port: self.port,
             data_location: DataDirLocation::Ephemeral,
@@ -281,7 +304,9 @@ impl CheckArgs {
         options.validate().map_err(CliError::usage)?;
         let data = DataDir::open(&options.data_location)?;
         let cluster = serve::start_brokers(options, data)?;
-        cluster.wait_ready(READY_TIMEOUT).map_err(|error| CliError::new(ExitStatus::NotChecked, error.to_string()))?;
+        cluster
+            .wait_ready(READY_TIMEOUT)
+            .map_err(|error| CliError::new(ExitStatus::NotChecked, error.to_string()))?;
         cluster.wait_for_leaders();
         Ok(cluster)
     }
@@ -295,27 +320,33 @@ impl CheckArgs {
     ) -> Result<CheckReport, CliError> {
         let port = self.registry_port;
         let listener = kafkarium_live::bind_port((Ipv4Addr::LOCALHOST, port).into());
-        let listener = listener
-            .map_err(|error| CliError::new(ExitStatus::PortInUse, format!("--registry-port {port}: {error}")))?;
-        let server = HttpServer::start_registry(listener, None, None, cluster.open_schema_registry()?)?;
+        let listener = listener.map_err(|error| {
+            CliError::new(ExitStatus::PortInUse, format!("--registry-port {port}: {error}"))
+        })?;
+        let server =
+            HttpServer::start_registry(listener, None, None, cluster.open_schema_registry()?)?;
         let dir = tempfile::Builder::new().prefix("kafkarium-check-").tempdir()?;
         self.initialize(cluster, api, server.url(), cancel)?;
-        let config = SchemaRegistryClientConfig::from_url(&server.url()).map_err(CliError::internal)?;
+        let config =
+            SchemaRegistryClientConfig::from_url(&server.url()).map_err(CliError::internal)?;
         let schemas = SchemaCache::new(Arc::new(config)).map_err(CliError::internal)?;
         let input = self.input.load(&self.reads, &schemas)?;
         let matcher = OutputMatcher { field: self.input.field.clone(), schemas };
-        let options = self.build_options(input, matcher, server.url(), dir.path(), log.try_clone()?);
+        let options =
+            self.build_options(input, matcher, server.url(), dir.path(), log.try_clone()?);
         let api = &**api;
         if !self.watch {
             let on_progress = |scenario: Option<Scenario>| {
-                let step = scenario.map_or("waiting for the missing outputs", Scenario::description);
+                let step =
+                    scenario.map_or("waiting for the missing outputs", Scenario::description);
                 if io::stderr().is_terminal() {
                     output::print_progress(&format!("{:3} s  {step}", cluster.now_ms() / 1_000));
                 }
             };
             return Ok(run_check(cluster, api, &options, cancel, &on_progress)?);
         }
-        let backend = LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
+        let backend =
+            LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
         std::thread::scope(|scope| {
             let console = ConsoleArgs::default().options();
             let has_ended = Arc::clone(&console.quit_flag);
@@ -340,8 +371,10 @@ impl CheckArgs {
         dir: &Path,
         log: File,
     ) -> CheckOptions {
-        let only_produces =
-            self.reads.is_empty() && !self.writes.is_empty() && !self.input.is_given() && self.finished.is_none();
+        let only_produces = self.reads.is_empty()
+            && !self.writes.is_empty()
+            && !self.input.is_given()
+            && self.finished.is_none();
         CheckOptions {
             command: self.command.clone(),
             source: match &self.send {

@@ -32,7 +32,13 @@ pub(crate) struct JsonReport<'a> {
 
 fn indent(text: &str, columns: usize) -> String {
     let indent = " ".repeat(columns);
-    textwrap::fill(text, wrapping_options(WIDTH).initial_indent(&indent).subsequent_indent(&indent).break_words(false))
+    textwrap::fill(
+        text,
+        wrapping_options(WIDTH)
+            .initial_indent(&indent)
+            .subsequent_indent(&indent)
+            .break_words(false),
+    )
 }
 
 fn format_scenario(result: &ScenarioResult, findings: &[Finding]) -> String {
@@ -43,50 +49,76 @@ fn format_scenario(result: &ScenarioResult, findings: &[Finding]) -> String {
         verdict => verdict.name(),
     };
     let counts = [(result.missing, "missing"), (result.duplicates, "repeated")];
-    let counts: String =
-        counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!(", {count} {what}")).collect();
+    let counts: String = counts
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, what)| format!(", {count} {what}"))
+        .collect();
     let counts = counts + if result.stalled { ", stalled" } else { "" };
-    let detail =
-        result.reason.clone().unwrap_or_else(|| format_counted_noun(result.records as usize, "record") + &counts);
+    let detail = result
+        .reason
+        .clone()
+        .unwrap_or_else(|| format_counted_noun(result.records as usize, "record") + &counts);
     let start = format!("{verdict:<12}{:<20}", result.name.name());
-    textwrap::fill(&detail, wrapping_options(WIDTH).initial_indent(&start).subsequent_indent(&" ".repeat(start.len())))
+    textwrap::fill(
+        &detail,
+        wrapping_options(WIDTH).initial_indent(&start).subsequent_indent(&" ".repeat(start.len())),
+    )
 }
 
 fn format_finding(finding: &Finding, files: &SavedFiles) -> String {
     let level = if finding.is_failure { "FAILED" } else { "Warning" };
-    let mut lines = vec![format!("{level}: {}", finding.scenario.description()), indent(&finding.evidence, 2)];
+    let mut lines =
+        vec![format!("{level}: {}", finding.scenario.description()), indent(&finding.evidence, 2)];
     lines.extend((!finding.remedy.is_empty()).then(|| indent(&finding.remedy, 2)));
-    lines.extend(finding.exception.iter().map(|line| format!("  printed: {}", escape_controls(line.as_bytes()))));
+    lines.extend(
+        finding
+            .exception
+            .iter()
+            .map(|line| format!("  printed: {}", escape_controls(line.as_bytes()))),
+    );
     if !finding.keys.is_empty() {
         let more = if finding.records > finding.keys.len() as u64 { ", …" } else { "" };
         lines.push(format!("  keys:    {}{more}", finding.keys.join(", ")));
     }
     lines.push(format!("  repeat:  --scenario {}", finding.scenario.name()));
     lines.extend(files.recording.as_ref().map(|path| {
-        format!("  look:    kafkarium open {} --at {}ms", quote_word(&path.to_string_lossy()), finding.at_ms)
+        format!(
+            "  look:    kafkarium open {} --at {}ms",
+            quote_word(&path.to_string_lossy()),
+            finding.at_ms
+        )
     }));
     lines.join("\n")
 }
 
 fn format_summary(report: &CheckReport) -> String {
-    let count = |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
+    let count =
+        |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
     let passed = count(Verdict::Passed);
     let failed = count(Verdict::Failed);
     let unchecked = count(Verdict::NotChecked);
-    let guarantee = if report.expect == Guarantee::ExactlyOnce { "exactly-once" } else { "at-least-once" };
+    let guarantee =
+        if report.expect == Guarantee::ExactlyOnce { "exactly-once" } else { "at-least-once" };
     let client = report.client.map(|client| format!(" ({client})")).unwrap_or_default();
     let service = &report.service;
     let stuck_s = report.stuck_after_ms / 1_000;
     let mut failures = report.findings.iter().filter(|finding| finding.is_failure);
     let verdict = match report.verdict {
         Verdict::Failed if failures.clone().any(|finding| finding.cause.is_loss()) => {
-            format!("FAILED: {service}{client} loses records, so it does not give {guarantee} delivery.")
+            format!(
+                "FAILED: {service}{client} loses records, so it does not give {guarantee} delivery."
+            )
         }
         Verdict::Failed if failures.all(|finding| finding.cause.is_stall()) => {
-            format!("FAILED: {service}{client} stalls after a fault. No record was seen to be lost.")
+            format!(
+                "FAILED: {service}{client} stalls after a fault. No record was seen to be lost."
+            )
         }
         Verdict::Passed => {
-            format!("Passed: {service}{client} gives {guarantee} delivery in the {passed} scenarios that passed.")
+            format!(
+                "Passed: {service}{client} gives {guarantee} delivery in the {passed} scenarios that passed."
+            )
         }
         Verdict::Failed => format!("FAILED: {service}{client} does not give {guarantee} delivery."),
         Verdict::NotChecked => format!("Not checked: {service}{client}."),
@@ -97,39 +129,58 @@ fn format_summary(report: &CheckReport) -> String {
     });
     let verdict = verdict + &held.unwrap_or_default();
     let counts = format!("Scenarios: {passed} passed, {failed} failed, {unchecked} not checked.");
-    let scenarios = report.scenarios.iter().filter(|result| result.verdict == Verdict::NotChecked && passed > 0);
-    let gaps =
-        Vec::from_iter(scenarios.map(|result| result.name.name()).chain(report.unchecked.iter().map(String::as_str)));
+    let scenarios = report
+        .scenarios
+        .iter()
+        .filter(|result| result.verdict == Verdict::NotChecked && passed > 0);
+    let gaps = Vec::from_iter(
+        scenarios
+            .map(|result| result.name.name())
+            .chain(report.unchecked.iter().map(String::as_str)),
+    );
     let gaps = if gaps.is_empty() {
         String::new()
     } else {
-        format!("\n{}", indent(&format!("Not checked: {}.", escape_controls(gaps.join("; ").as_bytes())), 0))
+        format!(
+            "\n{}",
+            indent(&format!("Not checked: {}.", escape_controls(gaps.join("; ").as_bytes())), 0)
+        )
     };
-    format!("{counts}\nA service counts as stuck after {stuck_s} s without progress (--stuck-after).\n{verdict}{gaps}")
+    format!(
+        "{counts}\nA service counts as stuck after {stuck_s} s without progress (--stuck-after).\n{verdict}{gaps}"
+    )
 }
 
 /// The scenarios, the first finding of each cause, and the verdict.
 pub(crate) fn format_report(report: &CheckReport, files: &SavedFiles) -> String {
     let has_started = report.scenarios[0].verdict != Verdict::NotChecked;
     let shown = if has_started { &report.scenarios[..] } else { &report.scenarios[..1] };
-    let table: Vec<String> = shown.iter().map(|result| format_scenario(result, &report.findings)).collect();
-    let learned =
-        (!report.learned.is_empty()).then(|| indent(&escape_controls(report.learned.join(" ").as_bytes()), 0));
+    let table: Vec<String> =
+        shown.iter().map(|result| format_scenario(result, &report.findings)).collect();
+    let learned = (!report.learned.is_empty())
+        .then(|| indent(&escape_controls(report.learned.join(" ").as_bytes()), 0));
     let mut parts: Vec<String> = learned.into_iter().chain([table.join("\n")]).collect();
     let mut findings: Vec<&Finding> = report.findings.iter().collect();
     findings.sort_by_key(|finding| (!finding.is_failure, finding.cause));
     for same in findings.chunk_by(|one, other| one.cause == other.cause) {
         let others: Vec<&str> = same[1..].iter().map(|finding| finding.scenario.name()).collect();
-        let also = if others.is_empty() { String::new() } else { format!("\n  also in: {}", others.join(", ")) };
+        let also = if others.is_empty() {
+            String::new()
+        } else {
+            format!("\n  also in: {}", others.join(", "))
+        };
         parts.push(format_finding(same[0], files) + &also);
     }
-    if !has_started || findings.iter().any(|finding| finding.is_failure && finding.cause.is_stall()) {
+    if !has_started || findings.iter().any(|finding| finding.is_failure && finding.cause.is_stall())
+    {
         parts.push(match &report.last_output[..] {
             [] => "The service has printed nothing.".to_owned(),
             lines => format!("The service's last output:\n  {}", lines.join("\n  ")),
         });
     }
-    parts.extend(files.log.iter().map(|path| format!("The service's whole output: {}", path.display())));
+    parts.extend(
+        files.log.iter().map(|path| format!("The service's whole output: {}", path.display())),
+    );
     parts.push(format_summary(report));
     parts.join("\n\n")
 }
@@ -149,23 +200,28 @@ fn write_test_case(
     let class = to_xml_text(&report.service);
     let time = format!("{:.3}", result.duration_ms as f64 / 1_000.0);
     let attributes = [("classname", &*class), ("name", result.name.name()), ("time", &time)];
-    let case = writer.create_element("testcase").with_attributes(attributes).write_inner_content(|writer| {
-        if let Some(reason) = result.reason.as_ref().filter(|_| result.verdict == Verdict::NotChecked) {
-            let is_error = result.name == report.scenarios[0].name;
-            let element = writer.create_element(if is_error { "error" } else { "skipped" });
-            element.with_attribute(("message", &*to_xml_text(reason))).write_empty()?;
-        }
-        for finding in report.findings.iter().filter(|finding| finding.scenario == result.name) {
-            let message = to_xml_text(&finding.evidence);
-            let text = to_xml_text(&format_finding(finding, files));
-            let element = match finding.is_failure {
-                true => writer.create_element("failure").with_attribute(("message", &*message)),
-                false => writer.create_element("system-out"),
-            };
-            element.write_text_content(BytesText::new(&text))?;
-        }
-        Ok(())
-    });
+    let case = writer.create_element("testcase").with_attributes(attributes).write_inner_content(
+        |writer| {
+            if let Some(reason) =
+                result.reason.as_ref().filter(|_| result.verdict == Verdict::NotChecked)
+            {
+                let is_error = result.name == report.scenarios[0].name;
+                let element = writer.create_element(if is_error { "error" } else { "skipped" });
+                element.with_attribute(("message", &*to_xml_text(reason))).write_empty()?;
+            }
+            for finding in report.findings.iter().filter(|finding| finding.scenario == result.name)
+            {
+                let message = to_xml_text(&finding.evidence);
+                let text = to_xml_text(&format_finding(finding, files));
+                let element = match finding.is_failure {
+                    true => writer.create_element("failure").with_attribute(("message", &*message)),
+                    false => writer.create_element("system-out"),
+                };
+                element.write_text_content(BytesText::new(&text))?;
+            }
+            Ok(())
+        },
+    );
     case.map(drop)
 }
 
@@ -173,12 +229,23 @@ fn write_test_case(
 pub(crate) fn write_junit_error(reason: &str, file: impl Write) -> io::Result<()> {
     let mut writer = Writer::new_with_indent(file, ' ', 2);
     writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
-    let counts = [("name", "kafkarium check"), ("tests", "1"), ("failures", "0"), ("errors", "1"), ("skipped", "0")];
+    let counts = [
+        ("name", "kafkarium check"),
+        ("tests", "1"),
+        ("failures", "0"),
+        ("errors", "1"),
+        ("skipped", "0"),
+    ];
     writer.create_element("testsuite").with_attributes(counts).write_inner_content(|writer| {
-        let case =
-            writer.create_element("testcase").with_attributes([("classname", "kafkarium"), ("name", "no-faults")]);
+        let case = writer
+            .create_element("testcase")
+            .with_attributes([("classname", "kafkarium"), ("name", "no-faults")]);
         case.write_inner_content(|writer| {
-            writer.create_element("error").with_attribute(("message", &*to_xml_text(reason))).write_empty().map(drop)
+            writer
+                .create_element("error")
+                .with_attribute(("message", &*to_xml_text(reason)))
+                .write_empty()
+                .map(drop)
         })
         .map(drop)
     })?;
@@ -186,8 +253,13 @@ pub(crate) fn write_junit_error(reason: &str, file: impl Write) -> io::Result<()
 }
 
 /// Writes a test suite with a test case for each scenario.
-pub(crate) fn write_junit(report: &CheckReport, files: &SavedFiles, file: impl Write) -> io::Result<()> {
-    let count = |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
+pub(crate) fn write_junit(
+    report: &CheckReport,
+    files: &SavedFiles,
+    file: impl Write,
+) -> io::Result<()> {
+    let count =
+        |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
     let errors = usize::from(report.scenarios[0].verdict == Verdict::NotChecked);
     let counts = [
         ("tests", report.scenarios.len()),
@@ -199,12 +271,18 @@ pub(crate) fn write_junit(report: &CheckReport, files: &SavedFiles, file: impl W
     let mut writer = Writer::new_with_indent(file, ' ', 2);
     writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     let suite = writer.create_element("testsuite").with_attribute(("name", "kafkarium check"));
-    suite.with_attributes(counts.iter().map(|(name, count)| (*name, count.as_str()))).write_inner_content(
-        |writer| {
-            report.scenarios.iter().try_for_each(|result| write_test_case(writer, report, result, files))?;
+    suite
+        .with_attributes(counts.iter().map(|(name, count)| (*name, count.as_str())))
+        .write_inner_content(|writer| {
+            report
+                .scenarios
+                .iter()
+                .try_for_each(|result| write_test_case(writer, report, result, files))?;
             let output = to_xml_text(&report.last_output.join("\n"));
-            writer.create_element("system-out").write_text_content(BytesText::new(&output)).map(drop)
-        },
-    )?;
+            writer
+                .create_element("system-out")
+                .write_text_content(BytesText::new(&output))
+                .map(drop)
+        })?;
     writer.into_inner().write_all(b"\n")
 }

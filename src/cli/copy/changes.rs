@@ -79,18 +79,25 @@ pub(crate) fn check_source_data_loss(
 ) -> Result<bool, CliError> {
     let names: BTreeSet<String> = partitions.keys().map(|at| at.topic.clone()).collect();
     let names: Vec<String> = names.into_iter().collect();
-    let firsts = topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.open_transport()?)
-        .map_err(CliError::failed)?;
-    let ends = topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.open_transport()?)
-        .map_err(CliError::failed)?;
+    let firsts =
+        topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.open_transport()?)
+            .map_err(CliError::failed)?;
+    let ends =
+        topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.open_transport()?)
+            .map_err(CliError::failed)?;
     let mut deleted = Vec::new();
     let mut is_recreated = false;
     for (at, partition) in partitions.iter_mut() {
         let next = partition.progress.next_offset;
         let first = firsts.get(at).copied().unwrap_or(0);
         if let Some(end) = ends.get(at).filter(|end| next > **end) {
-            let source = topic_copy::describe_cluster(&mut from.open_transport()?).map_err(CliError::failed)?;
-            if source.topics.get(&at.topic).is_some_and(|topic| topic.id == partition.progress.source_topic_id) {
+            let source = topic_copy::describe_cluster(&mut from.open_transport()?)
+                .map_err(CliError::failed)?;
+            if source
+                .topics
+                .get(&at.topic)
+                .is_some_and(|topic| topic.id == partition.progress.source_topic_id)
+            {
                 output::print_notice(&format!(
                     "{at}: the original has lost its records from {end} on, which were copied."
                 ));
@@ -109,7 +116,8 @@ pub(crate) fn check_source_data_loss(
     if deleted.is_empty() {
         return Ok(is_recreated);
     }
-    let message = format!("the original has deleted records that were not copied: {}", deleted.join("; "));
+    let message =
+        format!("the original has deleted records that were not copied: {}", deleted.join("; "));
     if !allows_gaps {
         return Err(CliError::failed(format!("{message}. --allow-gaps continues after them")));
     }
@@ -118,7 +126,10 @@ pub(crate) fn check_source_data_loss(
 }
 
 /// Adds partitions to the topics of the copy, as many as the source has.
-pub(crate) fn add_target_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArgs) -> CliResult {
+pub(crate) fn add_target_partitions(
+    plan: &CrossClusterCopyPlan,
+    target: &ConnectionArgs,
+) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
         let name = topic.to.clone();
         let partitions = i32::try_from(topic.partition_count).ok();
@@ -156,7 +167,9 @@ impl CopySourceWatcher {
         let changes = Arc::clone(&copy.changes);
         let known = plan.topics.clone();
         let patterns = copy.topics.clone();
-        let is_selected = move |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(name));
+        let is_selected = move |name: &str| {
+            patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(name))
+        };
         let (stop, stopped) = mpsc::channel();
         let poll = move || {
             while stopped.recv_timeout(POLL_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
@@ -188,7 +201,8 @@ fn has_new_partitions(
     is_selected: &dyn Fn(&str) -> bool,
 ) -> bool {
     // In one cluster the copies are among the topics.
-    let is_same_cluster = known.iter().any(|topic| source.topics.contains_key(&topic.to) && topic.to != topic.from);
+    let is_same_cluster =
+        known.iter().any(|topic| source.topics.contains_key(&topic.to) && topic.to != topic.from);
     source.topics.iter().filter(|(_, topic)| !topic.is_internal).any(|(name, topic)| {
         match known.iter().find(|known| known.from == *name) {
             Some(known) => known.id != topic.id || known.partition_count < topic.leaders.len(),

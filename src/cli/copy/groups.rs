@@ -41,20 +41,26 @@ pub(crate) fn fetch_group_offsets(
     }
     let transport = || if retries { from.open_retrying_transport() } else { from.open_transport() };
     let names = offsets::list_groups(&mut transport()?).map_err(CliError::failed)?;
-    if let Some(name) =
-        patterns.iter().filter_map(WildcardNamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
+    if let Some(name) = patterns
+        .iter()
+        .filter_map(WildcardNamePattern::as_literal)
+        .find(|name| !names.iter().any(|n| n == name))
     {
         return Err(unknown_name("group", name, &names));
     }
-    let selected: Vec<String> =
-        names.into_iter().filter(|name| patterns.iter().any(|pattern| pattern.matches(name))).collect();
+    let selected: Vec<String> = names
+        .into_iter()
+        .filter(|name| patterns.iter().any(|pattern| pattern.matches(name)))
+        .collect();
     let mut groups = OffsetsByGroup::new();
     for names in selected.chunks(GROUPS_PER_CONNECTION) {
         // A connection tries again for a while, and no longer.
         let mut transport = transport()?;
         for name in names {
-            let mut found = offsets::fetch_committed_offsets(name, &mut transport)
-                .map_err(|reason| from.explain_names(CliError::failed(reason), &[UsedName::ConsumerGroup(name)]))?;
+            let mut found =
+                offsets::fetch_committed_offsets(name, &mut transport).map_err(|reason| {
+                    from.explain_names(CliError::failed(reason), &[UsedName::ConsumerGroup(name)])
+                })?;
             found.retain(|at, _| plan.offset_ranges.contains_key(at));
             if !found.is_empty() {
                 groups.insert(name.clone(), found);
@@ -110,8 +116,9 @@ impl GroupOffsetSync {
     ) {
         let mut slot = self.lock_state();
         if let OffsetTranslationRequestState::Requested(groups) = &*slot {
-            let translated =
-                groups.iter().map(|(name, committed)| (name.clone(), translate_offsets(committed, &partition_copy)));
+            let translated = groups.iter().map(|(name, committed)| {
+                (name.clone(), translate_offsets(committed, &partition_copy))
+            });
             *slot = OffsetTranslationRequestState::Translated(translated.collect());
             self.changed.notify_all();
         }
@@ -124,13 +131,21 @@ impl GroupOffsetSync {
     }
 
     /// Updates the positions until the copy has ended. Failures are retried the next time, and reported at the end.
-    pub(crate) fn run(&self, fetch: impl Fn() -> Result<OffsetsByGroup, CliError>, to: &ConnectionArgs) {
+    pub(crate) fn run(
+        &self,
+        fetch: impl Fn() -> Result<OffsetsByGroup, CliError>,
+        to: &ConnectionArgs,
+    ) {
         let mut put = OffsetsByGroup::new();
         loop {
-            let is_open =
-                |slot: &mut OffsetTranslationRequestState| !matches!(slot, OffsetTranslationRequestState::Closed);
+            let is_open = |slot: &mut OffsetTranslationRequestState| {
+                !matches!(slot, OffsetTranslationRequestState::Closed)
+            };
             let waited = self.changed.wait_timeout_while(self.lock_state(), POLL_INTERVAL, is_open);
-            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, OffsetTranslationRequestState::Closed) {
+            if matches!(
+                *waited.unwrap_or_else(PoisonError::into_inner).0,
+                OffsetTranslationRequestState::Closed
+            ) {
                 return;
             }
             let Ok(groups) = fetch() else { continue };
@@ -140,7 +155,9 @@ impl GroupOffsetSync {
                     continue;
                 }
                 let Ok(mut transport) = to.open_transport() else { break };
-                if let Reply::Done { .. } = offsets::reset_to_offsets(&name, &offsets, true, &mut transport) {
+                if let Reply::Done { .. } =
+                    offsets::reset_to_offsets(&name, &offsets, true, &mut transport)
+                {
                     put.insert(name, offsets);
                 }
             }
@@ -154,7 +171,9 @@ impl GroupOffsetSync {
             return None;
         }
         *slot = OffsetTranslationRequestState::Requested(groups);
-        let waited = self.changed.wait_while(slot, |slot| matches!(slot, OffsetTranslationRequestState::Requested(_)));
+        let waited = self
+            .changed
+            .wait_while(slot, |slot| matches!(slot, OffsetTranslationRequestState::Requested(_)));
         match mem::take(&mut *waited.unwrap_or_else(PoisonError::into_inner)) {
             OffsetTranslationRequestState::Translated(translated) => Some(translated),
             OffsetTranslationRequestState::Empty

@@ -32,7 +32,10 @@ impl TopicCopyLock {
     ///
     /// # Errors
     /// If another copy holds some of them.
-    pub(crate) fn acquire(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
+    pub(crate) fn acquire(
+        plan: &CrossClusterCopyPlan,
+        to: &ConnectionArgs,
+    ) -> Result<TopicCopyLock, CliError> {
         let topic_lock =
             GroupBackedTopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions()).map_err(
                 |error| {
@@ -58,9 +61,12 @@ impl TopicCopyLock {
     ) -> Result<TopicCopyLock, CliError> {
         // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
         let names = [plan.transactional_id.as_str(), plan.group_id.as_str()];
-        let transactional_id =
-            topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.open_retrying_transport()?)
-                .map_err(CliError::failed)?;
+        let transactional_id = topic_copy::fence_producers(
+            &names,
+            TRANSACTION_TIMEOUT_MS,
+            &mut to.open_retrying_transport()?,
+        )
+        .map_err(CliError::failed)?;
         Ok(TopicCopyLock { topic_lock, transactional_id: transactional_id.to_owned() })
     }
 
@@ -68,7 +74,11 @@ impl TopicCopyLock {
     ///
     /// # Errors
     /// If another copy has taken over meanwhile.
-    pub(crate) fn renew(self, plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
+    pub(crate) fn renew(
+        self,
+        plan: &CrossClusterCopyPlan,
+        to: &ConnectionArgs,
+    ) -> Result<TopicCopyLock, CliError> {
         if self.topic_lock.is_held() {
             TopicCopyLock::fence_previous_copy(self.topic_lock, plan, to)
         } else {
@@ -85,9 +95,12 @@ pub(crate) fn fetch_stored_progress(
     let started_at = Instant::now();
     let mut is_reported = false;
     loop {
-        if let Some(progress) =
-            offsets::fetch_stable_offsets(&plan.group_id, &plan.target_partitions(), &mut to.open_retrying_transport()?)
-                .map_err(CliError::failed)?
+        if let Some(progress) = offsets::fetch_stable_offsets(
+            &plan.group_id,
+            &plan.target_partitions(),
+            &mut to.open_retrying_transport()?,
+        )
+        .map_err(CliError::failed)?
         {
             return Ok(progress);
         }

@@ -66,7 +66,13 @@ pub(crate) struct CopyArgs {
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = "Source")]
     topics: Vec<WildcardNamePattern>,
     /// The first record: earliest, an offset, -1000 (the last thousand of each partition), 2h (the last two hours) or a timestamp
-    #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, help_heading = "Source")]
+    #[arg(
+        long,
+        value_name = "WHERE",
+        default_value = "earliest",
+        allow_hyphen_values = true,
+        help_heading = "Source"
+    )]
     since: ConsumeStartPosition,
     /// The last record: 1h (an hour ago) or a timestamp [default: the end when the copy starts]
     #[arg(long, value_name = "WHEN", value_parser = parse_time, help_heading = "Source")]
@@ -144,19 +150,30 @@ impl CopyArgs {
 
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
-        let filter =
-            record_filter::parse_record_filter(text, wall_ms(), &LocalTimeZone::UTC).map_err(CliError::usage)?;
+        let filter = record_filter::parse_record_filter(text, wall_ms(), &LocalTimeZone::UTC)
+            .map_err(CliError::usage)?;
         let positions = [Some(self.since), self.until].into_iter().flatten();
-        output::print_assumed_zone(positions.filter_map(ConsumeStartPosition::time).chain(filter.times()));
+        output::print_assumed_zone(
+            positions.filter_map(ConsumeStartPosition::time).chain(filter.times()),
+        );
 
         let clusters = SourceAndTargetClusters {
-            from: ConnectionArgs::from_name_or_address(&self.from, self.from_config.as_ref(), self.insecure)?,
-            to: ConnectionArgs::from_name_or_address(&self.to, self.to_config.as_ref(), self.insecure)?,
+            from: ConnectionArgs::from_name_or_address(
+                &self.from,
+                self.from_config.as_ref(),
+                self.insecure,
+            )?,
+            to: ConnectionArgs::from_name_or_address(
+                &self.to,
+                self.to_config.as_ref(),
+                self.insecure,
+            )?,
         };
         clusters.to.check_writable()?;
         let plan = CrossClusterCopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
-        let lock = (!self.dry_run).then(|| TopicCopyLock::acquire(&plan, &clusters.to)).transpose()?;
+        let lock =
+            (!self.dry_run).then(|| TopicCopyLock::acquire(&plan, &clusters.to)).transpose()?;
         let stored = fetch_stored_progress(&plan, &clusters.to)?;
         let progress = plan.resolve_checkpoints(&stored);
         if !self.append {
@@ -168,11 +185,16 @@ impl CopyArgs {
         let (copies, end) = self.copy_with_offset_sync(&plan, &filter, &groups, &clusters, lock)?;
         self.print_summary(&plan, &copies)?;
         if end == CopyOrResendOutcome::Interrupted && !self.follow {
-            return Err(CliError::failed("interrupted before the end: run the same command again to resume"));
+            return Err(CliError::failed(
+                "interrupted before the end: run the same command again to resume",
+            ));
         }
         // While it followed they have gone on.
-        let groups =
-            if self.follow { groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)? } else { groups };
+        let groups = if self.follow {
+            groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?
+        } else {
+            groups
+        };
         self.commit_group_offsets(&groups, &copies, &clusters.to)
     }
 
@@ -186,13 +208,27 @@ impl CopyArgs {
         let mut rows = Vec::new();
         for topic in &plan.topics {
             let ranges = plan.offset_ranges.iter().filter(|(at, _)| at.topic == topic.from);
-            let left = ranges.map(|(at, (_, end))| u64::try_from(end - progress[at].0.next_offset).unwrap_or(0));
+            let left = ranges
+                .map(|(at, (_, end))| u64::try_from(end - progress[at].0.next_offset).unwrap_or(0));
             let left = left.map(|left| left.min(self.max.unwrap_or(u64::MAX))).sum::<u64>();
-            let settings: BTreeMap<&str, &str> =
-                topic.settings.overrides.iter().map(|setting| (setting.key.as_str(), setting.value.as_str())).collect();
-            let replicas = if topic.exists { "as it is".to_owned() } else { topic.replication_factor.to_string() };
-            let row =
-                [topic.from.clone(), topic.to.clone(), topic.partition_count.to_string(), replicas, left.to_string()];
+            let settings: BTreeMap<&str, &str> = topic
+                .settings
+                .overrides
+                .iter()
+                .map(|setting| (setting.key.as_str(), setting.value.as_str()))
+                .collect();
+            let replicas = if topic.exists {
+                "as it is".to_owned()
+            } else {
+                topic.replication_factor.to_string()
+            };
+            let row = [
+                topic.from.clone(),
+                topic.to.clone(),
+                topic.partition_count.to_string(),
+                replicas,
+                left.to_string(),
+            ];
             let data = json!({
                 "topic": topic.from, "copy": topic.to, "partitions": topic.partition_count, "exists": topic.exists,
                 "replicas": topic.replication_factor, "settings": settings, "records_at_most": left,
@@ -201,13 +237,20 @@ impl CopyArgs {
         }
         self.print_table(["TOPIC", "COPY", "PARTITIONS", "REPLICAS", "RECORDS AT MOST"], rows)?;
         if !groups.is_empty() {
-            output::print_notice(&format!("Groups: {}.", groups.keys().cloned().collect::<Vec<_>>().join(", ")));
+            output::print_notice(&format!(
+                "Groups: {}.",
+                groups.keys().cloned().collect::<Vec<_>>().join(", ")
+            ));
         }
         output::print_notice("Nothing has changed: without --dry-run it is copied.");
         Ok(())
     }
 
-    fn print_table<const N: usize>(&self, heading: [&str; N], rows: Vec<([String; N], Value)>) -> CliResult {
+    fn print_table<const N: usize>(
+        &self,
+        heading: [&str; N],
+        rows: Vec<([String; N], Value)>,
+    ) -> CliResult {
         if self.output == OutputFormat::Json {
             return rows.iter().try_for_each(|(_, data)| output::print_json(data));
         }
@@ -224,14 +267,16 @@ impl CopyArgs {
     ) -> Result<BTreeMap<TopicPartition, PartitionCopySpec>, CliError> {
         let mut progress = plan.resolve_checkpoints(&fetch_stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
-        let settings = topic_copy::fetch_readable_configs(&names, &mut clusters.to.open_retrying_transport()?)
-            .map_err(CliError::failed)?;
+        let settings =
+            topic_copy::fetch_readable_configs(&names, &mut clusters.to.open_retrying_transport()?)
+                .map_err(CliError::failed)?;
         let copy = |(from, to, topic): (&TopicPartition, TopicPartition, &TopicCopyPlan)| {
             let mut pinned_offsets: Vec<i64> =
                 groups.values().filter_map(|offsets| offsets.get(from).copied()).collect();
             pinned_offsets.sort();
-            let bytes_max =
-                settings.get(&to.topic).map_or(topic.settings.max_message_bytes, |settings| settings.max_message_bytes);
+            let bytes_max = settings
+                .get(&to.topic)
+                .map_or(topic.settings.max_message_bytes, |settings| settings.max_message_bytes);
             let copy = PartitionCopySpec {
                 to,
                 end: (!self.follow).then_some(plan.offset_ranges[from].1),
@@ -262,7 +307,10 @@ impl CopyArgs {
         std::thread::scope(|scope| {
             if let Some(sync) = &sync {
                 scope.spawn(|| {
-                    sync.run(|| groups::fetch_group_offsets(&self.groups, plan, &clusters.from, false), &clusters.to)
+                    sync.run(
+                        || groups::fetch_group_offsets(&self.groups, plan, &clusters.from, false),
+                        &clusters.to,
+                    )
                 });
             }
             let _ending = OffsetSyncStopGuard(sync.as_ref());
@@ -299,19 +347,30 @@ impl CopyArgs {
             let before = sum_next_offsets(&copier);
             let mut on_progress = |copier: &TopicCopier| {
                 progress.print_if_due(copier, start, self.follow);
-                sync.iter().for_each(|sync| sync.translate_pending(|from| copier.partition_copy(from)));
+                sync.iter()
+                    .for_each(|sync| sync.translate_pending(|from| copier.partition_copy(from)));
             };
-            let end =
-                runtime.block_on(copy::run_copy(&options, &mut copier, &lock.topic_lock, &shutdown, &mut on_progress));
+            let end = runtime.block_on(copy::run_copy(
+                &options,
+                &mut copier,
+                &lock.topic_lock,
+                &shutdown,
+                &mut on_progress,
+            ));
             output::clear_progress();
             match end {
                 CopyOrResendOutcome::Done | CopyOrResendOutcome::Interrupted => {
-                    let copies = copier.partition_copies().map(|(from, copy)| (from.clone(), copy.clone())).collect();
+                    let copies = copier
+                        .partition_copies()
+                        .map(|(from, copy)| (from.clone(), copy.clone()))
+                        .collect();
                     return Ok((copies, end));
                 }
                 CopyOrResendOutcome::Failed(reason) => return Err(error_with_resume_hint(&reason)),
                 CopyOrResendOutcome::Denied(reason) => {
-                    return Err(error_with_resume_hint(&permissions::explain_missing_acl(plan, clusters, reason)));
+                    return Err(error_with_resume_hint(&permissions::explain_missing_acl(
+                        plan, clusters, reason,
+                    )));
                 }
                 CopyOrResendOutcome::Replaced if lock.topic_lock.is_held() => {
                     return Err(error_with_resume_hint(&format!(
@@ -322,7 +381,9 @@ impl CopyArgs {
                 CopyOrResendOutcome::Aborted(reason) => {
                     attempts = if sum_next_offsets(&copier) == before { attempts + 1 } else { 1 };
                     if attempts > ATTEMPTS_MAX {
-                        return Err(error_with_resume_hint(&format!("{reason}, {ATTEMPTS_MAX} times")));
+                        return Err(error_with_resume_hint(&format!(
+                            "{reason}, {ATTEMPTS_MAX} times"
+                        )));
                     }
                     std::thread::sleep(RETRY_BACKOFF);
                 }
@@ -345,13 +406,21 @@ impl CopyArgs {
         let row = |topic: &TopicCopyPlan| {
             let own = copies.iter().filter(|(from, _)| from.topic == topic.from);
             let copied: u64 = own.map(|(_, copy)| copy.progress.copied).sum();
-            let row = [topic.from.clone(), topic.to.clone(), topic.partition_count.to_string(), copied.to_string()];
+            let row = [
+                topic.from.clone(),
+                topic.to.clone(),
+                topic.partition_count.to_string(),
+                copied.to_string(),
+            ];
             let data = json!({
                 "topic": topic.from, "copy": topic.to, "partitions": topic.partition_count, "records": copied,
             });
             (row, data)
         };
-        self.print_table(["TOPIC", "COPY", "PARTITIONS", "RECORDS"], plan.topics.iter().map(row).collect())
+        self.print_table(
+            ["TOPIC", "COPY", "PARTITIONS", "RECORDS"],
+            plan.topics.iter().map(row).collect(),
+        )
     }
 
     /// Commits the position of each group in the copy.
@@ -368,7 +437,11 @@ impl CopyArgs {
         for (name, committed) in groups {
             let offsets = groups::translate_offsets(committed, |from| copies.get(from));
             let is_early = |(from, offset): (&TopicPartition, &i64)| {
-                copies[from].progress.offset_map.translate(*offset).is_some_and(|mapped| !mapped.is_exact)
+                copies[from]
+                    .progress
+                    .offset_map
+                    .translate(*offset)
+                    .is_some_and(|mapped| !mapped.is_exact)
             };
             if committed.iter().any(is_early) {
                 output::print_notice(&format!(
@@ -376,7 +449,9 @@ impl CopyArgs {
                 ));
             }
             match offsets::reset_to_offsets(name, &offsets, true, &mut to.open_transport()?) {
-                Reply::Done { data, .. } if self.output == OutputFormat::Json => output::print_json(&data)?,
+                Reply::Done { data, .. } if self.output == OutputFormat::Json => {
+                    output::print_json(&data)?
+                }
                 Reply::Done { text, .. } => output::print_text(&format!("\n{name}\n{text}"))?,
                 Reply::Failed { reason, .. } => {
                     output::print_notice(&reason);

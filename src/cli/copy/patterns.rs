@@ -14,9 +14,12 @@ impl FromStr for WildcardNamePattern {
     type Err = String;
 
     fn from_str(text: &str) -> Result<WildcardNamePattern, String> {
-        let (prefix, suffix) = text.split_once('*').map_or((text, None), |(prefix, suffix)| (prefix, Some(suffix)));
+        let (prefix, suffix) =
+            text.split_once('*').map_or((text, None), |(prefix, suffix)| (prefix, Some(suffix)));
         if text.is_empty() || suffix.is_some_and(|suffix| suffix.contains('*')) {
-            return Err(format!("`{text}` is not a name: write orders, or 'orders-*' with one star"));
+            return Err(format!(
+                "`{text}` is not a name: write orders, or 'orders-*' with one star"
+            ));
         }
         Ok(WildcardNamePattern { prefix: prefix.to_owned(), suffix: suffix.map(str::to_owned) })
     }
@@ -53,11 +56,16 @@ impl FromStr for TopicRenameRule {
     type Err = String;
 
     fn from_str(text: &str) -> Result<TopicRenameRule, String> {
-        let wrong = || format!("`{text}` is not a new name: write orders=orders-copy or '*=copy-*'");
+        let wrong =
+            || format!("`{text}` is not a new name: write orders=orders-copy or '*=copy-*'");
         let (from, to) = text.split_once('=').ok_or_else(wrong)?;
         let rename = TopicRenameRule { from: from.parse()?, to: to.parse()? };
         // One name for many would be one topic for all of them.
-        if rename.from.suffix.is_some() != rename.to.suffix.is_some() { Err(wrong()) } else { Ok(rename) }
+        if rename.from.suffix.is_some() != rename.to.suffix.is_some() {
+            Err(wrong())
+        } else {
+            Ok(rename)
+        }
     }
 }
 
@@ -75,18 +83,29 @@ mod tests {
 
     #[test]
     fn a_wildcard_matches_any_text() {
-        let matches = |pattern: &str, name: &str| pattern.parse::<WildcardNamePattern>().expect(pattern).matches(name);
+        let matches = |pattern: &str, name: &str| {
+            pattern.parse::<WildcardNamePattern>().expect(pattern).matches(name)
+        };
         assert!(matches("orders", "orders") && !matches("orders", "orders-1"));
-        assert!(matches("orders-*", "orders-1") && matches("*", "x") && matches("*.dlt", "orders.dlt"));
+        assert!(
+            matches("orders-*", "orders-1") && matches("*", "x") && matches("*.dlt", "orders.dlt")
+        );
         assert!(!matches("ab*ba", "aba"), "nothing counts twice");
-        assert!("".parse::<WildcardNamePattern>().is_err() && "a*b*".parse::<WildcardNamePattern>().is_err());
+        assert!(
+            "".parse::<WildcardNamePattern>().is_err()
+                && "a*b*".parse::<WildcardNamePattern>().is_err()
+        );
     }
 
     #[test]
     fn a_rename_keeps_the_wildcard_match() {
-        let renamed = |rule: &str, name: &str| rule.parse::<TopicRenameRule>().expect(rule).apply(name);
+        let renamed =
+            |rule: &str, name: &str| rule.parse::<TopicRenameRule>().expect(rule).apply(name);
         assert_eq!(renamed("orders=copy", "orders").as_deref(), Some("copy"));
-        assert_eq!(renamed("prod.*=test.*.copy", "prod.orders").as_deref(), Some("test.orders.copy"));
+        assert_eq!(
+            renamed("prod.*=test.*.copy", "prod.orders").as_deref(),
+            Some("test.orders.copy")
+        );
         assert_eq!(renamed("orders=copy", "payments"), None);
         for wrong in ["orders", "orders=", "*=copy", "orders=copy-*"] {
             assert!(wrong.parse::<TopicRenameRule>().is_err(), "{wrong}");

@@ -12,7 +12,8 @@ pub(crate) fn explain_missing_acl(
     reason: String,
 ) -> String {
     let lacks = |side: &ConnectionArgs, rights: Vec<RequiredAcl>| {
-        let lacking = permissions::find_missing_acl(rights, &mut side.open_retrying_transport().ok()?)?;
+        let lacking =
+            permissions::find_missing_acl(rights, &mut side.open_retrying_transport().ok()?)?;
         Some(side.connection_config().ok()?.denial_message(&lacking))
     };
     let read = plan.topics.iter().map(|topic| RequiredAcl::topic_read(&topic.from)).collect();

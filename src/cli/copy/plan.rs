@@ -62,8 +62,10 @@ impl CrossClusterCopyPlan {
         // This shows at once whether the cluster answers.
         from.connect()?;
         to.connect()?;
-        let source = topic_copy::describe_cluster(&mut from.open_retrying_transport()?).map_err(CliError::failed)?;
-        let target = topic_copy::describe_cluster(&mut to.open_retrying_transport()?).map_err(CliError::failed)?;
+        let source = topic_copy::describe_cluster(&mut from.open_retrying_transport()?)
+            .map_err(CliError::failed)?;
+        let target = topic_copy::describe_cluster(&mut to.open_retrying_transport()?)
+            .map_err(CliError::failed)?;
         let selected = select_topics(copy, &source)?;
         if copy.topics.is_empty() {
             output::print_notice(&format!(
@@ -71,12 +73,16 @@ impl CrossClusterCopyPlan {
                 format_counted_noun(selected.len(), "topic")
             ));
         }
-        let pairs = resolve_target_names(copy, &selected, source.id.is_some() && source.id == target.id)?;
+        let pairs =
+            resolve_target_names(copy, &selected, source.id.is_some() && source.id == target.id)?;
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
-        let names = |topics: Vec<(String, String)>| topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>();
-        let mut settings = topic_copy::fetch_topic_configs(&names(new), &mut from.open_retrying_transport()?)
-            .map_err(CliError::failed)?;
+        let names = |topics: Vec<(String, String)>| {
+            topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>()
+        };
+        let mut settings =
+            topic_copy::fetch_topic_configs(&names(new), &mut from.open_retrying_transport()?)
+                .map_err(CliError::failed)?;
         // An existing topic keeps its settings, so these are not needed.
         settings.extend(
             topic_copy::fetch_readable_configs(&names(old), &mut from.open_retrying_transport()?)
@@ -106,19 +112,25 @@ impl CrossClusterCopyPlan {
                 exists: exists.is_some(),
                 from: name,
                 to,
-                lacks_partitions: exists.is_some_and(|found| found.leaders.len() < topic.leaders.len()),
+                lacks_partitions: exists
+                    .is_some_and(|found| found.leaders.len() < topic.leaders.len()),
             });
         }
         if copy.replication_factor.is_none() {
             warn_if_fewer_replicas(&topics, &source, &target);
         }
         let offset_ranges = fetch_offset_ranges(copy, &selected, from)?;
-        let origin = source.id.map_or_else(|| from.connection_config().map(|config| config.bootstrap_servers()), Ok)?;
+        let origin = source.id.map_or_else(
+            || from.connection_config().map(|config| config.bootstrap_servers()),
+            Ok,
+        )?;
         // Other records of the same topics are another copy. How far it goes may change.
-        let identity = format!("{origin}\n{}\n{}", copy.since, copy.condition.as_deref().unwrap_or_default());
+        let identity =
+            format!("{origin}\n{}\n{}", copy.since, copy.condition.as_deref().unwrap_or_default());
         let group_id = format!("kafkarium-copy-{:08x}", crc32c::crc32c(identity.as_bytes()));
         let copies: Vec<&str> = topics.iter().map(|topic| topic.to.as_str()).collect();
-        let transactional_id = format!("{group_id}-{:08x}", crc32c::crc32c(copies.join("\n").as_bytes()));
+        let transactional_id =
+            format!("{group_id}-{:08x}", crc32c::crc32c(copies.join("\n").as_bytes()));
         Ok(CrossClusterCopyPlan { topics, offset_ranges, group_id, transactional_id })
     }
 
@@ -128,7 +140,9 @@ impl CrossClusterCopyPlan {
     }
 
     /// Each partition of the original with the copy's, and the topic.
-    pub(crate) fn partition_pairs(&self) -> impl Iterator<Item = (&TopicPartition, TopicPartition, &TopicCopyPlan)> {
+    pub(crate) fn partition_pairs(
+        &self,
+    ) -> impl Iterator<Item = (&TopicPartition, TopicPartition, &TopicCopyPlan)> {
         let topics: BTreeMap<&str, &TopicCopyPlan> =
             self.topics.iter().map(|topic| (topic.from.as_str(), topic)).collect();
         self.offset_ranges.keys().map(move |from| {
@@ -167,16 +181,27 @@ impl CrossClusterCopyPlan {
         if target.is_empty() {
             return Ok(());
         }
-        let starts = topic_copy::list_offsets(&target, OffsetSpec::Earliest, &mut to.open_retrying_transport()?)
-            .map_err(CliError::failed)?;
-        let ends = topic_copy::list_offsets(&target, OffsetSpec::HighWatermark, &mut to.open_retrying_transport()?)
-            .map_err(CliError::failed)?;
+        let starts = topic_copy::list_offsets(
+            &target,
+            OffsetSpec::Earliest,
+            &mut to.open_retrying_transport()?,
+        )
+        .map_err(CliError::failed)?;
+        let ends = topic_copy::list_offsets(
+            &target,
+            OffsetSpec::HighWatermark,
+            &mut to.open_retrying_transport()?,
+        )
+        .map_err(CliError::failed)?;
         let has_others = |(from, at, _): &(&TopicPartition, TopicPartition, &TopicCopyPlan)| {
-            !progress[*from].1 && ends.get(at).copied().unwrap_or(0) > starts.get(at).copied().unwrap_or(0)
+            !progress[*from].1
+                && ends.get(at).copied().unwrap_or(0) > starts.get(at).copied().unwrap_or(0)
         };
-        let found: BTreeSet<String> = self.partition_pairs().filter(has_others).map(|(_, at, _)| at.topic).collect();
+        let found: BTreeSet<String> =
+            self.partition_pairs().filter(has_others).map(|(_, at, _)| at.topic).collect();
         // A recreated topic continues after the records of the previous one.
-        let found: Vec<String> = found.into_iter().filter(|topic| !copy.changes.has_written_to(topic)).collect();
+        let found: Vec<String> =
+            found.into_iter().filter(|topic| !copy.changes.has_written_to(topic)).collect();
         if found.is_empty() {
             return Ok(());
         }
@@ -189,13 +214,19 @@ impl CrossClusterCopyPlan {
 
 /// The selected topics, in order.
 fn select_topics(copy: &CopyArgs, source: &TopicCopyClusterInfo) -> Result<Vec<String>, CliError> {
-    if let Some(name) =
-        copy.topics.iter().filter_map(WildcardNamePattern::as_literal).find(|name| !source.topics.contains_key(*name))
+    if let Some(name) = copy
+        .topics
+        .iter()
+        .filter_map(WildcardNamePattern::as_literal)
+        .find(|name| !source.topics.contains_key(*name))
     {
         return Err(unknown_name("topic", name, source.topics.keys()));
     }
-    let is_selected = |name: &str| copy.topics.is_empty() || copy.topics.iter().any(|pattern| pattern.matches(name));
-    let found = source.topics.iter().filter(|(name, topic)| !topic.is_internal && is_selected(name));
+    let is_selected = |name: &str| {
+        copy.topics.is_empty() || copy.topics.iter().any(|pattern| pattern.matches(name))
+    };
+    let found =
+        source.topics.iter().filter(|(name, topic)| !topic.is_internal && is_selected(name));
     let found: Vec<String> = found.map(|(name, _)| name.clone()).collect();
     if found.is_empty() {
         return Err(CliError::failed("there are no topics except internal ones"));
@@ -212,32 +243,46 @@ fn resolve_target_names(
     let mut taken: BTreeMap<String, &String> = BTreeMap::new();
     let mut pairs = Vec::new();
     for name in names {
-        let to = copy.rename.iter().find_map(|rename| rename.apply(name)).unwrap_or_else(|| name.clone());
+        let to = copy
+            .rename
+            .iter()
+            .find_map(|rename| rename.apply(name))
+            .unwrap_or_else(|| name.clone());
         if is_same_cluster && to == *name {
             return Err(CliError::usage(format!(
                 "source and target are the same cluster: give the copy another name with --rename {name}=NAME"
             )));
         }
         if let Some(other) = taken.insert(to.clone(), name) {
-            return Err(CliError::usage(format!("the copies of {other} and {name} would both be called {to}")));
+            return Err(CliError::usage(format!(
+                "the copies of {other} and {name} would both be called {to}"
+            )));
         }
         pairs.push((name.clone(), to));
     }
     if is_same_cluster && let Some((_, to)) = pairs.iter().find(|(_, to)| names.contains(to)) {
-        return Err(CliError::usage(format!("{to} would be a copy and copied: both are the same cluster")));
+        return Err(CliError::usage(format!(
+            "{to} would be a copy and copied: both are the same cluster"
+        )));
     }
     Ok(pairs)
 }
 
 /// Says if new topics get fewer replicas than their originals have.
-fn warn_if_fewer_replicas(topics: &[TopicCopyPlan], source: &TopicCopyClusterInfo, target: &TopicCopyClusterInfo) {
-    let fewer = topics
-        .iter()
-        .filter(|topic| !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor);
+fn warn_if_fewer_replicas(
+    topics: &[TopicCopyPlan],
+    source: &TopicCopyClusterInfo,
+    target: &TopicCopyClusterInfo,
+) {
+    let fewer = topics.iter().filter(|topic| {
+        !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor
+    });
     if let Some(first) = fewer.max_by_key(|topic| topic.replication_factor) {
         let brokers = format_counted_noun(target.broker_count, "broker");
         let replicas = format_counted_noun(first.replication_factor, "replica");
-        output::print_notice(&format!("The other cluster has {brokers}: copies get {replicas} at most."));
+        output::print_notice(&format!(
+            "The other cluster has {brokers}: copies get {replicas} at most."
+        ));
     }
 }
 
@@ -248,14 +293,18 @@ fn fetch_offset_ranges(
     from: &ConnectionArgs,
 ) -> Result<BTreeMap<TopicPartition, (i64, i64)>, CliError> {
     let list_offsets = |which: OffsetSpec| {
-        topic_copy::list_offsets(names, which, &mut from.open_retrying_transport()?).map_err(CliError::failed)
+        topic_copy::list_offsets(names, which, &mut from.open_retrying_transport()?)
+            .map_err(CliError::failed)
     };
     // In this order, so that what is written meanwhile is no open transaction.
     let firsts = list_offsets(OffsetSpec::Earliest)?;
     let last_ends = list_offsets(OffsetSpec::HighWatermark)?;
     let ends = list_offsets(OffsetSpec::LastStable)?;
-    let open: Vec<String> =
-        ends.iter().filter(|(at, end)| last_ends[*at] > **end).map(|(at, _)| at.to_string()).collect();
+    let open: Vec<String> = ends
+        .iter()
+        .filter(|(at, end)| last_ends[*at] > **end)
+        .map(|(at, _)| at.to_string())
+        .collect();
     if !open.is_empty() {
         let what = if copy.follow { "waits until they end" } else { "is left out" };
         output::print_notice(&format!(
@@ -263,10 +312,15 @@ fn fetch_offset_ranges(
             open.join(", ")
         ));
     }
-    let moment = |from: ConsumeStartPosition| from.time().map(|time| time.to_epoch_ms_in_utc(wall_ms()));
+    let moment =
+        |from: ConsumeStartPosition| from.time().map(|time| time.to_epoch_ms_in_utc(wall_ms()));
     let at = |position: ConsumeStartPosition| match position {
         ConsumeStartPosition::Last(count) => {
-            let offsets = topic_copy::last_records_start_offsets(names, count, &mut from.open_retrying_transport()?);
+            let offsets = topic_copy::last_records_start_offsets(
+                names,
+                count,
+                &mut from.open_retrying_transport()?,
+            );
             offsets.map(Some).map_err(CliError::failed)
         }
         _ => moment(position).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose(),

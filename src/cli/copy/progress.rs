@@ -20,7 +20,10 @@ fn copied_and_total_offsets(copy: &PartitionCopySpec, start: i64) -> (u64, u64) 
 impl CopyProgressPrinter {
     /// Nothing was shown yet.
     pub(crate) fn new() -> CopyProgressPrinter {
-        CopyProgressPrinter { timer: CliProgressPrinter::new(reporting_interval()), initial_done: u64::MAX }
+        CopyProgressPrinter {
+            timer: CliProgressPrinter::new(reporting_interval()),
+            initial_done: u64::MAX,
+        }
     }
 
     /// Prints the progress, if it is time. `start` is the first offset of each partition.
@@ -43,7 +46,11 @@ impl CopyProgressPrinter {
                 left if rate > 0.0 => format!("about {} left", format_eta(left as f64 / rate)),
                 _ => "it has just begun".to_owned(),
             };
-            format!("{} %, {copied} records copied, {}, {left}", done * 100 / all.max(1), format_rate(rate))
+            format!(
+                "{} %, {copied} records copied, {}, {left}",
+                done * 100 / all.max(1),
+                format_rate(rate)
+            )
         });
     }
 }

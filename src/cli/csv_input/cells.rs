@@ -57,10 +57,21 @@ fn comma_reading(cell: &str) -> Option<String> {
 
 impl CellConverter {
     /// A converter for a column of these types, in a file with this separator. `sign` is the user's choice.
-    pub(crate) fn new(types: ValueTypes, separator: u8, sign: Option<DecimalSign>) -> CellConverter {
+    pub(crate) fn new(
+        types: ValueTypes,
+        separator: u8,
+        sign: Option<DecimalSign>,
+    ) -> CellConverter {
         let fixed_sign = sign.or((!b";\t".contains(&separator)).then_some(DecimalSign::Point));
         let stats = CsvNumberStats::default();
-        CellConverter { types, separator, fixed_sign, stats, has_comma_number: false, used_sign: None }
+        CellConverter {
+            types,
+            separator,
+            fixed_sign,
+            stats,
+            has_comma_number: false,
+            used_sign: None,
+        }
     }
 
     fn takes_text(&self) -> bool {
@@ -68,7 +79,8 @@ impl CellConverter {
     }
 
     fn takes_numbers(&self) -> bool {
-        self.types.intersects(ValueTypes::NUMBER) || self.types.intersects(ValueTypes::DECIMAL) && !self.takes_text()
+        self.types.intersects(ValueTypes::NUMBER)
+            || self.types.intersects(ValueTypes::DECIMAL) && !self.takes_text()
     }
 
     fn takes_fractions(&self) -> bool {
@@ -105,7 +117,9 @@ impl CellConverter {
     pub(crate) fn observe(&mut self, cell: &str) -> Result<bool, String> {
         let is_dependent = self.detects_sign() && comma_reading(cell).is_some();
         // Among numbers, `NaN` shows no sign, and the schema refuses other text.
-        if !self.detects_sign() || !self.takes_text() && !is_dependent && Decimal::parse(cell).is_none() {
+        if !self.detects_sign()
+            || !self.takes_text() && !is_dependent && Decimal::parse(cell).is_none()
+        {
             return Ok(false);
         }
         self.stats.observe(cell);
@@ -122,22 +136,33 @@ impl CellConverter {
     ///
     /// # Errors
     /// If the cell can be two numbers.
-    pub(crate) fn read_number(&mut self, cell: &str, has_file_commas: bool) -> Result<Option<String>, String> {
+    pub(crate) fn read_number(
+        &mut self,
+        cell: &str,
+        has_file_commas: bool,
+    ) -> Result<Option<String>, String> {
         if !self.takes_numbers() {
             return Ok(None);
         }
-        let with_point = if self.takes_text() { Decimal::parse(cell) } else { Decimal::parse_lenient(cell) };
+        let with_point =
+            if self.takes_text() { Decimal::parse(cell) } else { Decimal::parse_lenient(cell) };
         let with_point = with_point.map(|number| number.as_str().to_owned());
         let number = match (self.fixed_sign, comma_reading(cell)) {
             (Some(DecimalSign::Point), _) | (_, None) => with_point,
             (Some(DecimalSign::Comma), with_comma) => with_comma,
-            (None, Some(with_comma)) => self.choose_reading(cell, with_point, with_comma, has_file_commas)?,
+            (None, Some(with_comma)) => {
+                self.choose_reading(cell, with_point, with_comma, has_file_commas)?
+            }
         };
-        let is_taken = |number: &String| self.types.contains(ValueTypes::NUMBER) || !number.contains(['.', 'e', 'E']);
+        let is_taken = |number: &String| {
+            self.types.contains(ValueTypes::NUMBER) || !number.contains(['.', 'e', 'E'])
+        };
         let number = number.filter(|number| is_taken(number) || !self.takes_text());
         // Data frames write `12.0` in a column of integers that has a gap.
         Ok(number.map(|number| match number.split_once('.') {
-            Some((whole, fraction)) if !self.takes_fractions() && fraction.bytes().all(|digit| digit == b'0') => {
+            Some((whole, fraction))
+                if !self.takes_fractions() && fraction.bytes().all(|digit| digit == b'0') =>
+            {
                 whole.into()
             }
             _ => number,
@@ -153,7 +178,8 @@ impl CellConverter {
     ) -> Result<Option<String>, String> {
         let sign = self.used_sign.unwrap_or_else(|| self.observed_sign());
         self.used_sign = Some(sign);
-        let suggests_comma = self.stats.fits_decimal_comma() && (has_file_commas || !self.takes_fractions());
+        let suggests_comma =
+            self.stats.fits_decimal_comma() && (has_file_commas || !self.takes_fractions());
         match (sign, with_point) {
             (ObservedSign::Comma, _) => Ok(Some(with_comma)),
             (ObservedSign::Point, with_point) if !suggests_comma => Ok(with_point),
@@ -171,14 +197,25 @@ impl CellConverter {
     ///
     /// # Errors
     /// If the cell can be two numbers.
-    pub(crate) fn convert(&mut self, cell: &str, has_file_commas: bool) -> Result<Option<String>, String> {
+    pub(crate) fn convert(
+        &mut self,
+        cell: &str,
+        has_file_commas: bool,
+    ) -> Result<Option<String>, String> {
         let types = self.types;
         if cell.is_empty() {
             let empty = [(ValueTypes::NULL, "null"), (ValueTypes::TEXT, "\"\"")];
-            return Ok(empty.into_iter().find(|(kind, _)| types.contains(*kind)).map(|(_, json)| json.to_owned()));
+            return Ok(empty
+                .into_iter()
+                .find(|(kind, _)| types.contains(*kind))
+                .map(|(_, json)| json.to_owned()));
         }
         if let Some(number) = self.read_number(cell, has_file_commas)? {
-            return Ok(Some(if types.intersects(ValueTypes::NUMBER) { number } else { quote_json(&number) }));
+            return Ok(Some(if types.intersects(ValueTypes::NUMBER) {
+                number
+            } else {
+                quote_json(&number)
+            }));
         }
         // Spreadsheets write them in capitals.
         let is_boolean = matches!(cell, "true" | "false" | "TRUE" | "FALSE")
@@ -189,7 +226,8 @@ impl CellConverter {
         Ok(Some(match cell {
             _ if is_boolean && types.contains(ValueTypes::BOOLEAN) => cell.to_lowercase(),
             _ if is_nested => {
-                serde_json::from_str::<IgnoredAny>(cell).map_err(|error| format!("the cell is not JSON: {error}"))?;
+                serde_json::from_str::<IgnoredAny>(cell)
+                    .map_err(|error| format!("the cell is not JSON: {error}"))?;
                 cell.to_owned()
             }
             _ => quote_json(cell),

@@ -124,7 +124,10 @@ fn spawn_row_reader(
             }
         }
     };
-    std::thread::Builder::new().name("csv".to_owned()).spawn(read).map_err(|error| error.to_string())?;
+    std::thread::Builder::new()
+        .name("csv".to_owned())
+        .spawn(read)
+        .map_err(|error| error.to_string())?;
     Ok(receive)
 }
 
@@ -146,18 +149,26 @@ fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>,
             "timestamp" => CsvColumnRole::Timestamp,
             _ => CsvColumnRole::Field(name.to_owned()),
         };
-        if let Some(same) =
-            columns.iter().position(|before| *before == found).filter(|_| found != CsvColumnRole::Unnamed)
+        if let Some(same) = columns
+            .iter()
+            .position(|before| *before == found)
+            .filter(|_| found != CsvColumnRole::Unnamed)
         {
-            return Err(format_column_error(index, format!("`{name}` is the name of column {} too", same + 1)));
+            return Err(format_column_error(
+                index,
+                format!("`{name}` is the name of column {} too", same + 1),
+            ));
         }
         columns.push(found);
     }
     let fields: Vec<&str> = columns
         .iter()
-        .filter_map(|column| if let CsvColumnRole::Field(name) = column { Some(name.as_str()) } else { None })
+        .filter_map(|column| {
+            if let CsvColumnRole::Field(name) = column { Some(name.as_str()) } else { None }
+        })
         .collect();
-    if let (Some(index), [first, ..]) = (columns.iter().position(|column| *column == CsvColumnRole::Value), &fields[..])
+    if let (Some(index), [first, ..]) =
+        (columns.iter().position(|column| *column == CsvColumnRole::Value), &fields[..])
     {
         let reason = format!(
             "`value` is all of a record's value, and `{first}` would have no place beside it: with --object both are fields of the value"
@@ -182,10 +193,11 @@ impl<'a> CsvRecordBuilder<'a> {
             let name = column_name(title).unwrap_or_default();
             let declared = values.and_then(|schema| schema.field_types(name));
             // A field `timestamp` of the schema would get its default if the column were only the record's timestamp.
-            let is_field =
-                matches!(role, CsvColumnRole::Field(_)) || has_fields && declared.is_some_and(|it| it.is_named);
-            let whole =
-                |schema: Option<&SchemaSerializer>| schema.map_or(ValueTypes::TEXT, SchemaSerializer::value_types);
+            let is_field = matches!(role, CsvColumnRole::Field(_))
+                || has_fields && declared.is_some_and(|it| it.is_named);
+            let whole = |schema: Option<&SchemaSerializer>| {
+                schema.map_or(ValueTypes::TEXT, SchemaSerializer::value_types)
+            };
             let types = match role {
                 _ if is_field => declared.map_or(ValueTypes::ANY, |declared| declared.types),
                 CsvColumnRole::Key => whole(keys),
@@ -196,17 +208,29 @@ impl<'a> CsvRecordBuilder<'a> {
             CsvColumn { role, field: is_field.then(|| quote_json(name)), cells }
         };
         let columns = roles.into_iter().zip(header).map(column).collect();
-        Ok(CsvRecordBuilder { parser, header_line, separator, columns, number: 0, is_point_reported: false })
+        Ok(CsvRecordBuilder {
+            parser,
+            header_line,
+            separator,
+            columns,
+            number: 0,
+            is_point_reported: false,
+        })
     }
 
     /// Observes the next row. If later rows can change how it is read, it observes those too, up to the limits. Returns the rows, and whether more follow.
-    fn observe_rows(&mut self, rows: &Receiver<Result<CsvRow, String>>) -> (Vec<CsvRow>, Result<bool, String>) {
+    fn observe_rows(
+        &mut self,
+        rows: &Receiver<Result<CsvRow, String>>,
+    ) -> (Vec<CsvRow>, Result<bool, String>) {
         let mut observed = Vec::new();
         let mut bytes = 0;
         let mut deadline = None::<Instant>;
         while bytes < LOOKAHEAD_BYTES_MAX {
             let next = match deadline {
-                Some(deadline) => rows.recv_timeout(deadline.saturating_duration_since(Instant::now())),
+                Some(deadline) => {
+                    rows.recv_timeout(deadline.saturating_duration_since(Instant::now()))
+                }
                 None => rows.recv().map_err(RecvTimeoutError::from),
             };
             let next = match next {
@@ -244,7 +268,12 @@ impl<'a> CsvRecordBuilder<'a> {
     }
 
     /// The record of a row. `None`: the row is empty.
-    fn build(&mut self, line: u64, row: &ByteRecord, now_ms: i64) -> Result<Option<ProducerRecord>, String> {
+    fn build(
+        &mut self,
+        line: u64,
+        row: &ByteRecord,
+        now_ms: i64,
+    ) -> Result<Option<ProducerRecord>, String> {
         if row.iter().all(<[u8]>::is_empty) {
             return Ok(None);
         }
@@ -253,13 +282,20 @@ impl<'a> CsvRecordBuilder<'a> {
         let mut object = String::new();
         for index in 0..row.len().max(self.columns.len()) {
             // Spreadsheets leave empty cells at the end of a row out.
-            let added = self.add_cell(index, row.get(index).unwrap_or_default(), has_commas, &mut record, &mut object);
+            let added = self.add_cell(
+                index,
+                row.get(index).unwrap_or_default(),
+                has_commas,
+                &mut record,
+                &mut object,
+            );
             added.map_err(|reason| format!("line {line}{}", format_column_error(index, reason)))?;
         }
         if self.columns.iter().any(|column| column.field.is_some()) {
             record.value = Some(Bytes::from(format!("{{{object}}}")));
         }
-        let checked = self.parser.encoders.encode(&mut record).and_then(|()| self.parser.check_size(&record));
+        let checked =
+            self.parser.encoders.encode(&mut record).and_then(|()| self.parser.check_size(&record));
         checked.map_err(|message| format!("line {line}: {message}"))?;
         self.number += 1;
         self.report_assumed_point(line, row);
@@ -277,7 +313,9 @@ impl<'a> CsvRecordBuilder<'a> {
     ) -> Result<(), String> {
         let parser = self.parser;
         let text = || kafkarium_text::decode_utf8(cell);
-        let Some(column) = self.columns.get_mut(index).filter(|column| column.role != CsvColumnRole::Unnamed) else {
+        let Some(column) =
+            self.columns.get_mut(index).filter(|column| column.role != CsvColumnRole::Unnamed)
+        else {
             let cell = String::from_utf8_lossy(cell);
             let line = self.header_line;
             return if cell.is_empty() {
@@ -288,7 +326,11 @@ impl<'a> CsvRecordBuilder<'a> {
         };
         if let Some(name) = &column.field {
             let is_null = parser.null.as_deref() == Some(text()?);
-            let json = if is_null { Some("null".to_owned()) } else { column.cells.convert(text()?, has_commas)? };
+            let json = if is_null {
+                Some("null".to_owned())
+            } else {
+                column.cells.convert(text()?, has_commas)?
+            };
             if let Some(json) = json {
                 object.extend([if object.is_empty() { "" } else { "," }, name, ":", &json]);
             }
@@ -296,7 +338,8 @@ impl<'a> CsvRecordBuilder<'a> {
         // With a schema, a whole key or value can be a number too.
         let mut whole = || {
             let bytes = parser.bytes_unless_null(cell);
-            let Some(text) = text().ok().filter(|_| bytes.is_some() && column.field.is_none()) else {
+            let Some(text) = text().ok().filter(|_| bytes.is_some() && column.field.is_none())
+            else {
                 return Ok(bytes);
             };
             Ok::<_, String>(column.cells.read_number(text, has_commas)?.map(Bytes::from).or(bytes))
@@ -318,7 +361,9 @@ impl<'a> CsvRecordBuilder<'a> {
         if self.separator != b';' || self.is_point_reported {
             return;
         }
-        if let Some((_, cell)) = self.columns.iter().zip(row).find(|(column, _)| column.cells.has_assumed_point()) {
+        if let Some((_, cell)) =
+            self.columns.iter().zip(row).find(|(column, _)| column.cells.has_assumed_point())
+        {
             self.is_point_reported = true;
             output::print_notice(&format!(
                 "Line {line}: {} is read with a decimal point. If the point separates thousands, use --decimal-sign comma",
@@ -336,10 +381,14 @@ fn parse_partition(cell: &str) -> Result<i32, String> {
 fn parse_timestamp_cell(cell: &str) -> Result<i64, String> {
     let is_number = cell.bytes().all(|byte| byte.is_ascii_digit());
     if is_number && cell.len() == SECONDS_DIGITS {
-        return Err(format!("`{cell}` looks like seconds since 1970: write {cell}000, which is milliseconds"));
+        return Err(format!(
+            "`{cell}` looks like seconds since 1970: write {cell}000, which is milliseconds"
+        ));
     }
     let at = if is_number { cell.parse().ok() } else { parse_timestamp(cell) };
-    at.ok_or_else(|| format!("`{cell}` is not a time: write milliseconds since 1970, or 2026-01-31T12:00:00Z"))
+    at.ok_or_else(|| {
+        format!("`{cell}` is not a time: write milliseconds since 1970, or 2026-01-31T12:00:00Z")
+    })
 }
 
 #[cfg(test)]

@@ -25,7 +25,8 @@ fn records_of(table: &str, parser: &InputRecordParser) -> Result<Vec<ProducerRec
 }
 
 fn key_values_with(table: &str, parser: &InputRecordParser) -> Result<KeyValues, String> {
-    let text = |bytes: Option<Bytes>| bytes.map(|bytes| String::from_utf8(bytes.to_vec()).expect("text"));
+    let text =
+        |bytes: Option<Bytes>| bytes.map(|bytes| String::from_utf8(bytes.to_vec()).expect("text"));
     let pair = |record: ProducerRecord| (text(record.key), text(record.value));
     Ok(records_of(table, parser)?.into_iter().map(pair).collect())
 }
@@ -69,16 +70,29 @@ fn the_other_columns_are_the_fields_of_an_object() {
 #[test]
 fn a_row_sets_partition_timestamp_and_headers() {
     let table = "value;headers;partition;timestamp\na;x=1,y=;2;1604188800000\nb;\"{\"\"z\"\":[1, 2]}\";;2020-11-01 02:00:00+02:00\nc;;;\n";
-    let records =
-        records_of(table, &InputRecordParser { partition: Some(7), ..InputRecordParser::default() }).expect("records");
-    let with_line: Vec<_> = records.iter().map(|record| (record.partition, record.timestamp_ms)).collect();
-    assert_eq!(with_line, [(Some(2), 1_604_188_800_000), (Some(7), 1_604_188_800_000), (Some(7), 5)]);
+    let records = records_of(
+        table,
+        &InputRecordParser { partition: Some(7), ..InputRecordParser::default() },
+    )
+    .expect("records");
+    let with_line: Vec<_> =
+        records.iter().map(|record| (record.partition, record.timestamp_ms)).collect();
+    assert_eq!(
+        with_line,
+        [(Some(2), 1_604_188_800_000), (Some(7), 1_604_188_800_000), (Some(7), 5)]
+    );
     let header = |name: &str, value: &str| (name.to_owned(), Some(Bytes::from(value.to_owned())));
     assert_eq!(records[0].headers, [header("x", "1"), header("y", "")]);
     assert_eq!(records[1].headers, [header("z", "[1, 2]")]);
-    let null =
-        InputRecordParser { null: Some(String::new()), key: Some("k%n".to_owned()), ..InputRecordParser::default() };
-    assert_eq!(key_values_with("key,value\na,\n,b\n", &null), Ok(vec![(Some("a".to_owned()), None), some("k1", "b")]));
+    let null = InputRecordParser {
+        null: Some(String::new()),
+        key: Some("k%n".to_owned()),
+        ..InputRecordParser::default()
+    };
+    assert_eq!(
+        key_values_with("key,value\na,\n,b\n", &null),
+        Ok(vec![(Some("a".to_owned()), None), some("k1", "b")])
+    );
 }
 
 #[test]
@@ -88,9 +102,15 @@ fn invalid_cells_are_rejected_with_line_and_column() {
         ("Report,,\n\nid,name,age\n", "line 3, column 2: `name` has no column name in the header"),
         ("id,name,id\n", "line 1, column 3: `id` is the name of column 1 too"),
         ("key,a;b\n", "line 1: both ; and , are in the header"),
-        ("a,value\n", "line 1, column 2: `value` is all of a record's value, and `a` would have no place beside it"),
+        (
+            "a,value\n",
+            "line 1, column 2: `value` is all of a record's value, and `a` would have no place beside it",
+        ),
         ("value,partition\n\na,-1\n", "line 3, column 2: `-1` is not the number of a partition"),
-        ("value,timestamp\n\"a\nb\",1\nc,1604188800\n", "line 4, column 2: `1604188800` looks like seconds"),
+        (
+            "value,timestamp\n\"a\nb\",1\nc,1604188800\n",
+            "line 4, column 2: `1604188800` looks like seconds",
+        ),
         ("value,timestamp\na,01/02/2024\n", "line 2, column 2: `01/02/2024` is not a time"),
         ("value,headers\na,x\n", "line 2, column 2: `x` is not a header"),
         ("sep=,\nvalue\n\"a\n", "line 3: a quote is opened and never closed"),
@@ -101,13 +121,18 @@ fn invalid_cells_are_rejected_with_line_and_column() {
     }
     let mut latin = b"key,name\n1,caf".to_vec();
     latin.push(0xE9);
-    let refused = read_records(Cursor::new(latin), &InputRecordParser::default(), || 5, |_| true).expect_err("Latin-1");
+    let refused = read_records(Cursor::new(latin), &InputRecordParser::default(), || 5, |_| true)
+        .expect_err("Latin-1");
     assert_eq!(refused, "line 2, column 2: it is not UTF-8 text: save it as UTF-8");
 }
 
 /// The values of a table, with spaces between them.
 fn values_with(table: &str, parser: &InputRecordParser) -> Result<String, String> {
-    Ok(key_values_with(table, parser)?.into_iter().filter_map(|(_, value)| value).collect::<Vec<_>>().join(" "))
+    Ok(key_values_with(table, parser)?
+        .into_iter()
+        .filter_map(|(_, value)| value)
+        .collect::<Vec<_>>()
+        .join(" "))
 }
 
 #[test]
@@ -124,9 +149,14 @@ fn a_column_has_the_decimal_sign_that_sql_reads() {
         ("a\n\"12,5\"\n1.200\n", r#"{"a":"12,5"} {"a":1.200}"#),
         ("value;\n12,5\n1.200\n", "12,5 1.200"),
     ] {
-        assert_eq!(values_with(table, &InputRecordParser::default()).as_deref(), Ok(expected), "{table:?}");
+        assert_eq!(
+            values_with(table, &InputRecordParser::default()).as_deref(),
+            Ok(expected),
+            "{table:?}"
+        );
     }
-    let with_null = InputRecordParser { null: Some("n/a".to_owned()), ..InputRecordParser::default() };
+    let with_null =
+        InputRecordParser { null: Some("n/a".to_owned()), ..InputRecordParser::default() };
     assert_eq!(values_with("a;\nn/a\n2,5\n", &with_null).as_deref(), Ok(r#"{"a":null} {"a":2.5}"#));
 }
 
@@ -139,11 +169,15 @@ fn an_ambiguous_number_is_refused_unless_the_option_decides() {
         ("a\t\n1,200\n1.200\n", "line 3, column 1"),
     ] {
         let refused = key_values(table).expect_err(table);
-        assert!(refused.starts_with(&format!("{place}: `1.200` is 1200 with a decimal comma, and")), "{refused}");
+        assert!(
+            refused.starts_with(&format!("{place}: `1.200` is 1200 with a decimal comma, and")),
+            "{refused}"
+        );
     }
-    for (sign, expected) in
-        [(DecimalSign::Comma, r#"{"a":12.5,"b":1200}"#), (DecimalSign::Point, r#"{"a":"12,5","b":1.200}"#)]
-    {
+    for (sign, expected) in [
+        (DecimalSign::Comma, r#"{"a":12.5,"b":1200}"#),
+        (DecimalSign::Point, r#"{"a":"12,5","b":1.200}"#),
+    ] {
         let parser = InputRecordParser { decimal_sign: Some(sign), ..InputRecordParser::default() };
         assert_eq!(values_with("a;b\n12,5;1.200\n", &parser).as_deref(), Ok(expected));
     }
@@ -153,23 +187,45 @@ fn an_ambiguous_number_is_refused_unless_the_option_decides() {
 fn a_pipe_that_pauses_gets_its_records_and_keeps_their_decimal_sign() {
     let (input, mut pipe) = std::io::pipe().expect("a pipe");
     pipe.write_all(b"a\tb\n1.200\tx\n").expect("written");
-    let parser = InputRecordParser { lookahead_timeout: Some(Duration::ZERO), ..InputRecordParser::default() };
-    let refused = read_records(input, &parser, || 5, |_| pipe.write_all(b"12,5\tx\n").is_ok()).expect_err("two signs");
-    assert!(refused.starts_with("line 3, column 1: `12,5` does not fit the decimal sign"), "{refused}");
+    let parser = InputRecordParser {
+        lookahead_timeout: Some(Duration::ZERO),
+        ..InputRecordParser::default()
+    };
+    let refused = read_records(input, &parser, || 5, |_| pipe.write_all(b"12,5\tx\n").is_ok())
+        .expect_err("two signs");
+    assert!(
+        refused.starts_with("line 3, column 1: `12,5` does not fit the decimal sign"),
+        "{refused}"
+    );
 }
 
 /// What a consumer reads of a table that is written with a schema for keys or for values.
-fn read_with_schema(part: KeyOrValue, name: &str, schema: &str, table: &str) -> Result<String, String> {
+fn read_with_schema(
+    part: KeyOrValue,
+    name: &str,
+    schema: &str,
+    table: &str,
+) -> Result<String, String> {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join(name), schema).expect("written");
     let schema = LocalSchema::load(&folder.path().join(name), None, &[]).expect("a schema");
-    let schemas = TopicSchemas { registry: None, files: vec![TopicSchemaFile::new("*".to_owned(), part, schema)] };
+    let schemas = TopicSchemas {
+        registry: None,
+        files: vec![TopicSchemaFile::new("*".to_owned(), part, schema)],
+    };
     let serializer = |part| schemas.file_serializer("t", part).cloned();
-    let encoders = KeyValueSerializers { key: serializer(KeyOrValue::Key), value: serializer(KeyOrValue::Value) };
-    let records = records_of(table, &InputRecordParser { encoders, ..InputRecordParser::default() })?;
+    let encoders = KeyValueSerializers {
+        key: serializer(KeyOrValue::Key),
+        value: serializer(KeyOrValue::Value),
+    };
+    let records =
+        records_of(table, &InputRecordParser { encoders, ..InputRecordParser::default() })?;
     let decode = |record: ProducerRecord| {
         let bytes = if part == KeyOrValue::Key { record.key } else { record.value };
-        schemas.decode("t", part, &bytes.expect("not null"), None).expect("a schema").expect("valid")
+        schemas
+            .decode("t", part, &bytes.expect("not null"), None)
+            .expect("a schema")
+            .expect("valid")
     };
     Ok(records.into_iter().map(decode).collect::<Vec<_>>().join(" "))
 }
@@ -186,30 +242,48 @@ fn the_schema_decides_the_type_of_a_cell_in_every_format() {
     let table = "zip;code;word;note;n;total;paid;tags;timestamp\n8001;1.200;TRUE;;007;1.200,5;True;[1,2];5\n";
     let expected = r#"{"zip":"8001","code":"1.200","word":"TRUE","note":"","n":7,"total":1200.5,"paid":true,"tags":[1,2],"timestamp":5}"#;
     for (name, schema) in [("r.avsc", avro), ("r.proto", proto), ("r.json", json)] {
-        assert_eq!(read_with_schema(KeyOrValue::Value, name, schema, table).as_deref(), Ok(expected), "{name}");
+        assert_eq!(
+            read_with_schema(KeyOrValue::Value, name, schema, table).as_deref(),
+            Ok(expected),
+            "{name}"
+        );
     }
 }
 
 #[test]
 fn the_schema_decides_about_decimals_defaults_and_whole_keys() {
-    let field = |kind: &str| format!(r#"{{"type":"record","name":"R","fields":[{{"name":"a","type":{kind}}}]}}"#);
-    let value = |kind: &str, table| read_with_schema(KeyOrValue::Value, "r.avsc", &field(kind), table);
+    let field = |kind: &str| {
+        format!(r#"{{"type":"record","name":"R","fields":[{{"name":"a","type":{kind}}}]}}"#)
+    };
+    let value =
+        |kind: &str, table| read_with_schema(KeyOrValue::Value, "r.avsc", &field(kind), table);
     let decimal = r#"["null",{"type":"fixed","name":"D","size":5,"logicalType":"decimal","precision":9,"scale":2}]"#;
-    assert_eq!(value(decimal, "a;\n1.200\n12,50\n").as_deref(), Ok(r#"{"a":"1200.00"} {"a":"12.50"}"#));
+    assert_eq!(
+        value(decimal, "a;\n1.200\n12,50\n").as_deref(),
+        Ok(r#"{"a":"1200.00"} {"a":"12.50"}"#)
+    );
     assert_eq!(value(r#""int","default":5"#, "key,a\nk,\n").as_deref(), Ok(r#"{"a":5}"#));
     assert_eq!(value(r#""long""#, "a\n12.0\n7\n").as_deref(), Ok(r#"{"a":12} {"a":7}"#));
     assert!(value(r#""long""#, "a\n12.5\n").is_err());
-    assert_eq!(value(r#"["int","string"]"#, "a\n7\n1.10\n").as_deref(), Ok(r#"{"a":7} {"a":"1.10"}"#));
+    assert_eq!(
+        value(r#"["int","string"]"#, "a\n7\n1.10\n").as_deref(),
+        Ok(r#"{"a":7} {"a":"1.10"}"#)
+    );
     for (kind, table, cause) in [
         (r#""int""#, "a;\n1.000\n", "line 2, column 1: `1.000` is 1000 with a decimal comma"),
         (r#""double""#, "a\t\n1,200\n", "line 2, column 1: `1,200` is 1.200 with a decimal comma"),
         (r#""int""#, "a\nx\n", "line 2: the value does not fit its schema: a: found a string"),
-        (r#"{"type":"array","items":"int"}"#, "a;\n[1],\"b\":[2]\n", "line 2, column 1: the cell is not JSON"),
+        (
+            r#"{"type":"array","items":"int"}"#,
+            "a;\n[1],\"b\":[2]\n",
+            "line 2, column 1: the cell is not JSON",
+        ),
     ] {
         let refused = value(kind, table).expect_err(table);
         assert!(refused.starts_with(cause), "{refused}");
     }
-    let key = |schema| read_with_schema(KeyOrValue::Key, "k.avsc", schema, "key;value\n1.200;x\n2,5;y\n");
+    let key =
+        |schema| read_with_schema(KeyOrValue::Key, "k.avsc", schema, "key;value\n1.200;x\n2,5;y\n");
     assert_eq!(key(r#""double""#).as_deref(), Ok("1200.0 2.5"));
     assert_eq!(key(r#""string""#).as_deref(), Ok(r#""1.200" "2,5""#));
 }

@@ -20,7 +20,8 @@ pub(crate) fn endpoints_table() -> String {
 pub(crate) fn metrics_table() -> String {
     let mut text = "| metric | labels | what it says |\n|---|---|---|\n".to_owned();
     for metric in METRICS {
-        let labels = metric.labels.iter().map(|label| format!("`{label}`")).collect::<Vec<_>>().join(", ");
+        let labels =
+            metric.labels.iter().map(|label| format!("`{label}`")).collect::<Vec<_>>().join(", ");
         let _ = writeln!(text, "| `{}` | {labels} | {} |", metric.name, metric.help);
     }
     text

@@ -17,7 +17,9 @@ const SHARED_SCREENS_MIN: usize = 3;
 
 /// The screens on which a key has this meaning.
 fn screens_with_key(key_label: &str, help: &str) -> Vec<&'static str> {
-    let has = |keys: ScreenKeymap| keys.help_rows().any(|(_, key, meaning)| (key, meaning) == (key_label, help));
+    let has = |keys: ScreenKeymap| {
+        keys.help_rows().any(|(_, key, meaning)| (key, meaning) == (key_label, help))
+    };
     pages::ALL.iter().filter(|sheet| has(sheet.keys)).map(|sheet| sheet.name).collect()
 }
 
@@ -32,7 +34,11 @@ pub(super) fn screens_section() -> String {
     let mut previous = "";
     for sheet in pages::ALL {
         // Records is below the tab of Topics, and has no digit of its own.
-        let digit = if sheet.tab.keys == previous { String::new() } else { format!(" (`{}`)", sheet.tab.keys) };
+        let digit = if sheet.tab.keys == previous {
+            String::new()
+        } else {
+            format!(" (`{}`)", sheet.tab.keys)
+        };
         previous = sheet.tab.keys;
         let reading = format!("**{}**{digit}. {}", sheet.name, sheet.help.join(" "));
         let _ = write!(text, "{}\n\n", textwrap::fill(&reading, wrapping_options(120)));
@@ -63,8 +69,10 @@ fn screen_keys_table() -> String {
                 continue;
             }
             let screens = screens_with_key(key_label, help);
-            let screens = if screens.len() < SHARED_SCREENS_MIN { vec![sheet.name] } else { screens };
-            let key = format!("| {} | {} |\n", format_keys(key_label), format_effect(*requirement, help));
+            let screens =
+                if screens.len() < SHARED_SCREENS_MIN { vec![sheet.name] } else { screens };
+            let key =
+                format!("| {} | {} |\n", format_keys(key_label), format_effect(*requirement, help));
             match rows.iter_mut().find(|(known, _)| *known == screens) {
                 Some((_, keys)) if keys.contains(&key) => {}
                 Some((_, keys)) => keys.push(key),
@@ -75,7 +83,12 @@ fn screen_keys_table() -> String {
     rows.sort_by_key(|(screens, _)| screens.len());
     let mut text = String::new();
     for (screens, keys) in rows {
-        let _ = write!(text, "\n## {}\n\n| key | effect |\n|---|---|\n{}", screens.join(", "), keys.concat());
+        let _ = write!(
+            text,
+            "\n## {}\n\n| key | effect |\n|---|---|\n{}",
+            screens.join(", "),
+            keys.concat()
+        );
     }
     text
 }
@@ -84,10 +97,19 @@ fn screen_keys_table() -> String {
 fn global_keys_table(group: HelpSection) -> String {
     let keys: Vec<String> = KEYMAP
         .iter()
-        .filter(|binding| binding.group == group && !binding.help.is_empty() && !is_digit(binding.keys))
-        .map(|binding| format!("{} | {}", format_keys(binding.keys), format_effect(binding.requirement, binding.help)))
+        .filter(|binding| {
+            binding.group == group && !binding.help.is_empty() && !is_digit(binding.keys)
+        })
+        .map(|binding| {
+            format!(
+                "{} | {}",
+                format_keys(binding.keys),
+                format_effect(binding.requirement, binding.help)
+            )
+        })
         .collect();
-    let mut text = format!("|{}\n|{}\n", " key | effect |".repeat(PER_ROW), "---|---|".repeat(PER_ROW));
+    let mut text =
+        format!("|{}\n|{}\n", " key | effect |".repeat(PER_ROW), "---|---|".repeat(PER_ROW));
     for row in keys.chunks(PER_ROW) {
         let _ = writeln!(text, "| {} |", row.join(" | "));
     }
@@ -106,7 +128,12 @@ fn format_effect(requirement: KeyBindingRequirement, help: &str) -> String {
 
 /// Keys as code: `j` `k`.
 fn format_keys(key_label: &str) -> String {
-    let mark =
-        |key: &str| if ["–", "…"].contains(&key) { key.to_owned() } else { format!("`{}`", escape_cell(key)) };
+    let mark = |key: &str| {
+        if ["–", "…"].contains(&key) {
+            key.to_owned()
+        } else {
+            format!("`{}`", escape_cell(key))
+        }
+    };
     key_label.split(' ').map(mark).collect::<Vec<_>>().join(" ")
 }

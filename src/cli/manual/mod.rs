@@ -31,7 +31,10 @@ const ENV_VARIABLES: &[(&str, &str)] = &[
     ("KAFKARIUM_DATA", "The data folder, as --data. Commands without a server use its cluster."),
     ("KAFKARIUM_HTTP_TOKEN", "The bearer token for HTTP clients, as --http-token."),
     ("KAFKARIUM_RECORDINGS", "The folder where the test kits save the recording of a failed test."),
-    ("KAFKARIUM_SCHEMA_REGISTRY", "The schema registry of produce, consume, sql and attach, as --schema-registry."),
+    (
+        "KAFKARIUM_SCHEMA_REGISTRY",
+        "The schema registry of produce, consume, sql and attach, as --schema-registry.",
+    ),
     ("KAFKARIUM_SOCKET", "The control socket, as --socket."),
     ("KAFKARIUM_TIMING", "The defaults of timeouts, as --timing of up and serve."),
     ("NO_COLOR", "No colours, if it is not empty."),
@@ -58,7 +61,12 @@ impl CompletionsArgs {
     /// Writes the script to standard output.
     pub fn run(&self) -> CliResult {
         let mut script = Vec::new();
-        clap_complete::generate(self.shell, &mut super::build_clap_command(), "kafkarium", &mut script);
+        clap_complete::generate(
+            self.shell,
+            &mut super::build_clap_command(),
+            "kafkarium",
+            &mut script,
+        );
         escape::sanitized_stdout().write_all(&script).map_err(CliError::from)
     }
 }
@@ -86,8 +94,12 @@ impl ManArgs {
             });
         }
         match &self.dir {
-            None if self.markdown => output::print_text(&reference::render_page(&super::build_clap_command())),
-            None => escape::sanitized_stdout().write_all(&render_main_page()?).map_err(CliError::from),
+            None if self.markdown => {
+                output::print_text(&reference::render_page(&super::build_clap_command()))
+            }
+            None => {
+                escape::sanitized_stdout().write_all(&render_main_page()?).map_err(CliError::from)
+            }
             Some(folder) => {
                 std::fs::create_dir_all(folder)?;
                 let mut grammar = super::build_clap_command().disable_help_subcommand(true);
@@ -103,8 +115,11 @@ impl ManArgs {
 
 /// The date in the heads of the pages: today, or `SOURCE_DATE_EPOCH` (seconds since 1970) for reproducible packages.
 fn page_date() -> String {
-    let epoch = std::env::var("SOURCE_DATE_EPOCH").ok().and_then(|seconds| seconds.trim().parse().ok());
-    let at = epoch.and_then(|seconds| Timestamp::from_second(seconds).ok()).unwrap_or_else(Timestamp::now);
+    let epoch =
+        std::env::var("SOURCE_DATE_EPOCH").ok().and_then(|seconds| seconds.trim().parse().ok());
+    let at = epoch
+        .and_then(|seconds| Timestamp::from_second(seconds).ok())
+        .unwrap_or_else(Timestamp::now);
     at.strftime("%Y-%m-%d").to_string()
 }
 
@@ -139,7 +154,12 @@ fn language_section() -> String {
         "These commands work after \\fBkafkarium ctl\\fR and at the console's prompt; those about the console only there.\n",
     );
     for doc in command_docs() {
-        let _ = write!(text, ".TP\n\\fB{}\\fR\n{}. ", escape_roff(&doc.usage), escape_roff(&doc.summary));
+        let _ = write!(
+            text,
+            ".TP\n\\fB{}\\fR\n{}. ",
+            escape_roff(&doc.usage),
+            escape_roff(&doc.summary)
+        );
         for paragraph in doc.description.split("\n\n").take(1) {
             let _ = writeln!(text, "{}", escape_roff(paragraph));
         }
@@ -184,10 +204,16 @@ mod tests {
 
     #[test]
     fn the_page_lists_every_command_and_every_exit_code() {
-        let page = String::from_utf8(render_main_page().unwrap_or_else(|failure| panic!("{}", failure.reason)))
-            .expect("UTF-8");
+        let page = String::from_utf8(
+            render_main_page().unwrap_or_else(|failure| panic!("{}", failure.reason)),
+        )
+        .expect("UTF-8");
         for doc in command_docs() {
-            assert!(page.contains(&format!("\\fB{}\\fR", escape_roff(&doc.usage))), "{}", doc.usage);
+            assert!(
+                page.contains(&format!("\\fB{}\\fR", escape_roff(&doc.usage))),
+                "{}",
+                doc.usage
+            );
         }
         for (_, code, meaning) in ExitStatus::ALL {
             assert!(page.contains(&format!(".TP\n{code}\n{}\n", escape_roff(meaning))), "{code}");
@@ -196,6 +222,9 @@ mod tests {
 
     #[test]
     fn roff_control_characters_are_escaped() {
-        assert_eq!((escape_roff(".TH").as_str(), escape_roff("a\\b --c").as_str()), ("\\&.TH", "a\\eb \\-\\-c"));
+        assert_eq!(
+            (escape_roff(".TH").as_str(), escape_roff("a\\b --c").as_str()),
+            ("\\&.TH", "a\\eb \\-\\-c")
+        );
     }
 }

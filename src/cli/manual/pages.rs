@@ -71,7 +71,12 @@ fn format_end_marker(part: &str) -> String {
 fn replace_generated_part(page: &str, part: &str, text: &str) -> Option<String> {
     let (before, rest) = page.split_once(&format_begin_marker(part))?;
     let (_, after) = rest.split_once(&format_end_marker(part))?;
-    Some(format!("{before}{}\n\n{}\n\n{}{after}", format_begin_marker(part), text.trim(), format_end_marker(part)))
+    Some(format!(
+        "{before}{}\n\n{}\n\n{}{after}",
+        format_begin_marker(part),
+        text.trim(),
+        format_end_marker(part)
+    ))
 }
 
 #[cfg(test)]
@@ -82,7 +87,10 @@ mod tests {
     fn only_what_stands_between_the_markers_is_replaced() {
         let page = "# Keys\n<!-- generated: keys -->\nold\n<!-- end: keys -->\nby hand\n";
         let filled = replace_generated_part(page, "keys", "new\n").expect("the markers are there");
-        assert_eq!(filled, "# Keys\n<!-- generated: keys -->\n\nnew\n\n<!-- end: keys -->\nby hand\n");
+        assert_eq!(
+            filled,
+            "# Keys\n<!-- generated: keys -->\n\nnew\n\n<!-- end: keys -->\nby hand\n"
+        );
         assert_eq!(
             replace_generated_part(&filled, "keys", "new").as_ref(),
             Some(&filled),

@@ -140,7 +140,10 @@ pub(crate) fn render_page(grammar: &Command) -> String {
         }
         append_fmt(&mut text, format_args!("\n## {}\n\n{COMMAND_TABLE_HEAD}", section.title));
         for command in &commands {
-            append_fmt(&mut text, format_args!("{}\n", program_command_rows(command, &shared).join("\n")));
+            append_fmt(
+                &mut text,
+                format_args!("{}\n", program_command_rows(command, &shared).join("\n")),
+            );
         }
         for command in commands.iter().filter(|command| page_of(command).is_none()) {
             if let Some(more) = command.get_after_long_help() {
@@ -158,7 +161,8 @@ pub(crate) fn render_page(grammar: &Command) -> String {
     text.push_str("\n## Variables and files\n\n| name | meaning |\n|---|---|\n");
     for (name, meaning) in ENV_VARIABLES.iter().chain(FILES) {
         // The row of an option names its variable.
-        let is_only_an_option = meaning.rsplit(' ').next().is_some_and(|word| word.starts_with("--"));
+        let is_only_an_option =
+            meaning.rsplit(' ').next().is_some_and(|word| word.starts_with("--"));
         if !(is_only_an_option && text.contains(&format!("[env: `{name}`]"))) {
             append_fmt(&mut text, format_args!("| `{name}` | {meaning} |\n"));
         }
@@ -170,8 +174,17 @@ pub(crate) fn render_page(grammar: &Command) -> String {
 fn write_limits(text: &mut String) {
     text.push_str("\n### Limits\n\nA command refuses a larger value at once.\n\n| quantity | at most | arguments |\n|---|---:|---|\n");
     for limit in LIMITS {
-        let arguments: Vec<String> = limit.arguments.iter().map(|argument| format!("`{argument}`")).collect();
-        append_fmt(text, format_args!("| {} | {} | {} |\n", limit.subject, limit.max_text(), arguments.join(", ")));
+        let arguments: Vec<String> =
+            limit.arguments.iter().map(|argument| format!("`{argument}`")).collect();
+        append_fmt(
+            text,
+            format_args!(
+                "| {} | {} | {} |\n",
+                limit.subject,
+                limit.max_text(),
+                arguments.join(", ")
+            ),
+        );
     }
 
     let notes = format!(
@@ -192,8 +205,15 @@ fn write_shared_options(text: &mut String, shared: &[(String, Vec<OptionReferenc
         for (at, row) in rows.iter().enumerate() {
             let group = if at == 0 { format!(" **{title}**") } else { String::new() };
             let is_of_some = row.commands.len() < most;
-            let only = if is_of_some { format!(" (only {})", format_code_list(&row.commands)) } else { String::new() };
-            append_fmt(text, format_args!("|{group} | `{}` | {}{only} |\n", row.option.name, row.option.meaning));
+            let only = if is_of_some {
+                format!(" (only {})", format_code_list(&row.commands))
+            } else {
+                String::new()
+            };
+            append_fmt(
+                text,
+                format_args!("|{group} | `{}` | {}{only} |\n", row.option.name, row.option.meaning),
+            );
         }
     }
 }
@@ -223,12 +243,14 @@ struct OptionReferenceRow {
 /// The options of a command and of those below it, without those that the command language describes.
 fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionDocRow> {
     let mut rows: Vec<OptionDocRow> = Vec::new();
-    let subcommand =
-        command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help" && command.get_name() != "ctl");
+    let subcommand = command
+        .get_subcommands()
+        .filter(|subcommand| subcommand.get_name() != "help" && command.get_name() != "ctl");
     let all = std::iter::once((command, find_command_doc(command, None, docs)));
-    for (command, doc) in
-        all.chain(subcommand.map(|subcommand| (subcommand, find_command_doc(command, Some(subcommand), docs))))
-    {
+    for (command, doc) in all.chain(
+        subcommand
+            .map(|subcommand| (subcommand, find_command_doc(command, Some(subcommand), docs))),
+    ) {
         for row in own_options(command, doc) {
             if !rows.contains(&row) {
                 rows.push(row);
@@ -239,7 +261,10 @@ fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionDocRow> {
 }
 
 /// The options that several commands have, by the headings of their groups.
-fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Vec<OptionReferenceRow>)> {
+fn shared_options(
+    commands: &[&Command],
+    docs: &[CommandDoc],
+) -> Vec<(String, Vec<OptionReferenceRow>)> {
     let mut all: Vec<OptionReferenceRow> = Vec::new();
     for command in commands {
         for option in all_options(command, docs) {
@@ -252,7 +277,9 @@ fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Ve
     }
     let mut shared: Vec<(String, Vec<OptionReferenceRow>)> = Vec::new();
     all.retain(|row| !COMMON_OPTIONS.contains(&row.option.name.as_str()));
-    for row in all.into_iter().filter(|row| row.commands.len() > 1 && !row.option.heading.is_empty()) {
+    for row in
+        all.into_iter().filter(|row| row.commands.len() > 1 && !row.option.heading.is_empty())
+    {
         match shared.iter_mut().find(|(heading, _)| *heading == row.option.heading) {
             Some((_, rows)) => rows.push(row),
             None => shared.push((row.option.heading.clone(), vec![row])),
@@ -262,55 +289,80 @@ fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Ve
 }
 
 /// One of the program's commands as rows: what it does, with its shared options, then its own options and subcommands.
-fn program_command_rows(command: &Command, shared: &[(String, Vec<OptionReferenceRow>)]) -> Vec<String> {
+fn program_command_rows(
+    command: &Command,
+    shared: &[(String, Vec<OptionReferenceRow>)],
+) -> Vec<String> {
     let name = command.get_name();
     let is_common = |row: &OptionDocRow| {
         let option = row.name.as_str();
         COMMON_OPTIONS.contains(&option) && !COMMON_OPTION_EXCEPTIONS.contains(&(name, option))
     };
     let is_shared = |row: &OptionDocRow| {
-        is_common(row) || shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row))
+        is_common(row)
+            || shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row))
     };
-    let has = |rows: &[OptionReferenceRow]| rows.iter().any(|row| row.commands.iter().any(|command| command == name));
+    let has = |rows: &[OptionReferenceRow]| {
+        rows.iter().any(|row| row.commands.iter().any(|command| command == name))
+    };
     let summary = escape_cell(&about_text(command));
     let page = if name == "ctl" { Some("#the-command-language") } else { page_of(command) };
-    let mut what = page.map_or_else(|| format!("{summary}."), |page| format!("[{summary}]({page})."));
-    let subcommand = || command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help" && name != "ctl");
-    let options: Vec<Vec<OptionDocRow>> = subcommand().map(|subcommand| own_options(subcommand, None)).collect();
+    let mut what =
+        page.map_or_else(|| format!("{summary}."), |page| format!("[{summary}]({page})."));
+    let subcommand = || {
+        command
+            .get_subcommands()
+            .filter(|subcommand| subcommand.get_name() != "help" && name != "ctl")
+    };
+    let options: Vec<Vec<OptionDocRow>> =
+        subcommand().map(|subcommand| own_options(subcommand, None)).collect();
     // Options of several subcommands are listed once, above them.
-    let is_repeated = |row: &OptionDocRow| options.iter().filter(|rows| rows.contains(row)).count() > 1;
+    let is_repeated =
+        |row: &OptionDocRow| options.iter().filter(|rows| rows.contains(row)).count() > 1;
     let mut listed = own_options(command, None);
-    for row in options.iter().flatten().filter(|row| is_repeated(row) && row.name.starts_with('-')) {
+    for row in options.iter().flatten().filter(|row| is_repeated(row) && row.name.starts_with('-'))
+    {
         if !listed.contains(row) {
             listed.push(row.clone());
         }
     }
     let groups = shared.iter().filter(|(_, rows)| has(rows)).map(|(title, _)| title.clone());
-    let short_name = |row: &OptionDocRow| format!("`{}`", row.name.split([',', ' ']).next().unwrap_or_default());
-    let groups: Vec<String> = groups.chain(listed.iter().filter(|row| is_common(row)).map(short_name)).collect();
+    let short_name =
+        |row: &OptionDocRow| format!("`{}`", row.name.split([',', ' ']).next().unwrap_or_default());
+    let groups: Vec<String> =
+        groups.chain(listed.iter().filter(|row| is_common(row)).map(short_name)).collect();
     if !groups.is_empty() {
-        append_fmt(&mut what, format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")));
+        append_fmt(
+            &mut what,
+            format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")),
+        );
     }
     let mut usage = format!("kafkarium {name}");
     for argument in command.get_positionals().filter(|argument| !argument.is_hide_set()) {
         let separator = if argument.is_last_set() { " --" } else { "" };
         append_fmt(&mut usage, format_args!("{separator} {}", value_name(argument)));
     }
-    let is_on_page =
-        |row: &OptionDocRow| page.is_some() && !row.name.starts_with('-') && !row.meaning.contains("[default");
-    let has_row =
-        |row: &&OptionDocRow| !(is_shared(row) || is_on_page(row) || is_self_explanatory(&row.name, &row.meaning));
+    let is_on_page = |row: &OptionDocRow| {
+        page.is_some() && !row.name.starts_with('-') && !row.meaning.contains("[default")
+    };
+    let has_row = |row: &&OptionDocRow| {
+        !(is_shared(row) || is_on_page(row) || is_self_explanatory(&row.name, &row.meaning))
+    };
     let mut rows = vec![format!("| **`{usage}`** | {what} |")];
     rows.extend(listed.iter().filter(has_row).map(format_row));
     for (subcommand, own) in subcommand().zip(&options) {
-        let arguments: String =
-            subcommand.get_positionals().map(|argument| format!(" {}", value_name(argument))).collect();
+        let arguments: String = subcommand
+            .get_positionals()
+            .map(|argument| format!(" {}", value_name(argument)))
+            .collect();
         rows.push(format!(
             "| **`{name} {}{arguments}`** | {}. |",
             subcommand.get_name(),
             escape_cell(&about_text(subcommand))
         ));
-        let is_own = |row: &&OptionDocRow| row.name.starts_with('-') && !is_shared(row) && !listed.contains(row);
+        let is_own = |row: &&OptionDocRow| {
+            row.name.starts_with('-') && !is_shared(row) && !listed.contains(row)
+        };
         rows.extend(own.iter().filter(is_own).map(format_row));
     }
     rows
@@ -318,14 +370,22 @@ fn program_command_rows(command: &Command, shared: &[(String, Vec<OptionReferenc
 
 /// The subcommands and options that a command of the language has only in a shell.
 fn write_shell_only_rows(text: &mut String, command: &Command, docs: &[CommandDoc]) {
-    for subcommand in command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help") {
+    for subcommand in command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help")
+    {
         let full = format!("kafkarium {} {}", command.get_name(), subcommand.get_name());
         let Some(doc) = find_command_doc(command, Some(subcommand), docs) else {
             let value = subcommand.get_positionals().next().map(value_name).unwrap_or_default();
-            append_fmt(text, format_args!("| **`{full} {value}`** | {}. |\n", escape_cell(&about_text(subcommand))));
+            append_fmt(
+                text,
+                format_args!(
+                    "| **`{full} {value}`** | {}. |\n",
+                    escape_cell(&about_text(subcommand))
+                ),
+            );
             continue;
         };
-        for row in own_options(subcommand, Some(doc)).iter().filter(|row| row.name.starts_with('-')) {
+        for row in own_options(subcommand, Some(doc)).iter().filter(|row| row.name.starts_with('-'))
+        {
             append_fmt(text, format_args!("| **`{full} … {}`** | {}. |\n", row.name, row.meaning));
         }
     }
@@ -356,12 +416,19 @@ fn find_command_doc<'a>(
 /// The options and arguments of a command itself, without those that the command language describes.
 fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionDocRow> {
     let is_described = |argument: &Arg| {
-        let name = argument.get_long().map_or_else(|| value_name(argument), |long| format!("--{long}"));
+        let name =
+            argument.get_long().map_or_else(|| value_name(argument), |long| format!("--{long}"));
         doc.is_some_and(|doc| doc.arguments.iter().any(|known| known.name == name))
     };
-    let is_visible =
-        |argument: &&Arg| !argument.is_hide_set() && !["help", "version"].contains(&argument.get_id().as_str());
-    command.get_arguments().filter(is_visible).filter(|argument| !is_described(argument)).map(to_option_row).collect()
+    let is_visible = |argument: &&Arg| {
+        !argument.is_hide_set() && !["help", "version"].contains(&argument.get_id().as_str())
+    };
+    command
+        .get_arguments()
+        .filter(is_visible)
+        .filter(|argument| !is_described(argument))
+        .map(to_option_row)
+        .collect()
 }
 
 /// The commands of the command language: arguments, then the tables of commands and that of conditions.
@@ -376,9 +443,13 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
     let is_in = |doc: &CommandDoc, section: &ManualSection| {
         doc.name.split(' ').next().is_some_and(|first| section.commands.contains(&first))
     };
-    let of_console = docs.iter().filter(|doc| SECTIONS.last().is_some_and(|section| is_in(doc, section)));
+    let of_console =
+        docs.iter().filter(|doc| SECTIONS.last().is_some_and(|section| is_in(doc, section)));
     let usages: Vec<String> = of_console.map(|doc| doc.usage.clone()).collect();
-    append_paragraph(text, &format!("These work only at `:`, which describes them: {}.", format_code_list(&usages)));
+    append_paragraph(
+        text,
+        &format!("These work only at `:`, which describes them: {}.", format_code_list(&usages)),
+    );
     let listed = write_shared_arguments(text, docs);
     for (heading, titles) in LANGUAGE_TABLES {
         append_fmt(text, format_args!("\n### {heading}\n\n{COMMAND_TABLE_HEAD}"));
@@ -386,7 +457,8 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
             for doc in docs.iter().filter(|doc| is_in(doc, section)) {
                 write_language_command(text, doc, &listed, &matching_program_options(doc, grammar));
             }
-            for command in grammar.get_subcommands().filter(|command| is_language_command(command)) {
+            for command in grammar.get_subcommands().filter(|command| is_language_command(command))
+            {
                 if section.commands.contains(&command.get_name().trim_end_matches('s')) {
                     write_shell_only_rows(text, command, docs);
                 }
@@ -396,22 +468,33 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
     text.push_str(BROKER_FORMS);
     text.push_str("\n### Conditions\n\nFor `wait`, `expect` and `run until`. In a shell, put `<` and `>` in quotes.\n");
     text.push_str("\n| condition | what it compares |\n|---|---|\n");
-    CONDITIONS
-        .iter()
-        .for_each(|(example, meaning)| append_fmt(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning))));
+    CONDITIONS.iter().for_each(|(example, meaning)| {
+        append_fmt(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning)))
+    });
 }
 
 /// Writes the table of the arguments that several commands of the language have, and returns their names and texts.
-fn write_shared_arguments<'a>(text: &mut String, docs: &'a [CommandDoc]) -> Vec<(&'a str, &'a str)> {
+fn write_shared_arguments<'a>(
+    text: &mut String,
+    docs: &'a [CommandDoc],
+) -> Vec<(&'a str, &'a str)> {
     text.push_str("\n| argument | meaning |\n|---|---|\n");
     let mut listed: Vec<(&str, &str)> = Vec::new();
     for doc in docs {
         for argument in &doc.arguments {
             let row = (argument.name.as_str(), argument.help.as_str());
-            let is_shared = docs.iter().filter(|other| other.arguments.contains(argument)).count() > 1;
+            let is_shared =
+                docs.iter().filter(|other| other.arguments.contains(argument)).count() > 1;
             if is_shared && !listed.contains(&row) && !is_self_explanatory(row.0, row.1) {
                 listed.push(row);
-                append_fmt(text, format_args!("| `{}` | {} |\n", option_usage(&doc.usage, row.0), escape_cell(row.1)));
+                append_fmt(
+                    text,
+                    format_args!(
+                        "| `{}` | {} |\n",
+                        option_usage(&doc.usage, row.0),
+                        escape_cell(row.1)
+                    ),
+                );
             }
         }
     }
@@ -421,9 +504,12 @@ fn write_shared_arguments<'a>(text: &mut String, docs: &'a [CommandDoc]) -> Vec<
 /// The options that the program's command of the same name has too, with the same meaning.
 fn matching_program_options(doc: &CommandDoc, grammar: &Command) -> Vec<String> {
     const DIFFERENT: [&str; 2] = ["--rate", "--value"];
-    let command = grammar.find_subcommand(&doc.name).filter(|command| !is_language_command(command));
+    let command =
+        grammar.find_subcommand(&doc.name).filter(|command| !is_language_command(command));
     let has = |name: &str| {
-        let long = |argument: &Arg| argument.get_long().is_some_and(|long| name.strip_prefix("--") == Some(long));
+        let long = |argument: &Arg| {
+            argument.get_long().is_some_and(|long| name.strip_prefix("--") == Some(long))
+        };
         command.is_some_and(|command| command.get_arguments().any(long))
     };
     let names = doc.arguments.iter().map(|argument| argument.name.clone());
@@ -431,9 +517,20 @@ fn matching_program_options(doc: &CommandDoc, grammar: &Command) -> Vec<String> 
 }
 
 /// A command with its effect and examples, and a row for each option that neither a shared row nor an example explains.
-fn write_language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, &str)], program_options: &[String]) {
-    let mut usage = doc.usage.split(' ').take_while(|word| !word.starts_with('[')).collect::<Vec<_>>().join(" ");
-    if let Some(optional) = doc.usage.find(" [").filter(|at| !doc.usage[at + 2..].starts_with('-')) {
+fn write_language_command(
+    text: &mut String,
+    doc: &CommandDoc,
+    shared: &[(&str, &str)],
+    program_options: &[String],
+) {
+    let mut usage = doc
+        .usage
+        .split(' ')
+        .take_while(|word| !word.starts_with('['))
+        .collect::<Vec<_>>()
+        .join(" ");
+    if let Some(optional) = doc.usage.find(" [").filter(|at| !doc.usage[at + 2..].starts_with('-'))
+    {
         let end = doc.usage[optional..].find(']').map_or(doc.usage.len(), |end| optional + end + 1);
         usage.push_str(&doc.usage[optional..end]);
     }
@@ -445,11 +542,15 @@ fn write_language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, 
         if !name.starts_with('-') || program_options.contains(name) {
             continue;
         }
-        let is_shown = examples.iter().any(|example| example.split(' ').any(|word| word == name.as_str()));
+        let is_shown =
+            examples.iter().any(|example| example.split(' ').any(|word| word == name.as_str()));
         if shared.contains(&(name.as_str(), help.as_str())) || is_shown && is_plain_phrase(help) {
             append_fmt(&mut usage, format_args!(" [{name}]"));
         } else {
-            append_fmt(&mut rows, format_args!("| `{}` | {} |\n", option_usage(&doc.usage, name), escape_cell(help)));
+            append_fmt(
+                &mut rows,
+                format_args!("| `{}` | {} |\n", option_usage(&doc.usage, name), escape_cell(help)),
+            );
         }
     }
     let mut what = format!("{}. {effect}", doc.summary).trim_end().to_owned();
@@ -475,23 +576,34 @@ fn needs_examples(doc: &CommandDoc, count: usize) -> bool {
 
 /// Whether the help of an option is a few words without a default, a format or a remark, so that an example can replace it.
 fn is_plain_phrase(help: &str) -> bool {
-    help.split(' ').count() <= 9 && !help.contains([';', ':', '(', '[']) && !help.contains("default")
+    help.split(' ').count() <= 9
+        && !help.contains([';', ':', '(', '['])
+        && !help.contains("default")
 }
 
 /// Whether an argument needs no explanation: `TOPIC` is “The topic”, conditions have a table, and the page explains
 /// defaults for all commands at once.
 fn is_self_explanatory(name: &str, help: &str) -> bool {
     !name.starts_with('-')
-        && (["N", "CONDITION"].contains(&name) || help.split(' ').count() <= 4 || help.ends_with("the default is all"))
+        && (["N", "CONDITION"].contains(&name)
+            || help.split(' ').count() <= 4
+            || help.ends_with("the default is all"))
 }
 
 /// An option with its value, as the usage has it: `--jitter DURATION`.
 fn option_usage<'a>(usage: &'a str, name: &'a str) -> &'a str {
-    let is_full_name =
-        |at: &usize| !usage[at + name.len()..].starts_with(|next: char| next.is_alphanumeric() || next == '-');
-    let Some(at) = usage.match_indices(name).map(|(at, _)| at).find(is_full_name) else { return name };
+    let is_full_name = |at: &usize| {
+        !usage[at + name.len()..].starts_with(|next: char| next.is_alphanumeric() || next == '-')
+    };
+    let Some(at) = usage.match_indices(name).map(|(at, _)| at).find(is_full_name) else {
+        return name;
+    };
     let rest = &usage[at..];
-    let end = if name.starts_with('-') { rest.find(['[', ']']).unwrap_or(rest.len()) } else { name.len() };
+    let end = if name.starts_with('-') {
+        rest.find(['[', ']']).unwrap_or(rest.len())
+    } else {
+        name.len()
+    };
     rest[..end].trim_end()
 }
 
@@ -500,7 +612,10 @@ fn append_fmt(text: &mut String, part: std::fmt::Arguments<'_>) {
 }
 
 fn append_paragraph(text: &mut String, paragraph: &str) {
-    append_fmt(text, format_args!("\n{}\n", textwrap::fill(paragraph, grouped_help::wrapping_options(120))));
+    append_fmt(
+        text,
+        format_args!("\n{}\n", textwrap::fill(paragraph, grouped_help::wrapping_options(120))),
+    );
 }
 
 fn format_code_list(names: &[String]) -> String {
@@ -528,7 +643,8 @@ fn to_option_row(argument: &Arg) -> OptionDocRow {
         name = format!("{name} {}", value_name(argument)).trim().to_owned();
     }
     let mut meaning = argument.get_help().map(ToString::to_string).unwrap_or_default();
-    let defaults: Vec<_> = argument.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
+    let defaults: Vec<_> =
+        argument.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
     if !defaults.is_empty() && !argument.is_hide_default_value_set() {
         append_fmt(&mut meaning, format_args!(" [default: `{}`]", defaults.join(",")));
     }
@@ -545,11 +661,18 @@ fn to_option_row(argument: &Arg) -> OptionDocRow {
 
 /// The values of an option, each with its meaning unless all meanings only repeat the names.
 fn format_choices(values: &[PossibleValue]) -> String {
-    let help = |value: &PossibleValue| value.get_help().map(ToString::to_string).unwrap_or_default();
+    let help =
+        |value: &PossibleValue| value.get_help().map(ToString::to_string).unwrap_or_default();
     if values.iter().all(|value| help(value).split(' ').count() <= 2) {
-        return format_code_list(&values.iter().map(|value| value.get_name().to_owned()).collect::<Vec<_>>());
+        return format_code_list(
+            &values.iter().map(|value| value.get_name().to_owned()).collect::<Vec<_>>(),
+        );
     }
-    values.iter().map(|value| format!("`{}`: {}", value.get_name(), help(value))).collect::<Vec<_>>().join("<br>")
+    values
+        .iter()
+        .map(|value| format!("`{}`: {}", value.get_name(), help(value)))
+        .collect::<Vec<_>>()
+        .join("<br>")
 }
 
 #[cfg(test)]
@@ -569,7 +692,12 @@ mod tests {
     #[test]
     fn an_option_of_several_commands_is_described_once() {
         let page = render_page(&crate::cli::build_clap_command());
-        for option in ["--bootstrap-server HOST:PORT", "--theme NAME", "--durability MODE", "--throttle SIZE/s"] {
+        for option in [
+            "--bootstrap-server HOST:PORT",
+            "--theme NAME",
+            "--durability MODE",
+            "--throttle SIZE/s",
+        ] {
             assert_eq!(page.matches(&format!("{option}` |")).count(), 1, "{option}");
         }
     }
@@ -588,7 +716,8 @@ mod tests {
     #[test]
     fn every_group_of_the_language_but_the_last_is_in_one_table() {
         for section in &SECTIONS[..SECTIONS.len() - 1] {
-            let tables = LANGUAGE_TABLES.iter().filter(|(_, titles)| titles.contains(&section.title));
+            let tables =
+                LANGUAGE_TABLES.iter().filter(|(_, titles)| titles.contains(&section.title));
             assert_eq!(tables.count(), 1, "{}", section.title);
         }
     }

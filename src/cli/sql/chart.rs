@@ -44,19 +44,26 @@ impl RowSink for ChartPrinter<'_> {
         let Some(value) = to_number(*last) else {
             let name = self.columns.last().map_or("", String::as_str);
             let cell = format_cell(*last);
-            return wrong(format!("a chart draws the last column, {name}, and {cell} is not a number"));
+            return wrong(format!(
+                "a chart draws the last column, {name}, and {cell} is not a number"
+            ));
         };
         if self.points.len() == ROWS_MAX {
-            return wrong(format!("a chart of more than {ROWS_MAX} rows: group them, or take fewer"));
+            return wrong(format!(
+                "a chart of more than {ROWS_MAX} rows: group them, or take fewer"
+            ));
         }
         let label: Vec<String> = names.iter().map(|cell| format_cell(*cell)).collect();
-        let at = names.first().and_then(|cell| to_number(*cell).or_else(|| parse_x_value(&format_cell(*cell))));
+        let at = names
+            .first()
+            .and_then(|cell| to_number(*cell).or_else(|| parse_x_value(&format_cell(*cell))));
         self.points.push(ChartPoint { label: label.join(" "), at, value });
         Ok(())
     }
 
     fn end(&mut self) -> io::Result<()> {
-        let width = if io::stdout().is_terminal() { crossterm::terminal::size().ok() } else { None };
+        let width =
+            if io::stdout().is_terminal() { crossterm::terminal::size().ok() } else { None };
         let width = width.map_or(WIDTH, |(columns, _)| columns).clamp(40, 400);
         if self.points.is_empty() {
             output::print_notice("There is nothing to draw.");

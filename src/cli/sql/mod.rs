@@ -103,11 +103,19 @@ impl SqlArgs {
     /// Runs the statements.
     pub(crate) fn run(&self) -> CliResult {
         let sql = self.read_statements()?;
-        let monitor = Arc::new(SqlQueryProgressHandle::new(register_shutdown_flag().map_err(CliError::internal)?));
+        let monitor = Arc::new(SqlQueryProgressHandle::new(
+            register_shutdown_flag().map_err(CliError::internal)?,
+        ));
         let config = self.cluster.connection_config()?;
-        let decoder =
-            Arc::new(SqlValueDecoder::new(self.schemas.build_topic_schemas(&self.cluster, self.schema_files.load()?)?));
-        let opened = SqlSession::open(config, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
+        let decoder = Arc::new(SqlValueDecoder::new(
+            self.schemas.build_topic_schemas(&self.cluster, self.schema_files.load()?)?,
+        ));
+        let opened = SqlSession::open(
+            config,
+            self.db.as_deref(),
+            Arc::clone(&decoder),
+            Arc::clone(&monitor),
+        );
         let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
         if self.follow {
@@ -116,7 +124,8 @@ impl SqlArgs {
                 .run_follow(&mut session, &sql)
                 .map_err(|failure| self.cluster.explain_names(failure, group.as_slice()));
         }
-        let ticker = QueryProgressPrinter::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
+        let ticker =
+            QueryProgressPrinter::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
         let mut formulas = CsvFormulaEscaper::new(self.exact_cells);
         let mut rows = self.build_row_sink(&ticker, &mut formulas);
         let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
@@ -126,7 +135,9 @@ impl SqlArgs {
         print_query_warnings(&monitor);
         if let Some((errors, message)) = decoder.schema_errors() {
             let some = format_counted_noun(usize::try_from(errors).unwrap_or(usize::MAX), "value");
-            output::print_notice(&format!("{some} could not be decoded, and stays in bytes; the first: {message}"));
+            output::print_notice(&format!(
+                "{some} could not be decoded, and stays in bytes; the first: {message}"
+            ));
         }
         result
     }
@@ -138,8 +149,10 @@ impl SqlArgs {
             AutoOffsetReset::Latest => OffsetResetStrategy::Latest,
             AutoOffsetReset::None => OffsetResetStrategy::Fail,
         };
-        let group =
-            self.group.clone().unwrap_or_else(|| format!("kafkarium-sql-{:08x}", crc32c::crc32c(sql.as_bytes())));
+        let group = self
+            .group
+            .clone()
+            .unwrap_or_else(|| format!("kafkarium-sql-{:08x}", crc32c::crc32c(sql.as_bytes())));
         let pause = reporting_interval();
         let mut last_report = (StreamQueryProgress::default(), Instant::now());
         let describe = |progress: StreamQueryProgress| {
@@ -147,14 +160,17 @@ impl SqlArgs {
         };
         let mut on_progress = |progress: StreamQueryProgress, error: Option<&str>| {
             if let Some(reason) = error {
-                output::print_notice(&format!("{group}: {reason}; beginning again from what is committed."));
+                output::print_notice(&format!(
+                    "{group}: {reason}; beginning again from what is committed."
+                ));
             } else if progress != last_report.0 && last_report.1.elapsed() > pause {
                 last_report = (progress, Instant::now());
                 output::print_notice(&describe(progress));
             }
         };
-        let ended =
-            session.run_continuous(sql, &group, reset, &mut on_progress).map_err(|error| self.to_cli_error(error))?;
+        let ended = session
+            .run_continuous(sql, &group, reset, &mut on_progress)
+            .map_err(|error| self.to_cli_error(error))?;
         output::print_notice(&describe(ended));
         Ok(())
     }
@@ -167,7 +183,9 @@ impl SqlArgs {
                 self.cluster.connect().map_or_else(|failure| failure, |_| CliError::failed(reason))
             }
             // Rows that a chart cannot draw.
-            QueryError::Output(error) if error.kind() == io::ErrorKind::InvalidInput => CliError::failed(error),
+            QueryError::Output(error) if error.kind() == io::ErrorKind::InvalidInput => {
+                CliError::failed(error)
+            }
             QueryError::Output(error) => CliError::from(error),
         }
     }
@@ -208,7 +226,9 @@ fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
          the console of `kafkarium attach` has what it sees (`S`)",
     )?;
     let response = ControlSocketClient::connect(&socket).and_then(|mut host| host.fetch_events());
-    response.unwrap_or_else(|error| Err(error.to_string())).map_err(|reason| format!("kafkarium_facts: {reason}"))
+    response
+        .unwrap_or_else(|error| Err(error.to_string()))
+        .map_err(|reason| format!("kafkarium_facts: {reason}"))
 }
 
 /// Prints notes about a result.
@@ -220,12 +240,16 @@ fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
             "{some} of {values} {is} not JSON: -> and ->> give null for {them}, and json_each no rows."
         ));
         if monitor.needs_schema_registry() {
-            output::print_notice("Some values have a schema: use --schema-registry or --schema-file to decode them.");
+            output::print_notice(
+                "Some values have a schema: use --schema-registry or --schema-file to decode them.",
+            );
         }
     }
     if monitor.is_result_partial() {
         let read = monitor.progress().read;
         let percent = monitor.progress().percent();
-        output::print_notice(&format!("Interrupted: the result is of {read} records, {percent} % of what there is."));
+        output::print_notice(&format!(
+            "Interrupted: the result is of {read} records, {percent} % of what there is."
+        ));
     }
 }

@@ -62,7 +62,13 @@ impl<'a> TableRowPrinter<'a> {
         let widths = Vec::new();
         let are_numbers = Vec::new();
         let buffered = Vec::new();
-        TableRowPrinter { out: SqlStdout::new(ticker), widths, are_numbers, buffered, is_measured: false }
+        TableRowPrinter {
+            out: SqlStdout::new(ticker),
+            widths,
+            are_numbers,
+            buffered,
+            is_measured: false,
+        }
     }
 
     fn format_line(&self, cells: &[String]) -> String {
@@ -70,7 +76,8 @@ impl<'a> TableRowPrinter<'a> {
         for (index, cell) in cells.iter().enumerate() {
             let gap = " ".repeat(self.widths[index].saturating_sub(cell.width()));
             line.push_str(if index == 0 { "" } else { "  " });
-            let (before, after) = if self.are_numbers[index] { (gap.as_str(), "") } else { ("", gap.as_str()) };
+            let (before, after) =
+                if self.are_numbers[index] { (gap.as_str(), "") } else { ("", gap.as_str()) };
             line.extend([before, cell.as_str(), after]);
         }
         line.truncate(line.trim_end().len());
@@ -195,7 +202,10 @@ pub(super) struct CsvRowPrinter<'a> {
 }
 
 impl<'a> CsvRowPrinter<'a> {
-    pub(crate) fn new(ticker: &'a QueryProgressPrinter, formulas: &'a mut CsvFormulaEscaper) -> CsvRowPrinter<'a> {
+    pub(crate) fn new(
+        ticker: &'a QueryProgressPrinter,
+        formulas: &'a mut CsvFormulaEscaper,
+    ) -> CsvRowPrinter<'a> {
         CsvRowPrinter { out: SqlStdout::new(ticker), formulas }
     }
 

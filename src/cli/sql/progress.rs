@@ -24,7 +24,11 @@ fn format_progress(progress: QueryProgress, seconds: f64) -> String {
     let rate = progress.done as f64 / seconds.max(0.001);
     let left = progress.total.saturating_sub(progress.done);
     let percent = progress.percent();
-    let when = if rate > 0.0 { format!("about {} left", format_eta(left as f64 / rate)) } else { "waiting".to_owned() };
+    let when = if rate > 0.0 {
+        format!("about {} left", format_eta(left as f64 / rate))
+    } else {
+        "waiting".to_owned()
+    };
     format!("{percent} %, {} records read, {}, {when}", progress.read, format_rate(rate))
 }
 
@@ -42,7 +46,10 @@ impl QueryProgressPrinter {
             while ended.recv_timeout(reporting_interval()) == Err(mpsc::RecvTimeoutError::Timeout) {
                 let progress = monitor.progress();
                 if progress.done < progress.total && !suppressed.load(Ordering::Acquire) {
-                    output::print_progress(&format_progress(progress, started_at.elapsed().as_secs_f64()));
+                    output::print_progress(&format_progress(
+                        progress,
+                        started_at.elapsed().as_secs_f64(),
+                    ));
                 }
             }
         })?;

@@ -48,7 +48,12 @@ impl AdaptiveFetchSize {
     }
 
     /// Adapts the limit to a response with its size and duration; `served` is the first partition with records in it.
-    pub(crate) fn on_response(&mut self, latency_ms: u64, bytes: usize, served: Option<&TopicPartition>) {
+    pub(crate) fn on_response(
+        &mut self,
+        latency_ms: u64,
+        bytes: usize,
+        served: Option<&TopicPartition>,
+    ) {
         if bytes < self.limit as usize / 2 {
             return;
         }

@@ -36,12 +36,19 @@ impl LastRecordsSearch {
     pub fn new(log: Range<i64>, count: u32) -> LastRecordsSearch {
         let from = (log.end - i64::from(count)).max(log.start);
         let missing = usize::try_from(count).unwrap_or(usize::MAX);
-        LastRecordsSearch { range: from..log.end, next: from, log_start: log.start, missing, found: VecDeque::new() }
+        LastRecordsSearch {
+            range: from..log.end,
+            next: from,
+            log_start: log.start,
+            missing,
+            found: VecDeque::new(),
+        }
     }
 
     pub fn next_step(&self) -> LastRecordsSearchStep {
         // From the start of the log on, every record is needed.
-        let needs_all = self.range.start <= self.log_start && self.range.end - self.range.start <= self.missing as i64;
+        let needs_all = self.range.start <= self.log_start
+            && self.range.end - self.range.start <= self.missing as i64;
         match self.found.front() {
             _ if needs_all || self.missing == 0 => LastRecordsSearchStep::Found(self.range.start),
             _ if self.next < self.range.end => LastRecordsSearchStep::Fetch(self.next),
@@ -59,22 +66,32 @@ impl LastRecordsSearch {
     /// Counts the records of a response. One without batches means that compaction has removed the rest of the range.
     pub fn on_fetched(&mut self, part: &FetchReplyPartition, read_committed: bool) {
         for batch in visible_batches(part, read_committed) {
-            let offsets = records::decode(batch).unwrap_or_default().into_iter().map(|record| record.offset);
-            self.found.extend(offsets.filter(|offset| (self.next..self.range.end).contains(offset)));
+            let offsets =
+                records::decode(batch).unwrap_or_default().into_iter().map(|record| record.offset);
+            self.found
+                .extend(offsets.filter(|offset| (self.next..self.range.end).contains(offset)));
             self.found.drain(..self.found.len().saturating_sub(self.missing));
         }
         self.next = part.records.last().map_or(self.range.end, |batch| batch.header.next_offset());
         self.log_start = self.log_start.max(part.log_start_offset);
-        if self.next >= self.range.end && self.found.len() < self.missing && self.range.start > self.log_start {
+        if self.next >= self.range.end
+            && self.found.len() < self.missing
+            && self.range.start > self.log_start
+        {
             self.missing -= self.found.drain(..).count();
-            self.next = (self.range.start - 2 * (self.range.end - self.range.start)).max(self.log_start);
+            self.next =
+                (self.range.start - 2 * (self.range.end - self.range.start)).max(self.log_start);
             self.range = self.next..self.range.start;
         }
     }
 }
 
 impl Consumer {
-    pub(super) fn on_last_records_response(&mut self, partition: TopicPartition, part: &FetchReplyPartition) {
+    pub(super) fn on_last_records_response(
+        &mut self,
+        partition: TopicPartition,
+        part: &FetchReplyPartition,
+    ) {
         if let Some(mut search) = self.searches.remove(&partition) {
             search.on_fetched(part, self.options.read_committed);
             self.continue_last_records_search(partition, search);
@@ -82,9 +99,14 @@ impl Consumer {
     }
 
     /// Moves the position to the offset that the search needs, or has found.
-    pub(super) fn continue_last_records_search(&mut self, partition: TopicPartition, search: LastRecordsSearch) {
+    pub(super) fn continue_last_records_search(
+        &mut self,
+        partition: TopicPartition,
+        search: LastRecordsSearch,
+    ) {
         let Some(position) = self.positions.get_mut(&partition) else { return };
-        let step @ (LastRecordsSearchStep::Fetch(offset) | LastRecordsSearchStep::Found(offset)) = search.next_step();
+        let step @ (LastRecordsSearchStep::Fetch(offset) | LastRecordsSearchStep::Found(offset)) =
+            search.next_step();
         position.next = Some(offset);
         if step == LastRecordsSearchStep::Fetch(offset) {
             self.searches.insert(partition, search);
@@ -93,13 +115,18 @@ impl Consumer {
 }
 
 /// The batches of a response whose records a consumer gets.
-pub fn visible_batches(part: &FetchReplyPartition, read_committed: bool) -> impl Iterator<Item = &Batch> {
+pub fn visible_batches(
+    part: &FetchReplyPartition,
+    read_committed: bool,
+) -> impl Iterator<Item = &Batch> {
     let mut aborted: Vec<_> = part.aborted.iter().flatten().filter(|_| read_committed).collect();
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
     let mut hidden: BTreeSet<i64> = BTreeSet::new();
     part.records.iter().filter(move |batch| {
         let header = &batch.header;
-        while let Some(transaction) = aborted.pop_if(|transaction| transaction.first_offset <= header.last_offset()) {
+        while let Some(transaction) =
+            aborted.pop_if(|transaction| transaction.first_offset <= header.last_offset())
+        {
             hidden.insert(transaction.producer_id);
         }
         if header.is_control() {

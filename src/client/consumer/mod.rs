@@ -17,7 +17,8 @@ use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
 use crate::{
-    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker, InFlightRequests,
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
+    InFlightRequests,
 };
 use fetch_size::AdaptiveFetchSize;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -184,7 +185,11 @@ impl ConsumerPartitionFetchState {
 
     /// Looks up a new position, as `auto.offset.reset` says.
     fn reset_position(&mut self, reset: OffsetResetStrategy) {
-        self.start = if reset == OffsetResetStrategy::Latest { StartOffset::Latest } else { StartOffset::Earliest };
+        self.start = if reset == OffsetResetStrategy::Latest {
+            StartOffset::Latest
+        } else {
+            StartOffset::Earliest
+        };
         self.next = None;
         self.leader_epoch = -1;
     }
@@ -256,7 +261,11 @@ impl Consumer {
 
     /// A consumer without assigned partitions.
     pub fn new_unassigned(options: ConsumerOptions) -> Consumer {
-        Consumer { is_manually_assigned: true, needs_metadata: false, ..Consumer::new(&[], options) }
+        Consumer {
+            is_manually_assigned: true,
+            needs_metadata: false,
+            ..Consumer::new(&[], options)
+        }
     }
 
     /// Assigns a partition, with a start position and the leader epoch of the record before it (−1 if that is unknown):
@@ -270,8 +279,10 @@ impl Consumer {
         self.assignment_count += 1;
         self.searches.remove(&partition);
         let fresh = ConsumerPartitionFetchState::new(start, self.assignment_count);
-        self.positions
-            .insert(partition, ConsumerPartitionFetchState { leader_epoch, newest_epoch: leader_epoch, ..fresh });
+        self.positions.insert(
+            partition,
+            ConsumerPartitionFetchState { leader_epoch, newest_epoch: leader_epoch, ..fresh },
+        );
     }
 
     /// Revokes a partition. Drops its records that were fetched but not taken.
@@ -310,21 +321,29 @@ impl Consumer {
 
     /// Whether every partition was read up to its last known high watermark.
     pub fn is_at_end(&self) -> bool {
-        let at_end =
-            |position: &ConsumerPartitionFetchState| position.next.is_some_and(|next| next >= position.high_watermark);
+        let at_end = |position: &ConsumerPartitionFetchState| {
+            position.next.is_some_and(|next| next >= position.high_watermark)
+        };
         !self.positions.is_empty()
-            && self.positions.values().all(|position| at_end(position) && position.high_watermark >= 0)
+            && self
+                .positions
+                .values()
+                .all(|position| at_end(position) && position.high_watermark >= 0)
     }
 
     /// Whether every partition's leader has reported, since a time, that no transaction is open.
     pub fn is_transaction_free_since(&self, at_ms: u64) -> bool {
-        self.positions.values().all(|position| position.stable_at_ms.is_some_and(|stable_ms| stable_ms >= at_ms))
+        self.positions
+            .values()
+            .all(|position| position.stable_at_ms.is_some_and(|stable_ms| stable_ms >= at_ms))
     }
 
     /// Every partition with its next offset (`None` while it is being looked up, also after OFFSET_OUT_OF_RANGE) and
     /// its last known high watermark (−1 before the first response).
     pub fn positions(&self) -> impl Iterator<Item = (&TopicPartition, Option<i64>, i64)> {
-        self.positions.iter().map(|(partition, position)| (partition, position.next, position.high_watermark))
+        self.positions
+            .iter()
+            .map(|(partition, position)| (partition, position.next, position.high_watermark))
     }
 
     fn send_request(
@@ -339,18 +358,27 @@ impl Consumer {
 
     /// The next broker in turn.
     fn next_metadata_target(&mut self) -> DestinationBroker {
-        let later = |broker: &&BrokerId| self.last_metadata_broker.is_none_or(|last| **broker > last);
-        self.last_metadata_broker = self.brokers.iter().find(later).or(self.brokers.first()).copied();
+        let later =
+            |broker: &&BrokerId| self.last_metadata_broker.is_none_or(|last| **broker > last);
+        self.last_metadata_broker =
+            self.brokers.iter().find(later).or(self.brokers.first()).copied();
         self.last_metadata_broker.map_or(DestinationBroker::Any, DestinationBroker::Broker)
     }
 
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
-        let known: Vec<(String, Option<uuid::Uuid>)> =
-            self.topics.iter().map(|topic| (topic.clone(), self.metadata.topic_id(topic))).collect();
+        let known: Vec<(String, Option<uuid::Uuid>)> = self
+            .topics
+            .iter()
+            .map(|topic| (topic.clone(), self.metadata.topic_id(topic)))
+            .collect();
         let addresses = self.metadata.update(response);
-        for (name, _) in known.iter().filter(|(name, id)| id.is_some() && self.metadata.topic_id(name) != *id) {
+        for (name, _) in
+            known.iter().filter(|(name, id)| id.is_some() && self.metadata.topic_id(name) != *id)
+        {
             // Another topic with the same name: its epochs start again, and its leaders have to confirm the position.
-            for (_, position) in self.positions.iter_mut().filter(|(partition, _)| partition.topic == *name) {
+            for (_, position) in
+                self.positions.iter_mut().filter(|(partition, _)| partition.topic == *name)
+            {
                 position.newest_epoch = -1;
                 position.validated_with = None;
             }
@@ -370,20 +398,25 @@ impl Consumer {
                     self.errors.push(ConsumerError::from_code(topic, error));
                 }
             }
-            let is_missing = |number: &&i32| !found.iter().any(|partition| partition.partition == **number);
-            if let Some(number) = self.options.partitions.iter().find(is_missing).filter(|_| !found.is_empty()) {
+            let is_missing =
+                |number: &&i32| !found.iter().any(|partition| partition.partition == **number);
+            if let Some(number) =
+                self.options.partitions.iter().find(is_missing).filter(|_| !found.is_empty())
+            {
                 self.errors.push(ConsumerError::other(format!(
                     "{topic} has {} partitions: there is no {number}",
                     found.len()
                 )));
             }
             for partition in found {
-                let is_selected =
-                    self.options.partitions.is_empty() || self.options.partitions.contains(&partition.partition);
+                let is_selected = self.options.partitions.is_empty()
+                    || self.options.partitions.contains(&partition.partition);
                 if is_selected && !self.is_manually_assigned {
                     // A new partition of a known topic is read from its start, because all its records are new.
                     let start = if is_known { StartOffset::Earliest } else { self.options.start };
-                    self.positions.entry(partition).or_insert(ConsumerPartitionFetchState::new(start, 0));
+                    self.positions
+                        .entry(partition)
+                        .or_insert(ConsumerPartitionFetchState::new(start, 0));
                 }
             }
         }
@@ -409,7 +442,11 @@ impl Consumer {
                 Some(leader) => {
                     position.is_in_flight = true;
                     let epoch = self.metadata.leader_epoch(partition).max(position.newest_epoch);
-                    by_leader.entry(leader).or_default().push((partition.clone(), timestamp, epoch));
+                    by_leader.entry(leader).or_default().push((
+                        partition.clone(),
+                        timestamp,
+                        epoch,
+                    ));
                 }
                 None => self.needs_metadata = true,
             }
@@ -432,7 +469,12 @@ impl Consumer {
                 .with_topics(topics.into_iter().map(topic).collect());
             let partitions = requested.into_iter().map(|(partition, _, _)| partition).collect();
             let pending = ConsumerRequestKind::Offsets(partitions, self.assignment_count);
-            self.send_request(output, DestinationBroker::Broker(leader), Request::ListOffsets(request), pending);
+            self.send_request(
+                output,
+                DestinationBroker::Broker(leader),
+                Request::ListOffsets(request),
+                pending,
+            );
         }
     }
 
@@ -460,7 +502,9 @@ impl Consumer {
                             }
                             // The search has asked for an offset that was deleted.
                             StartOffset::Earliest if self.searches.contains_key(&partition) => {
-                                let Some(mut search) = self.searches.remove(&partition) else { continue };
+                                let Some(mut search) = self.searches.remove(&partition) else {
+                                    continue;
+                                };
                                 search.set_log_start(offset);
                                 self.continue_last_records_search(partition, search);
                                 continue;
@@ -482,7 +526,10 @@ impl Consumer {
             }
         }
         for partition in partitions {
-            let position = self.positions.get_mut(partition).filter(|position| position.assignment <= assignments);
+            let position = self
+                .positions
+                .get_mut(partition)
+                .filter(|position| position.assignment <= assignments);
             let Some(position) = position else { continue };
             position.is_in_flight = false;
             if position.next.is_none() {
@@ -497,10 +544,14 @@ impl Consumer {
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
         let first = self.sizer.first_partition_to_fetch();
         let max_bytes = i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX);
-        let later = self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
-        for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first)) {
+        let later =
+            self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
+        for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first))
+        {
             let Some(next) = position.next else { continue };
-            if self.metadata.leader(partition).is_some() && !self.is_position_valid(partition, position) {
+            if self.metadata.leader(partition).is_some()
+                && !self.is_position_valid(partition, position)
+            {
                 continue;
             }
             if now_ms < position.not_before_ms {
@@ -508,7 +559,9 @@ impl Consumer {
                 continue;
             }
             let leader = self.select_read_replica(now_ms, partition, position);
-            if let Some(until_ms) = leader.and_then(|leader| self.throttled.throttled_until(now_ms, leader)) {
+            if let Some(until_ms) =
+                leader.and_then(|leader| self.throttled.throttled_until(now_ms, leader))
+            {
                 output.wake_at(until_ms);
                 continue;
             }
@@ -516,7 +569,9 @@ impl Consumer {
                 Some(leader) if !self.fetching_from.contains(&leader) => {
                     let part = FetchPartition::default()
                         .with_partition(partition.partition)
-                        .with_current_leader_epoch(self.metadata.leader_epoch(partition).max(position.newest_epoch))
+                        .with_current_leader_epoch(
+                            self.metadata.leader_epoch(partition).max(position.newest_epoch),
+                        )
                         .with_fetch_offset(next)
                         .with_log_start_offset(-1)
                         .with_partition_max_bytes(max_bytes);
@@ -546,13 +601,25 @@ impl Consumer {
                 .with_rack_id(StrBytes::from_string(self.options.rack.clone().unwrap_or_default()))
                 .with_topics(topics);
             self.fetching_from.insert(leader);
-            let pending = ConsumerRequestKind::Fetch(leader, requested.remove(&leader).unwrap_or_default(), now_ms);
-            self.send_request(output, DestinationBroker::Broker(leader), Request::Fetch(request), pending);
+            let pending = ConsumerRequestKind::Fetch(
+                leader,
+                requested.remove(&leader).unwrap_or_default(),
+                now_ms,
+            );
+            self.send_request(
+                output,
+                DestinationBroker::Broker(leader),
+                Request::Fetch(request),
+                pending,
+            );
         }
     }
 
     fn adapt_fetch_size(&mut self, latency_ms: u64, reply: &ClientFetchResponse) {
-        let parts = reply.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |part| (topic, part)));
+        let parts = reply
+            .topics
+            .iter()
+            .flat_map(|topic| topic.partitions.iter().map(move |part| (topic, part)));
         let size = |part: &FetchReplyPartition| part.records.iter().map(Batch::size).sum::<usize>();
         let mut bytes = 0;
         let mut served = None;
@@ -572,7 +639,11 @@ impl Consumer {
     ) {
         // The records of a throttled response are returned later.
         let is_empty = reply.throttle_time_ms == 0
-            && reply.topics.iter().flat_map(|topic| &topic.partitions).all(|part| part.records.is_empty());
+            && reply
+                .topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .all(|part| part.records.is_empty());
         for topic in reply.topics {
             for part in topic.partitions {
                 let partition = TopicPartition::new(&topic.name, part.partition);
@@ -585,7 +656,9 @@ impl Consumer {
                 let is_follower = self.is_from_follower(&partition, from);
                 let preferred = part.preferred_read_replica;
                 match part.error {
-                    ErrorCode::None if self.searches.contains_key(&partition) && preferred.is_none() => {
+                    ErrorCode::None
+                        if self.searches.contains_key(&partition) && preferred.is_none() =>
+                    {
                         // Other partitions may have filled the response.
                         if is_empty || !part.records.is_empty() {
                             self.on_last_records_response(partition, &part);
@@ -616,9 +689,13 @@ impl Consumer {
     /// For callers that read whole batches: the offset up to which a partition was read. If compaction has removed its
     /// last records, no batch arrives for them.
     fn skip_trailing_gap(&mut self, partition: &TopicPartition, is_empty: bool) {
-        let Some(position) = self.positions.get_mut(partition).filter(|_| self.options.raw_batches) else { return };
+        let Some(position) = self.positions.get_mut(partition).filter(|_| self.options.raw_batches)
+        else {
+            return;
+        };
         let is_before_end = position.next.is_some_and(|next| next < position.high_watermark);
-        position.empty_responses = if is_empty && is_before_end { position.empty_responses + 1 } else { 0 };
+        position.empty_responses =
+            if is_empty && is_before_end { position.empty_responses + 1 } else { 0 };
         if position.empty_responses >= EMPTY_RESPONSES_MAX {
             position.next = Some(position.high_watermark);
         }
@@ -632,17 +709,24 @@ impl Consumer {
         error: ErrorCode,
     ) {
         let hinted = part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
-        let is_known = hinted.is_some_and(|(leader, epoch)| self.metadata.apply_leader_hint(partition, leader, epoch));
+        let is_known = hinted.is_some_and(|(leader, epoch)| {
+            self.metadata.apply_leader_hint(partition, leader, epoch)
+        });
         self.needs_metadata |= !is_known;
         self.detect_stale_metadata(partition, error);
         let Some(position) = self.positions.get_mut(partition) else { return };
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
             match self.options.reset {
-                _ if self.searches.contains_key(partition) => position.reset_position(OffsetResetStrategy::Earliest),
-                OffsetResetStrategy::Fail => self.errors.push(ConsumerError::from_code(partition, error)),
+                _ if self.searches.contains_key(partition) => {
+                    position.reset_position(OffsetResetStrategy::Earliest)
+                }
+                OffsetResetStrategy::Fail => {
+                    self.errors.push(ConsumerError::from_code(partition, error))
+                }
                 reset => {
-                    let is_first = position.next.map(StartOffset::Offset) == Some(self.options.start);
+                    let is_first =
+                        position.next.map(StartOffset::Offset) == Some(self.options.start);
                     position.reset_position(reset);
                     if reset == OffsetResetStrategy::Earliest && is_first {
                         // A start position beyond the end returns new records.
@@ -659,8 +743,8 @@ impl Consumer {
     /// The leader does not know the epoch of the last record, so the metadata is old.
     fn detect_stale_metadata(&mut self, partition: &TopicPartition, error: ErrorCode) {
         let newest = self.positions.get(partition).map_or(-1, |position| position.newest_epoch);
-        self.has_stale_metadata |=
-            error == ErrorCode::UnknownLeaderEpoch && newest > self.metadata.leader_epoch(partition);
+        self.has_stale_metadata |= error == ErrorCode::UnknownLeaderEpoch
+            && newest > self.metadata.leader_epoch(partition);
     }
 
     /// Delays the next request for a partition.
@@ -679,26 +763,40 @@ impl Consumer {
     ) {
         let Some(position) = self.positions.get_mut(partition) else { return };
         let Some(mut next) = position.next else { return };
-        let end = if self.options.read_committed { part.last_stable_offset } else { part.high_watermark };
+        let end =
+            if self.options.read_committed { part.last_stable_offset } else { part.high_watermark };
         if is_follower {
             position.high_watermark = position.high_watermark.max(end);
         } else {
             position.high_watermark = end;
-            position.stable_at_ms = (part.last_stable_offset == part.high_watermark).then_some(now_ms);
+            position.stable_at_ms =
+                (part.last_stable_offset == part.high_watermark).then_some(now_ms);
         }
         for batch in visible_batches(&part, self.options.read_committed) {
             let header = &batch.header;
             if self.options.raw_batches {
-                self.batches.push(FetchedBatch { partition: partition.clone(), batch: batch.clone(), from: next });
+                self.batches.push(FetchedBatch {
+                    partition: partition.clone(),
+                    batch: batch.clone(),
+                    from: next,
+                });
             } else {
                 match records::decode(batch) {
                     Ok(decoded) => {
                         let requested = decoded.into_iter().filter(|record| record.offset >= next);
                         let leader_epoch = header.leader_epoch;
-                        let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
+                        let known = |record| ConsumerRecord {
+                            partition: partition.clone(),
+                            record,
+                            leader_epoch,
+                        };
                         self.records.extend(requested.map(known));
                     }
-                    Err(error) => self.errors.push(ConsumerError::corrupt_batch(partition, header.base_offset, error)),
+                    Err(error) => self.errors.push(ConsumerError::corrupt_batch(
+                        partition,
+                        header.base_offset,
+                        error,
+                    )),
                 }
             }
             next = next.max(header.next_offset());
@@ -751,16 +849,25 @@ impl Client for Consumer {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
             (ConsumerRequestKind::Offsets(partitions, assignments), result) => {
-                let response =
-                    if let ClientRequestResult::Response(response) = &result { Some(&**response) } else { None };
+                let response = if let ClientRequestResult::Response(response) = &result {
+                    Some(&**response)
+                } else {
+                    None
+                };
                 self.on_list_offsets(now_ms, &partitions, assignments, response);
             }
             (ConsumerRequestKind::Validation(requested), result) => {
-                let response =
-                    if let ClientRequestResult::Response(response) = &result { Some(&**response) } else { None };
+                let response = if let ClientRequestResult::Response(response) = &result {
+                    Some(&**response)
+                } else {
+                    None
+                };
                 self.on_epoch_end_offsets(now_ms, &requested, response);
             }
-            (ConsumerRequestKind::Fetch(leader, requested, sent_ms), ClientRequestResult::Response(response)) => {
+            (
+                ConsumerRequestKind::Fetch(leader, requested, sent_ms),
+                ClientRequestResult::Response(response),
+            ) => {
                 self.fetching_from.remove(&leader);
                 self.throttled.on_response(now_ms, leader, &response);
                 if let Response::Fetch(reply) = *response {

@@ -26,8 +26,9 @@ impl Consumer {
         partition: &TopicPartition,
         position: &ConsumerPartitionFetchState,
     ) -> Option<BrokerId> {
-        let is_good =
-            |preferred: &PreferredReadReplica| now_ms < preferred.until_ms && self.brokers.contains(&preferred.broker);
+        let is_good = |preferred: &PreferredReadReplica| {
+            now_ms < preferred.until_ms && self.brokers.contains(&preferred.broker)
+        };
         let leader = self.metadata.leader(partition);
         position
             .preferred_replica
@@ -43,17 +44,24 @@ impl Consumer {
     }
 
     /// Records the preferred replica in the leader's response, or that there is none.
-    pub(super) fn set_preferred_replica(&mut self, now_ms: u64, partition: &TopicPartition, broker: Option<BrokerId>) {
+    pub(super) fn set_preferred_replica(
+        &mut self,
+        now_ms: u64,
+        partition: &TopicPartition,
+        broker: Option<BrokerId>,
+    ) {
         let until_ms = now_ms.saturating_add(self.options.metadata_max_age_ms);
         if let Some(position) = self.positions.get_mut(partition) {
-            position.preferred_replica = broker.map(|broker| PreferredReadReplica { broker, until_ms });
+            position.preferred_replica =
+                broker.map(|broker| PreferredReadReplica { broker, until_ms });
         }
     }
 
     /// Returns to the leaders for all partitions that are fetched from a broker that does not respond.
     pub(super) fn clear_preferred_replica(&mut self, broker: BrokerId) {
         for position in self.positions.values_mut() {
-            position.preferred_replica = position.preferred_replica.filter(|preferred| preferred.broker != broker);
+            position.preferred_replica =
+                position.preferred_replica.filter(|preferred| preferred.broker != broker);
         }
     }
 }

@@ -5,7 +5,9 @@ use crate::{ClientRequestError, ConsumerError, OutgoingClientRequest};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
+use kafka_protocol::messages::offset_for_leader_epoch_response::{
+    EpochEndOffset, OffsetForLeaderTopicResult,
+};
 use kafka_protocol::messages::{MetadataResponse, OffsetForLeaderEpochResponse};
 use kafkarium_protocol::fetch::FetchReplyTopic;
 use kafkarium_protocol::ids::{CurrentLeaderHint, TopicId};
@@ -17,14 +19,21 @@ fn partition() -> TopicPartition {
 
 fn metadata(leader: i32, epoch: i32) -> Response {
     let leader = WireBrokerId(leader);
-    let partition = MetadataResponsePartition::default().with_leader_id(leader).with_leader_epoch(epoch);
-    let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("t"))).with_partitions(vec![partition]);
+    let partition =
+        MetadataResponsePartition::default().with_leader_id(leader).with_leader_epoch(epoch);
+    let topic = MetadataResponseTopic::default()
+        .with_name(Some(to_topic_name("t")))
+        .with_partitions(vec![partition]);
     let topic = topic.with_topic_id(uuid::Uuid::from_u128(7));
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
 
 fn fetch_response(part: FetchReplyPartition) -> Response {
-    let topic = FetchReplyTopic { name: "t".to_owned(), id: TopicId(uuid::Uuid::nil()), partitions: vec![part] };
+    let topic = FetchReplyTopic {
+        name: "t".to_owned(),
+        id: TopicId(uuid::Uuid::nil()),
+        partitions: vec![part],
+    };
     let error = ErrorCode::None;
     let topics = vec![topic];
     Response::Fetch(ClientFetchResponse { topics, ..ClientFetchResponse::from_error(error) })
@@ -33,7 +42,9 @@ fn fetch_response(part: FetchReplyPartition) -> Response {
 fn epoch_end(error: ErrorCode, epoch: i32, end_offset: i64) -> Response {
     let end = EpochEndOffset::default().with_leader_epoch(epoch).with_end_offset(end_offset);
     let end = end.with_partition(0).with_error_code(error.code());
-    let topic = OffsetForLeaderTopicResult::default().with_topic(to_topic_name("t")).with_partitions(vec![end]);
+    let topic = OffsetForLeaderTopicResult::default()
+        .with_topic(to_topic_name("t"))
+        .with_partitions(vec![end]);
     Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(vec![topic]))
 }
 
@@ -63,22 +74,35 @@ fn fetch_offset(call: &OutgoingClientRequest) -> i64 {
 /// A consumer that has read offsets 0 to 4 from broker 1 in epoch 1, and now knows that broker 2 leads in epoch 3, with
 /// its request to that broker.
 fn consumer_after_election(reset: OffsetResetStrategy) -> (Consumer, OutgoingClientRequest) {
-    let options = ConsumerOptions { start: StartOffset::Offset(0), reset, ..ConsumerOptions::default() };
+    let options =
+        ConsumerOptions { start: StartOffset::Offset(0), reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
     let call = only_request(&mut consumer, 0);
     respond(&mut consumer, 0, &call, metadata(1, 1));
     let call = only_request(&mut consumer, 0);
     assert_eq!(fetch_offset(&call), 0, "nothing is known of the record before: nothing to compare");
-    let five = (0..5).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| batch.with_keyless_record(7, b"v"));
+    let five = (0..5).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| {
+        batch.with_keyless_record(7, b"v")
+    });
     let records = vec![five.build().expect("a batch")];
     let part = FetchReplyPartition::from_error(0, ErrorCode::None);
-    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { high_watermark: 5, records, ..part }));
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        fetch_response(FetchReplyPartition { high_watermark: 5, records, ..part }),
+    );
     assert_eq!((consumer.take_records().len(), consumer.position(&partition())), (5, Some((5, 1))));
     let call = only_request(&mut consumer, 0);
     assert_eq!(fetch_offset(&call), 5);
     let part = FetchReplyPartition::from_error(0, ErrorCode::NotLeaderOrFollower);
     let current_leader = Some(CurrentLeaderHint { broker: Some(BrokerId(2)), epoch: 3 });
-    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { current_leader, ..part }));
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        fetch_response(FetchReplyPartition { current_leader, ..part }),
+    );
     let call = only_request(&mut consumer, RETRY_BACKOFF_MS);
     assert_eq!(requested_epoch(&call), (DestinationBroker::Broker(BrokerId(2)), 3, 1));
     (consumer, call)
@@ -105,7 +129,9 @@ fn after_a_truncation_it_continues_where_the_logs_diverge() {
 
 #[test]
 fn an_unknown_epoch_resets_the_position() {
-    for (reset, timestamp) in [(OffsetResetStrategy::Earliest, -2), (OffsetResetStrategy::Latest, -1)] {
+    for (reset, timestamp) in
+        [(OffsetResetStrategy::Earliest, -2), (OffsetResetStrategy::Latest, -1)]
+    {
         let (mut consumer, call) = consumer_after_election(reset);
         respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, -1, -1));
         let call = only_request(&mut consumer, 100);
@@ -121,7 +147,9 @@ fn without_a_reset_policy_a_truncation_is_an_error_and_the_position_stays() {
     respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 2));
     assert_eq!(
         consumer.take_errors(),
-        [ConsumerError::other("t-0: the log was cut from 2 on, and 5 was to be read next".to_owned())]
+        [ConsumerError::other(
+            "t-0: the log was cut from 2 on, and 5 was to be read next".to_owned()
+        )]
     );
     assert_eq!(consumer.poll(100).requests, []);
     assert_eq!(requested_epoch(&only_request(&mut consumer, 100 + RETRY_BACKOFF_MS)).2, 1);
@@ -165,11 +193,19 @@ fn a_recreated_topic_has_its_own_epochs() {
     );
     let later_ms = 100 + RETRY_BACKOFF_MS;
     let calls = consumer.poll(later_ms).requests;
-    let call = calls.iter().find(|call| matches!(call.request, Request::Metadata(_))).expect("who leads now?");
-    let Response::Metadata(mut recreated) = metadata(1, 0) else { unreachable!("it is an answer about metadata") };
+    let call = calls
+        .iter()
+        .find(|call| matches!(call.request, Request::Metadata(_)))
+        .expect("who leads now?");
+    let Response::Metadata(mut recreated) = metadata(1, 0) else {
+        unreachable!("it is an answer about metadata")
+    };
     recreated.topics[0].topic_id = uuid::Uuid::from_u128(8);
     respond(&mut consumer, later_ms, call, Response::Metadata(recreated));
-    assert_eq!(requested_epoch(&only_request(&mut consumer, later_ms)), (DestinationBroker::Broker(BrokerId(1)), 0, 1));
+    assert_eq!(
+        requested_epoch(&only_request(&mut consumer, later_ms)),
+        (DestinationBroker::Broker(BrokerId(1)), 0, 1)
+    );
 }
 
 #[test]
@@ -179,11 +215,21 @@ fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
     consumer.assign(partition(), StartOffset::Offset(3), -1);
     let call = only_request(&mut consumer, 0);
     respond(&mut consumer, 0, &call, metadata(1, 1));
-    let five = (0..5).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| batch.with_keyless_record(7, b"v"));
-    let part = FetchReplyPartition { high_watermark: 9, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
+    let five = (0..5).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| {
+        batch.with_keyless_record(7, b"v")
+    });
+    let part = FetchReplyPartition {
+        high_watermark: 9,
+        ..FetchReplyPartition::from_error(0, ErrorCode::None)
+    };
     let call = only_request(&mut consumer, 0);
     let records = vec![five.build().expect("a batch")];
-    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { records, ..part.clone() }));
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        fetch_response(FetchReplyPartition { records, ..part.clone() }),
+    );
     let batches = consumer.take_batches();
     assert_eq!((batches.len(), batches[0].from, batches[0].batch.header.record_count), (1, 3, 5));
     for expected in [5, 5, 9] {
@@ -197,18 +243,38 @@ fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
 /// A consumer in a rack that is to read offset 0 from broker 2, although broker 1 leads.
 fn consumer_with_read_replica(reset: OffsetResetStrategy) -> (Consumer, OutgoingClientRequest) {
     let rack = Some("b".to_owned());
-    let options = ConsumerOptions { start: StartOffset::Offset(0), rack, reset, ..ConsumerOptions::default() };
+    let options = ConsumerOptions {
+        start: StartOffset::Offset(0),
+        rack,
+        reset,
+        ..ConsumerOptions::default()
+    };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
     let call = only_request(&mut consumer, 0);
-    let Response::Metadata(response) = metadata(1, 1) else { unreachable!("it is an answer about metadata") };
+    let Response::Metadata(response) = metadata(1, 1) else {
+        unreachable!("it is an answer about metadata")
+    };
     let broker = |id| MetadataResponseBroker::default().with_node_id(WireBrokerId(id));
-    respond(&mut consumer, 0, &call, Response::Metadata(response.with_brokers(vec![broker(1), broker(2)])));
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        Response::Metadata(response.with_brokers(vec![broker(1), broker(2)])),
+    );
     let call = only_request(&mut consumer, 0);
     let Request::Fetch(request) = &call.request else { panic!("{call:?}") };
     assert_eq!((call.to, request.rack_id.as_str()), (DestinationBroker::Broker(BrokerId(1)), "b"));
-    let part = FetchReplyPartition { high_watermark: 5, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
+    let part = FetchReplyPartition {
+        high_watermark: 5,
+        ..FetchReplyPartition::from_error(0, ErrorCode::None)
+    };
     let preferred_read_replica = Some(BrokerId(2));
-    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { preferred_read_replica, ..part }));
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        fetch_response(FetchReplyPartition { preferred_read_replica, ..part }),
+    );
     let call = only_request(&mut consumer, 0);
     assert_eq!(call.to, DestinationBroker::Broker(BrokerId(2)));
     (consumer, call)
@@ -217,31 +283,51 @@ fn consumer_with_read_replica(reset: OffsetResetStrategy) -> (Consumer, Outgoing
 #[test]
 fn a_follower_nearby_is_read_until_the_leader_is_due_again() {
     let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
-    let three = (0..3).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| batch.with_keyless_record(7, b"v"));
+    let three = (0..3).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| {
+        batch.with_keyless_record(7, b"v")
+    });
     let records = vec![three.build().expect("a batch")];
-    let part = FetchReplyPartition { high_watermark: 3, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
-    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { records, ..part.clone() }));
+    let part = FetchReplyPartition {
+        high_watermark: 3,
+        ..FetchReplyPartition::from_error(0, ErrorCode::None)
+    };
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        fetch_response(FetchReplyPartition { records, ..part.clone() }),
+    );
     assert_eq!(consumer.take_records().len(), 3);
     assert!(!consumer.is_at_end(), "the leader's high watermark is above the follower's");
     let call = only_request(&mut consumer, 299_000);
     assert_eq!((call.to, fetch_offset(&call)), (DestinationBroker::Broker(BrokerId(2)), 3));
     respond(&mut consumer, 299_000, &call, fetch_response(part));
     let calls = consumer.poll(300_000).requests;
-    assert!(
-        calls
-            .iter()
-            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == DestinationBroker::Broker(BrokerId(1)))
-    );
+    assert!(calls.iter().any(|call| matches!(call.request, Request::Fetch(_))
+        && call.to == DestinationBroker::Broker(BrokerId(1))));
 }
 
 #[test]
 fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
     let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Fail);
-    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
-    assert_eq!((consumer.take_errors(), consumer.position(&partition())), (Vec::new(), Some((0, -1))));
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)),
+    );
+    assert_eq!(
+        (consumer.take_errors(), consumer.position(&partition())),
+        (Vec::new(), Some((0, -1)))
+    );
     let call = only_request(&mut consumer, RETRY_BACKOFF_MS);
     assert_eq!((call.to, fetch_offset(&call)), (DestinationBroker::Broker(BrokerId(1)), 0));
-    respond(&mut consumer, 100, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
+    respond(
+        &mut consumer,
+        100,
+        &call,
+        fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)),
+    );
     assert_eq!(consumer.take_errors().len(), 1, "now it is so");
 }
 
@@ -254,11 +340,8 @@ fn a_follower_that_dies_is_left_for_the_leader() {
         ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset")),
     );
     let calls = consumer.poll(RETRY_BACKOFF_MS).requests;
-    assert!(
-        calls
-            .iter()
-            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == DestinationBroker::Broker(BrokerId(1)))
-    );
+    assert!(calls.iter().any(|call| matches!(call.request, Request::Fetch(_))
+        && call.to == DestinationBroker::Broker(BrokerId(1))));
 }
 
 #[test]
@@ -272,18 +355,29 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
     };
     let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("t")));
     let topic = topic.with_partitions(vec![led_by(0, 2), led_by(1, 3)]);
-    respond(&mut consumer, 0, &call, Response::Metadata(MetadataResponse::default().with_topics(vec![topic])));
+    respond(
+        &mut consumer,
+        0,
+        &call,
+        Response::Metadata(MetadataResponse::default().with_topics(vec![topic])),
+    );
     for now_ms in (0..=2 * RETRY_BACKOFF_MS).step_by(RETRY_BACKOFF_MS as usize / 2) {
         for call in consumer.poll(now_ms).requests {
             if matches!(call.request, Request::Metadata(_)) {
                 return;
             }
             // Broker 3 fails half a backoff after broker 2, every time.
-            let late_ms = if call.to == DestinationBroker::Broker(BrokerId(3)) { RETRY_BACKOFF_MS / 2 } else { 0 };
+            let late_ms = if call.to == DestinationBroker::Broker(BrokerId(3)) {
+                RETRY_BACKOFF_MS / 2
+            } else {
+                0
+            };
             consumer.on_result(
                 now_ms + late_ms,
                 call.id,
-                ClientRequestResult::Failed(ClientRequestError::connection_failed("connection refused")),
+                ClientRequestResult::Failed(ClientRequestError::connection_failed(
+                    "connection refused",
+                )),
             );
         }
     }

@@ -8,13 +8,22 @@
 //! Invariant: a consumer fetches from a leader only after the leader has returned the end offset of the last record's
 //! epoch, unless that epoch is unknown.
 
-use super::{Consumer, ConsumerPartitionFetchState, ConsumerRequestKind, OffsetResetStrategy, RETRY_BACKOFF_MS};
+use super::{
+    Consumer, ConsumerPartitionFetchState, ConsumerRequestKind, OffsetResetStrategy,
+    RETRY_BACKOFF_MS,
+};
 use crate::metadata::{TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
 use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
-use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
-use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
+use kafka_protocol::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use kafka_protocol::messages::offset_for_leader_epoch_response::{
+    EpochEndOffset, OffsetForLeaderTopicResult,
+};
+use kafka_protocol::messages::{
+    BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
+};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd};
@@ -45,8 +54,13 @@ impl PositionValidation {
 
 impl Consumer {
     /// Whether the known leader of a partition has the position in its log.
-    pub(super) fn is_position_valid(&self, partition: &TopicPartition, position: &ConsumerPartitionFetchState) -> bool {
-        position.validated_with.is_some() && position.validated_with == self.leader_and_epoch(partition)
+    pub(super) fn is_position_valid(
+        &self,
+        partition: &TopicPartition,
+        position: &ConsumerPartitionFetchState,
+    ) -> bool {
+        position.validated_with.is_some()
+            && position.validated_with == self.leader_and_epoch(partition)
     }
 
     fn leader_and_epoch(&self, partition: &TopicPartition) -> Option<LeaderAndEpoch> {
@@ -54,12 +68,18 @@ impl Consumer {
     }
 
     /// Asks new leaders whether their logs contain the positions.
-    pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
-        let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PositionValidation>> = BTreeMap::new();
+    pub(super) fn validate_positions(
+        &mut self,
+        now_ms: u64,
+        output: &mut ClientStateMachineOutput,
+    ) {
+        let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PositionValidation>> =
+            BTreeMap::new();
         let is_new = |(partition, position): &(&TopicPartition, &ConsumerPartitionFetchState)| {
             !self.is_position_valid(partition, position)
         };
-        let due: Vec<TopicPartition> = self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
+        let due: Vec<TopicPartition> =
+            self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
         for partition in due {
             let Some(leadership) = self.leader_and_epoch(&partition) else { continue };
             let position = self.positions.get_mut(&partition).expect("just listed");
@@ -129,7 +149,9 @@ impl Consumer {
             match results.get(partition) {
                 Some(Ok(end)) => self.complete_validation(now_ms, partition, pending, *end),
                 // A cluster without this request is trusted, as by Kafka's own client.
-                Some(Err(ErrorCode::UnsupportedVersion)) => position.validated_with = Some(pending.leadership),
+                Some(Err(ErrorCode::UnsupportedVersion)) => {
+                    position.validated_with = Some(pending.leadership)
+                }
                 Some(Err(error)) => self.on_validation_error(now_ms, partition, *error),
                 None => self.on_validation_error(now_ms, partition, ErrorCode::NotLeaderOrFollower),
             }
@@ -153,7 +175,8 @@ impl Consumer {
         position.high_watermark = -1;
         match self.options.reset {
             OffsetResetStrategy::Fail => {
-                let until = if is_known { format!(" from {} on", end.end_offset) } else { String::new() };
+                let until =
+                    if is_known { format!(" from {} on", end.end_offset) } else { String::new() };
                 self.errors.push(ConsumerError::other(format!(
                     "{partition}: the log was cut{until}, and {} was to be read next",
                     pending.next
@@ -181,7 +204,9 @@ impl Consumer {
     }
 }
 
-fn build_request(pending: &BTreeMap<TopicPartition, PositionValidation>) -> OffsetForLeaderEpochRequest {
+fn build_request(
+    pending: &BTreeMap<TopicPartition, PositionValidation>,
+) -> OffsetForLeaderEpochRequest {
     let mut topics: BTreeMap<&str, Vec<OffsetForLeaderPartition>> = BTreeMap::new();
     for (partition, pending) in pending {
         let part = OffsetForLeaderPartition::default()
@@ -206,7 +231,9 @@ pub fn build_unsupported_response(request: &OffsetForLeaderEpochRequest) -> Resp
     };
     let topic = |topic: &OffsetForLeaderTopic| {
         let partitions = topic.partitions.iter().map(part).collect();
-        OffsetForLeaderTopicResult::default().with_topic(topic.topic.clone()).with_partitions(partitions)
+        OffsetForLeaderTopicResult::default()
+            .with_topic(topic.topic.clone())
+            .with_partitions(partitions)
     };
     let topics = request.topics.iter().map(topic).collect();
     Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(topics))

@@ -54,7 +54,9 @@ impl CopyCheckpoint {
             if metadata.len() <= METADATA_CHARS_MAX || short.offset_map.len() <= 2 {
                 return metadata;
             }
-            short.offset_map.shrink_to(pinned, short.offset_map.len() * METADATA_CHARS_MAX / metadata.len());
+            short
+                .offset_map
+                .shrink_to(pinned, short.offset_map.len() * METADATA_CHARS_MAX / metadata.len());
         }
     }
 }
@@ -82,7 +84,8 @@ impl FromStr for CopyCheckpoint {
             return Err(());
         }
         let source_topic_id = Uuid::parse_str(field()?).map_err(|_| ())?;
-        let next_offset = field()?.parse().ok().filter(|next_offset: &i64| *next_offset >= 0).ok_or(())?;
+        let next_offset =
+            field()?.parse().ok().filter(|next_offset: &i64| *next_offset >= 0).ok_or(())?;
         let copied = field()?.parse().map_err(|_| ())?;
         Ok(CopyCheckpoint { source_topic_id, next_offset, copied, offset_map: field()?.parse()? })
     }
@@ -107,7 +110,8 @@ pub struct PartitionCopySpec {
 impl PartitionCopySpec {
     /// Whether the copy is complete.
     pub fn is_done(&self) -> bool {
-        self.end.is_some_and(|end| self.progress.next_offset >= end) || self.progress.copied >= self.max_records
+        self.end.is_some_and(|end| self.progress.next_offset >= end)
+            || self.progress.copied >= self.max_records
     }
 }
 
@@ -221,9 +225,13 @@ impl TopicCopier {
                 }
             }
             // The lag of the group then shows the progress of the copy.
-            let position = OffsetAndEpoch { offset: offset_map.target_end().unwrap_or(0), leader_epoch: -1 };
+            let position =
+                OffsetAndEpoch { offset: offset_map.target_end().unwrap_or(0), leader_epoch: -1 };
             positions.insert(state.copy.to.clone(), position);
-            metadata.insert(state.copy.to.clone(), in_flight.after.to_metadata(&state.copy.pinned_offsets));
+            metadata.insert(
+                state.copy.to.clone(),
+                in_flight.after.to_metadata(&state.copy.pinned_offsets),
+            );
         }
         (positions, metadata)
     }
@@ -276,7 +284,8 @@ impl PartitionCopyState {
             released += read.batch.size();
             // A group whose offset was deleted in the source may read copied records again.
             read.from = read.from.max(next_offset);
-            if read.batch.header.base_offset < end && read.batch.header.next_offset() > next_offset {
+            if read.batch.header.base_offset < end && read.batch.header.next_offset() > next_offset
+            {
                 next_offset = packer.add_batch(&read, end)?;
             }
         }
@@ -291,8 +300,11 @@ impl PartitionCopyState {
         }
         let copied = progress.copied + packer.record_count();
         let after = CopyCheckpoint { next_offset, copied, ..progress.clone() };
-        let (batches, sources) =
-            packer.finish()?.into_iter().map(|TopicCopyBatch { batch, sources }| (batch, sources)).unzip();
+        let (batches, sources) = packer
+            .finish()?
+            .into_iter()
+            .map(|TopicCopyBatch { batch, sources }| (batch, sources))
+            .unzip();
         self.in_flight = Some(UncommittedCopyProgress { sources, after });
         Ok((batches, released))
     }

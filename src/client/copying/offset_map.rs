@@ -53,7 +53,9 @@ impl CopyOffsetMap {
     /// Adds records that were copied from offset `source` on to `target` on. Calls are in the order of offsets.
     pub fn add_range(&mut self, source: i64, target: i64, length: i64) {
         match self.runs.last_mut() {
-            Some(last) if last.source_end() == source && last.target_end() == target => last.length += length,
+            Some(last) if last.source_end() == source && last.target_end() == target => {
+                last.length += length
+            }
             last => {
                 let gap_start = last.map_or(0, |run| run.source_end());
                 self.runs.push(CopiedOffsetRange { source, target, length, gap_start });
@@ -67,14 +69,19 @@ impl CopyOffsetMap {
         let after = self.runs.partition_point(|run| run.source <= source);
         let before = after.checked_sub(1).map(|at| self.runs[at]);
         if let Some(run) = before.filter(|run| source < run.source_end()) {
-            return Some(TranslatedOffset { offset: run.target + source - run.source, is_exact: true });
+            return Some(TranslatedOffset {
+                offset: run.target + source - run.source,
+                is_exact: true,
+            });
         }
         match (before, self.runs.get(after)) {
             (Some(before), Some(next)) if source < next.gap_start => {
                 Some(TranslatedOffset { offset: before.target_end(), is_exact: false })
             }
             (_, Some(next)) => Some(TranslatedOffset { offset: next.target, is_exact: true }),
-            (before, None) => before.map(|run| TranslatedOffset { offset: run.target_end(), is_exact: true }),
+            (before, None) => {
+                before.map(|run| TranslatedOffset { offset: run.target_end(), is_exact: true })
+            }
         }
     }
 
@@ -148,7 +155,8 @@ impl FromStr for CopyOffsetMap {
     type Err = ();
 
     fn from_str(text: &str) -> Result<CopyOffsetMap, ()> {
-        let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0).ok_or(());
+        let number =
+            |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0).ok_or(());
         let mut source = 0_i64;
         let mut target = 0_i64;
         let mut runs = Vec::new();
@@ -157,7 +165,8 @@ impl FromStr for CopyOffsetMap {
             let gap_start = if numbers.len() == 4 { numbers.pop() } else { None };
             let &[source_gap, target_gap, length] = numbers.as_slice() else { return Err(()) };
             let end = |from: i64, gap: i64| from.checked_add(gap)?.checked_add(length);
-            let (source_end, target_end) = end(source, source_gap).zip(end(target, target_gap)).ok_or(())?;
+            let (source_end, target_end) =
+                end(source, source_gap).zip(end(target, target_gap)).ok_or(())?;
             let gap_start = source + gap_start.unwrap_or(0).min(source_gap);
             runs.push(CopiedOffsetRange {
                 source: source + source_gap,
@@ -190,7 +199,9 @@ mod tests {
         map.add_range(104, 4, 6);
         map.add_range(120, 11, 5);
         assert_eq!(map.len(), 2, "consecutive offsets are one run");
-        for (source, target) in [(0, 0), (100, 0), (107, 7), (109, 9), (110, 11), (119, 11), (120, 11), (124, 15)] {
+        for (source, target) in
+            [(0, 0), (100, 0), (107, 7), (109, 9), (110, 11), (119, 11), (120, 11), (124, 15)]
+        {
             assert_eq!(map.translate(source), exact_offset(target), "{source}");
         }
         assert_eq!(map.translate(125), exact_offset(16));

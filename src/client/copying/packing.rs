@@ -49,8 +49,19 @@ pub(crate) struct CopyBatchPacker<'a> {
 
 impl<'a> CopyBatchPacker<'a> {
     /// A packer for all records, or for those that match a filter, up to `remaining`; batches have at most `bytes_max` bytes.
-    pub(crate) fn new(filter: Option<RecordPredicate<'a>>, remaining: u64, bytes_max: usize) -> CopyBatchPacker<'a> {
-        CopyBatchPacker { filter, bytes_max, remaining, record_count: 0, open: None, packed: Vec::new() }
+    pub(crate) fn new(
+        filter: Option<RecordPredicate<'a>>,
+        remaining: u64,
+        bytes_max: usize,
+    ) -> CopyBatchPacker<'a> {
+        CopyBatchPacker {
+            filter,
+            bytes_max,
+            remaining,
+            record_count: 0,
+            open: None,
+            packed: Vec::new(),
+        }
     }
 
     /// Adds the records of a batch before an offset. Returns the next offset.
@@ -59,7 +70,8 @@ impl<'a> CopyBatchPacker<'a> {
     /// If the batch cannot be read: its position and the reason.
     pub(crate) fn add_batch(&mut self, read: &FetchedBatch, end: i64) -> Result<i64, String> {
         let header = &read.batch.header;
-        let wrong = |reason: String| format!("{} at {}: {reason}", read.partition, header.base_offset);
+        let wrong =
+            |reason: String| format!("{} at {}: {reason}", read.partition, header.base_offset);
         if !read.batch.crc_is_valid() {
             return Err(wrong("the batch's CRC is wrong".to_owned()));
         }
@@ -70,12 +82,16 @@ impl<'a> CopyBatchPacker<'a> {
             && self.can_pass_through(&read.batch)
         {
             self.close_batch().map_err(|error| wrong(error.to_string()))?;
-            self.packed.push(TopicCopyBatch { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
+            self.packed.push(TopicCopyBatch {
+                batch: read.batch.clone(),
+                sources: vec![(header.base_offset, count)],
+            });
             self.remaining -= count.unsigned_abs();
             self.record_count += count.unsigned_abs();
             return Ok(header.next_offset());
         }
-        let compression = Compression::from_number(header.compression_number()).unwrap_or(Compression::None);
+        let compression =
+            Compression::from_number(header.compression_number()).unwrap_or(Compression::None);
         for record in records::decode(&read.batch).map_err(|error| wrong(error.to_string()))? {
             if record.offset >= end {
                 return Ok(end);
@@ -83,10 +99,14 @@ impl<'a> CopyBatchPacker<'a> {
             if record.offset < read.from {
                 continue;
             }
-            let fetched =
-                ConsumerRecord { partition: read.partition.clone(), record, leader_epoch: header.leader_epoch };
+            let fetched = ConsumerRecord {
+                partition: read.partition.clone(),
+                record,
+                leader_epoch: header.leader_epoch,
+            };
             if self.filter.is_none_or(|matches| matches(&fetched)) {
-                self.push_record(compression, &fetched.record).map_err(|error| wrong(error.to_string()))?;
+                self.push_record(compression, &fetched.record)
+                    .map_err(|error| wrong(error.to_string()))?;
                 if self.remaining == 0 {
                     return Ok(fetched.record.offset + 1);
                 }
@@ -100,9 +120,17 @@ impl<'a> CopyBatchPacker<'a> {
         (SMALL_BYTES..=self.bytes_max).contains(&batch.size())
     }
 
-    fn push_record(&mut self, compression: Compression, record: &Record) -> Result<(), records::BatchBodyError> {
+    fn push_record(
+        &mut self,
+        compression: Compression,
+        record: &Record,
+    ) -> Result<(), records::BatchBodyError> {
         let bytes = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
-        let headers = record.headers.iter().map(|(name, value)| name.len() + bytes(value) + 10).sum::<usize>();
+        let headers = record
+            .headers
+            .iter()
+            .map(|(name, value)| name.len() + bytes(value) + 10)
+            .sum::<usize>();
         let size = bytes(&record.key) + bytes(&record.value) + headers + OVERHEAD_BYTES;
         let is_full = self.open.as_ref().is_some_and(|open| {
             open.compression != compression
@@ -116,7 +144,12 @@ impl<'a> CopyBatchPacker<'a> {
             builder: BatchBuilder::new().with_compression(compression),
             sources: Vec::new(),
         });
-        open.builder.push(record.timestamp, record.key.as_deref(), record.value.as_deref(), &record.headers);
+        open.builder.push(
+            record.timestamp,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &record.headers,
+        );
         match open.sources.last_mut() {
             Some((first, count)) if *first + *count == record.offset => *count += 1,
             _ => open.sources.push((record.offset, 1)),
@@ -169,11 +202,24 @@ mod tests {
     use crate::metadata::TopicPartition;
 
     /// Records from an offset on, each with its offset as its key.
-    fn read(base: i64, count: i64, value: usize, compression: Compression, from: i64) -> FetchedBatch {
-        let mut builder =
-            BatchBuilder::new().with_base_offset(base).with_producer(7, 1, 40).with_compression(compression);
+    fn read(
+        base: i64,
+        count: i64,
+        value: usize,
+        compression: Compression,
+        from: i64,
+    ) -> FetchedBatch {
+        let mut builder = BatchBuilder::new()
+            .with_base_offset(base)
+            .with_producer(7, 1, 40)
+            .with_compression(compression);
         for offset in base..base + count {
-            builder.push(1_000 + offset, Some(offset.to_string().as_bytes()), Some(&vec![b'v'; value]), &[]);
+            builder.push(
+                1_000 + offset,
+                Some(offset.to_string().as_bytes()),
+                Some(&vec![b'v'; value]),
+                &[],
+            );
         }
         let batch = builder.build().expect("a batch");
         FetchedBatch { partition: TopicPartition::new("orders", 0), batch, from }
@@ -183,12 +229,21 @@ mod tests {
         let decode = |one: &TopicCopyBatch| records::decode(&one.batch).expect("records");
         let records: Vec<Record> = packed.iter().flat_map(decode).collect();
         let named = |record: &Record| {
-            let offset = std::str::from_utf8(record.key.as_deref().expect("a key")).expect("text").parse::<i64>();
-            assert_eq!(offset.as_ref().map(|offset| 1_000 + offset), Ok(record.timestamp), "its time stays");
+            let offset = std::str::from_utf8(record.key.as_deref().expect("a key"))
+                .expect("text")
+                .parse::<i64>();
+            assert_eq!(
+                offset.as_ref().map(|offset| 1_000 + offset),
+                Ok(record.timestamp),
+                "its time stays"
+            );
             offset.expect("a number")
         };
         let named: Vec<i64> = records.iter().map(named).collect();
-        let sources = packed.iter().flat_map(|one| &one.sources).flat_map(|(first, count)| *first..*first + *count);
+        let sources = packed
+            .iter()
+            .flat_map(|one| &one.sources)
+            .flat_map(|(first, count)| *first..*first + *count);
         assert_eq!(sources.collect::<Vec<_>>(), named, "where they come from");
         named
     }
@@ -242,7 +297,10 @@ mod tests {
             let mut packer = CopyBatchPacker::new(None, u64::MAX, 4_000);
             assert_eq!(packer.add_batch(&read, 100), Ok(20));
             let packed = packer.finish().expect("packs");
-            assert!(packed.len() > 3 && packed.iter().all(|one| one.batch.size() <= 4_000), "as the topic takes them");
+            assert!(
+                packed.len() > 3 && packed.iter().all(|one| one.batch.size() <= 4_000),
+                "as the topic takes them"
+            );
             for TopicCopyBatch { batch, .. } in &packed {
                 let header = batch.header;
                 assert_eq!(header.record_count, header.last_offset_delta + 1);
@@ -265,7 +323,9 @@ mod tests {
         let mut bytes = read.batch.to_bytes().to_vec();
         *bytes.last_mut().expect("a byte") ^= 1;
         read.batch = Batch::parse(&bytes.into(), 0).expect("a batch");
-        let error = CopyBatchPacker::new(None, u64::MAX, 1 << 20).add_batch(&read, 100).expect_err("it is damaged");
+        let error = CopyBatchPacker::new(None, u64::MAX, 1 << 20)
+            .add_batch(&read, 100)
+            .expect_err("it is damaged");
         assert_eq!(error, "orders-0 at 0: the batch's CRC is wrong");
     }
 }

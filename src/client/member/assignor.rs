@@ -25,8 +25,11 @@ pub enum ClientSideAssignor {
 
 impl ClientSideAssignor {
     /// All of them.
-    pub const ALL: [ClientSideAssignor; 3] =
-        [ClientSideAssignor::Range, ClientSideAssignor::RoundRobin, ClientSideAssignor::CooperativeSticky];
+    pub const ALL: [ClientSideAssignor; 3] = [
+        ClientSideAssignor::Range,
+        ClientSideAssignor::RoundRobin,
+        ClientSideAssignor::CooperativeSticky,
+    ];
 
     /// Its name on the wire.
     pub fn name(self) -> &'static str {
@@ -48,7 +51,11 @@ impl ClientSideAssignor {
     }
 
     /// Assigns the partitions of topics (with their numbers) to members. The result contains every member.
-    pub fn assign(self, members: &[ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+    pub fn assign(
+        self,
+        members: &[ClientAssignorMember],
+        partitions: &BTreeMap<String, i32>,
+    ) -> GroupAssignment {
         let mut members: Vec<&ClientAssignorMember> = members.iter().collect();
         members.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
         match self {
@@ -92,10 +99,14 @@ fn assign_to_member(assignments: &mut GroupAssignment, member: &str, partition: 
     assignments.get_mut(member).expect("every member is there").push(partition);
 }
 
-fn assign_range(members: &[&ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+fn assign_range(
+    members: &[&ClientAssignorMember],
+    partitions: &BTreeMap<String, i32>,
+) -> GroupAssignment {
     let mut assignments = empty_assignments(members);
     for (topic, count) in partitions {
-        let candidates: Vec<_> = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).collect();
+        let candidates: Vec<_> =
+            members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).collect();
         let Ok(candidate_count) = i32::try_from(candidates.len()) else { continue };
         if candidate_count == 0 {
             continue;
@@ -106,7 +117,11 @@ fn assign_range(members: &[&ClientAssignorMember], partitions: &BTreeMap<String,
         for (index, candidate) in (0..).zip(candidates) {
             let end = next + per_member + i32::from(index < extra);
             (next..end).for_each(|number| {
-                assign_to_member(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number))
+                assign_to_member(
+                    &mut assignments,
+                    &candidate.member_id,
+                    TopicPartition::new(topic, number),
+                )
             });
             next = end;
         }
@@ -114,7 +129,10 @@ fn assign_range(members: &[&ClientAssignorMember], partitions: &BTreeMap<String,
     assignments
 }
 
-fn assign_round_robin(members: &[&ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+fn assign_round_robin(
+    members: &[&ClientAssignorMember],
+    partitions: &BTreeMap<String, i32>,
+) -> GroupAssignment {
     let mut assignments = empty_assignments(members);
     let mut cycle = members.iter().cycle();
     for (topic, count) in partitions {
@@ -122,8 +140,14 @@ fn assign_round_robin(members: &[&ClientAssignorMember], partitions: &BTreeMap<S
             continue;
         }
         for number in 0..*count {
-            let candidate = cycle.find(|subscriber| subscriber.subscribes_to(topic)).expect("somebody wants the topic");
-            assign_to_member(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number));
+            let candidate = cycle
+                .find(|subscriber| subscriber.subscribes_to(topic))
+                .expect("somebody wants the topic");
+            assign_to_member(
+                &mut assignments,
+                &candidate.member_id,
+                TopicPartition::new(topic, number),
+            );
         }
     }
     assignments
@@ -132,7 +156,10 @@ fn assign_round_robin(members: &[&ClientAssignorMember], partitions: &BTreeMap<S
 /// The partitions of each member, by its index in Kafka's order.
 type PartitionsByMember = Vec<BTreeSet<TopicPartition>>;
 
-fn assign_sticky(members: &[&ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+fn assign_sticky(
+    members: &[&ClientAssignorMember],
+    partitions: &BTreeMap<String, i32>,
+) -> GroupAssignment {
     let owned = current_owners(members, partitions);
     let mut loads: PartitionsByMember = vec![BTreeSet::new(); members.len()];
     for (partition, owner) in &owned {
@@ -205,17 +232,22 @@ fn assign_unowned(
 ) {
     let mut free: Vec<(usize, TopicPartition)> = Vec::new();
     for (topic, count) in partitions {
-        let candidates = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).count();
+        let candidates =
+            members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).count();
         for partition in (0..*count).map(|number| TopicPartition::new(topic, number)) {
-            if candidates > 0 && !matches!(owned.get(&partition), Some(PartitionOwnerClaim::One { .. })) {
+            if candidates > 0
+                && !matches!(owned.get(&partition), Some(PartitionOwnerClaim::One { .. }))
+            {
                 free.push((candidates, partition));
             }
         }
     }
     free.sort_unstable();
     for (_, partition) in free {
-        let candidates = (0..members.len()).filter(|index| members[*index].subscribes_to(&partition.topic));
-        let candidate = candidates.min_by_key(|index| loads[*index].len()).expect("somebody wants the topic");
+        let candidates =
+            (0..members.len()).filter(|index| members[*index].subscribes_to(&partition.topic));
+        let candidate =
+            candidates.min_by_key(|index| loads[*index].len()).expect("somebody wants the topic");
         loads[candidate].insert(partition);
     }
 }
@@ -229,7 +261,10 @@ fn balance(members: &[&ClientAssignorMember], loads: &mut PartitionsByMember) {
     }
 }
 
-fn next_move(members: &[&ClientAssignorMember], loads: &PartitionsByMember) -> Option<(usize, usize, TopicPartition)> {
+fn next_move(
+    members: &[&ClientAssignorMember],
+    loads: &PartitionsByMember,
+) -> Option<(usize, usize, TopicPartition)> {
     let mut donors: Vec<usize> = (0..members.len()).collect();
     donors.sort_by_key(|index| std::cmp::Reverse(loads[*index].len()));
     for from in donors {
@@ -238,8 +273,10 @@ fn next_move(members: &[&ClientAssignorMember], loads: &PartitionsByMember) -> O
         candidates.sort_by_key(|index| loads[*index].len());
         for to in candidates {
             // The last one, so that a member keeps its first partitions.
-            if let Some(partition) =
-                loads[from].iter().rev().find(|partition| members[to].subscribes_to(&partition.topic))
+            if let Some(partition) = loads[from]
+                .iter()
+                .rev()
+                .find(|partition| members[to].subscribes_to(&partition.topic))
             {
                 return Some((from, to, partition.clone()));
             }
@@ -253,7 +290,12 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn subscriber(member: &str, topics: &[&str], owned: &[(&str, i32)], generation: i32) -> ClientAssignorMember {
+    fn subscriber(
+        member: &str,
+        topics: &[&str],
+        owned: &[(&str, i32)],
+        generation: i32,
+    ) -> ClientAssignorMember {
         let subscription = ConsumerSubscription {
             topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
             owned: owned.iter().map(|(topic, number)| ((*topic).to_owned(), *number)).collect(),
@@ -272,7 +314,8 @@ mod tests {
 
     #[test]
     fn range_gives_the_first_members_one_more_of_every_topic() {
-        let members = [subscriber("b", &["t", "u"], &[], -1), subscriber("a", &["t", "u"], &[], -1)];
+        let members =
+            [subscriber("b", &["t", "u"], &[], -1), subscriber("a", &["t", "u"], &[], -1)];
         let shared = ClientSideAssignor::Range.assign(&members, &counts(&[("t", 3), ("u", 3)]));
         assert_eq!(names(&shared, "a"), ["t-0", "t-1", "u-0", "u-1"]);
         assert_eq!(names(&shared, "b"), ["t-2", "u-2"]);
@@ -294,7 +337,8 @@ mod tests {
             subscriber("c1", &["t0", "t1"], &[], -1),
             subscriber("c2", &["t0", "t1", "t2"], &[], -1),
         ];
-        let shared = ClientSideAssignor::RoundRobin.assign(&members, &counts(&[("t0", 1), ("t1", 2), ("t2", 3)]));
+        let shared = ClientSideAssignor::RoundRobin
+            .assign(&members, &counts(&[("t0", 1), ("t1", 2), ("t2", 3)]));
         assert_eq!(names(&shared, "c0"), ["t0-0"]);
         assert_eq!(names(&shared, "c1"), ["t1-0"]);
         assert_eq!(names(&shared, "c2"), ["t1-1", "t2-0", "t2-1", "t2-2"]);
@@ -305,7 +349,10 @@ mod tests {
         let owned = [("t", 0), ("t", 1), ("t", 2), ("t", 3)];
         let first = [subscriber("a", &["t"], &owned, 4), subscriber("b", &["t"], &[], -1)];
         let shared = ClientSideAssignor::CooperativeSticky.assign(&first, &counts(&[("t", 4)]));
-        assert_eq!((names(&shared, "a"), names(&shared, "b").len()), (vec!["t-0".to_owned(), "t-1".to_owned()], 0));
+        assert_eq!(
+            (names(&shared, "a"), names(&shared, "b").len()),
+            (vec!["t-0".to_owned(), "t-1".to_owned()], 0)
+        );
         let then = [subscriber("a", &["t"], &owned[..2], 5), subscriber("b", &["t"], &[], 5)];
         let shared = ClientSideAssignor::CooperativeSticky.assign(&then, &counts(&[("t", 4)]));
         assert_eq!(names(&shared, "b"), ["t-2", "t-3"]);
@@ -313,9 +360,15 @@ mod tests {
 
     #[test]
     fn the_newest_generation_wins_an_ownership_conflict() {
-        let members = [subscriber("old", &["t"], &[("t", 0), ("t", 1)], 3), subscriber("new", &["t"], &[("t", 0)], 4)];
+        let members = [
+            subscriber("old", &["t"], &[("t", 0), ("t", 1)], 3),
+            subscriber("new", &["t"], &[("t", 0)], 4),
+        ];
         let shared = ClientSideAssignor::CooperativeSticky.assign(&members, &counts(&[("t", 2)]));
-        assert_eq!((names(&shared, "old"), names(&shared, "new")), (vec!["t-1".to_owned()], vec!["t-0".to_owned()]));
+        assert_eq!(
+            (names(&shared, "old"), names(&shared, "new")),
+            (vec!["t-1".to_owned()], vec!["t-0".to_owned()])
+        );
     }
 
     /// Usually two rounds are enough: one revokes, the next assigns. If subscriptions differ, that can give another

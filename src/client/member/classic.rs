@@ -17,13 +17,14 @@ use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
-    DescribeGroupsRequest, GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest,
-    SyncGroupRequest,
+    DescribeGroupsRequest, GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
+    LeaveGroupRequest, SyncGroupRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::consumer_protocol::{
-    ConsumerSubscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
+    ConsumerSubscription, decode_assignment, decode_subscription, encode_assignment,
+    encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
@@ -86,9 +87,11 @@ impl GroupMember {
             return output.wake_at(self.not_before_ms);
         }
         match &self.classic.phase {
-            ClientClassicRebalancePhase::Joining => {
-                self.send_unless_in_flight(output, GroupMemberRequestKind::Join, GroupMember::build_join_request)
-            }
+            ClientClassicRebalancePhase::Joining => self.send_unless_in_flight(
+                output,
+                GroupMemberRequestKind::Join,
+                GroupMember::build_join_request,
+            ),
             ClientClassicRebalancePhase::Assigning(candidates) => {
                 let topics: Vec<String> = subscribed_topics(candidates);
                 if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::Topics) {
@@ -100,14 +103,18 @@ impl GroupMember {
                     );
                 }
             }
-            ClientClassicRebalancePhase::Syncing(_) => {
-                self.send_unless_in_flight(output, GroupMemberRequestKind::Sync, GroupMember::build_sync_request)
-            }
+            ClientClassicRebalancePhase::Syncing(_) => self.send_unless_in_flight(
+                output,
+                GroupMemberRequestKind::Sync,
+                GroupMember::build_sync_request,
+            ),
             ClientClassicRebalancePhase::Stable => {
                 self.send_classic_heartbeat(now_ms, output);
                 self.poll_watched_topics(now_ms, output);
             }
-            ClientClassicRebalancePhase::Releasing { .. } => self.send_classic_heartbeat(now_ms, output),
+            ClientClassicRebalancePhase::Releasing { .. } => {
+                self.send_classic_heartbeat(now_ms, output)
+            }
         }
     }
 
@@ -129,7 +136,12 @@ impl GroupMember {
             && !self.has_in_flight(|other| *other == pending)
         {
             let request = request(self);
-            self.send_request(output, DestinationBroker::Coordinator(coordinator), request, pending);
+            self.send_request(
+                output,
+                DestinationBroker::Coordinator(coordinator),
+                request,
+                pending,
+            );
         }
     }
 
@@ -151,10 +163,13 @@ impl GroupMember {
         };
         let metadata = encode_subscription(&subscription);
         let protocol = |assignor: &ClientSideAssignor| {
-            JoinGroupRequestProtocol::default().with_name(to_str_bytes(assignor.name())).with_metadata(metadata.clone())
+            JoinGroupRequestProtocol::default()
+                .with_name(to_str_bytes(assignor.name()))
+                .with_metadata(metadata.clone())
         };
         let milliseconds = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
-        let reason = (!self.classic.rejoin_reason.is_empty()).then(|| to_str_bytes(self.classic.rejoin_reason));
+        let reason = (!self.classic.rejoin_reason.is_empty())
+            .then(|| to_str_bytes(self.classic.rejoin_reason));
         Request::JoinGroup(
             JoinGroupRequest::default()
                 .with_group_id(self.wire_group_id())
@@ -178,7 +193,10 @@ impl GroupMember {
             self.member_id = response.member_id.to_string();
             return;
         }
-        if self.handle_response_status(now_ms, CoordinatorResponseStatus::from_code(response.error_code)) {
+        if self.handle_response_status(
+            now_ms,
+            CoordinatorResponseStatus::from_code(response.error_code),
+        ) {
             self.member_id = response.member_id.to_string();
             self.generation = response.generation_id;
             self.enter_sync_phase(&response);
@@ -188,8 +206,10 @@ impl GroupMember {
     fn enter_sync_phase(&mut self, response: &JoinGroupResponse) {
         let name = response.protocol_name.as_deref().unwrap_or_default();
         let Some(assignor) = ClientSideAssignor::from_name(name) else {
-            return self
-                .fail(ConsumerError::other(format!("{}: the assignor {name} is not known here", self.options.group)));
+            return self.fail(ConsumerError::other(format!(
+                "{}: the assignor {name} is not known here",
+                self.options.group
+            )));
         };
         self.classic.assignor = Some(assignor);
         self.classic.watched = None;
@@ -228,30 +248,49 @@ impl GroupMember {
     }
 
     pub(super) fn on_topic_metadata(&mut self, now_ms: u64, response: Option<Response>) {
-        let ClientClassicRebalancePhase::Assigning(candidates) = &self.classic.phase else { return };
+        let ClientClassicRebalancePhase::Assigning(candidates) = &self.classic.phase else {
+            return;
+        };
         let (Some(response), Some(assignor)) = (response, self.classic.assignor) else {
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             return;
         };
         let topics = subscribed_topics(candidates);
         let partitions = self.read_partition_counts(&topics, &response);
-        let ClientClassicRebalancePhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else {
+        let ClientClassicRebalancePhase::Assigning(candidates) =
+            std::mem::take(&mut self.classic.phase)
+        else {
             return;
         };
-        self.classic.phase = ClientClassicRebalancePhase::Syncing(assignor.assign(&candidates, &partitions));
+        self.classic.phase =
+            ClientClassicRebalancePhase::Syncing(assignor.assign(&candidates, &partitions));
         let check_at_ms = now_ms + self.topic_watch_interval_ms(&topics, &partitions);
-        self.classic.watched = Some(LastAssignmentTopicMetadata { topics, partitions: Some(partitions), check_at_ms });
+        self.classic.watched =
+            Some(LastAssignmentTopicMetadata { topics, partitions: Some(partitions), check_at_ms });
     }
 
     /// The number of partitions of each existing topic.
-    fn read_partition_counts(&mut self, topics: &[String], response: &Response) -> BTreeMap<String, i32> {
+    fn read_partition_counts(
+        &mut self,
+        topics: &[String],
+        response: &Response,
+    ) -> BTreeMap<String, i32> {
         let mut metadata = ClientMetadataCache::default();
         self.addresses.extend(metadata.update(response));
-        let count = |topic: &String| i32::try_from(metadata.partitions(topic).len()).unwrap_or(i32::MAX);
-        topics.iter().map(|topic| (topic.clone(), count(topic))).filter(|(_, count)| *count > 0).collect()
+        let count =
+            |topic: &String| i32::try_from(metadata.partitions(topic).len()).unwrap_or(i32::MAX);
+        topics
+            .iter()
+            .map(|topic| (topic.clone(), count(topic)))
+            .filter(|(_, count)| *count > 0)
+            .collect()
     }
 
-    fn topic_watch_interval_ms(&self, topics: &[String], partitions: &BTreeMap<String, i32>) -> u64 {
+    fn topic_watch_interval_ms(
+        &self,
+        topics: &[String],
+        partitions: &BTreeMap<String, i32>,
+    ) -> u64 {
         let is_complete = topics.iter().all(|topic| partitions.contains_key(topic));
         let age_ms = self.options.metadata_max_age_ms;
         if is_complete { age_ms } else { age_ms.min(MISSING_TOPIC_MS) }
@@ -263,7 +302,10 @@ impl GroupMember {
             _ => Vec::new(),
         };
         let assignment = |(member, partitions): (&String, &Vec<TopicPartition>)| {
-            let partitions = partitions.iter().map(|assigned| (assigned.topic.clone(), assigned.partition)).collect();
+            let partitions = partitions
+                .iter()
+                .map(|assigned| (assigned.topic.clone(), assigned.partition))
+                .collect();
             SyncGroupRequestAssignment::default()
                 .with_member_id(to_str_bytes(member))
                 .with_assignment(encode_assignment(&partitions))
@@ -275,7 +317,9 @@ impl GroupMember {
                 .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
                 .with_protocol_type(Some(to_str_bytes(PROTOCOL_TYPE)))
-                .with_protocol_name(self.classic.assignor.map(|assignor| to_str_bytes(assignor.name())))
+                .with_protocol_name(
+                    self.classic.assignor.map(|assignor| to_str_bytes(assignor.name())),
+                )
                 .with_assignments(assigned.into_iter().map(assignment).collect()),
         )
     }
@@ -298,11 +342,14 @@ impl GroupMember {
         }
         match decode_assignment(response.assignment) {
             Some(assigned) => {
-                let partition = |(topic, partition): (String, i32)| TopicPartition { topic, partition };
+                let partition =
+                    |(topic, partition): (String, i32)| TopicPartition { topic, partition };
                 self.apply_assignment(now_ms, assigned.into_iter().map(partition).collect());
             }
-            None => self
-                .fail(ConsumerError::other(format!("{}: the leader's assignment cannot be read", self.options.group))),
+            None => self.fail(ConsumerError::other(format!(
+                "{}: the leader's assignment cannot be read",
+                self.options.group
+            ))),
         }
     }
 
@@ -317,18 +364,23 @@ impl GroupMember {
         let added = assigned.difference(&self.owned).cloned();
         self.awaiting_offsets.extend(added);
         self.awaiting_offsets.retain(|partition| assigned.contains(partition));
-        self.events.push(GroupMemberClientEvent::Joined { generation: self.generation, partitions: assigned.len() });
+        self.events.push(GroupMemberClientEvent::Joined {
+            generation: self.generation,
+            partitions: assigned.len(),
+        });
         self.owned = assigned;
         if !revoked.is_empty() {
             self.owned.extend(revoked.iter().cloned());
             self.revoke(revoked);
             self.classic.rejoin_reason = "it has revoked partitions for other members";
-            self.classic.phase =
-                ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
+            self.classic.phase = ClientClassicRebalancePhase::Releasing {
+                until_ms: self.revocation_deadline_ms(now_ms),
+            };
         } else if std::mem::take(&mut self.classic.must_assign) {
             self.classic.rejoin_reason = "the leader has rejoined and has to assign again";
-            self.classic.phase =
-                ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
+            self.classic.phase = ClientClassicRebalancePhase::Releasing {
+                until_ms: self.revocation_deadline_ms(now_ms),
+            };
         }
     }
 
@@ -340,8 +392,9 @@ impl GroupMember {
                 if !self.options.is_cooperative() {
                     self.revoke(self.owned.clone());
                 }
-                self.classic.phase =
-                    ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
+                self.classic.phase = ClientClassicRebalancePhase::Releasing {
+                    until_ms: self.revocation_deadline_ms(now_ms),
+                };
             }
             ClientClassicRebalancePhase::Joining => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
             // It is on its way there.
@@ -385,7 +438,12 @@ impl GroupMember {
         });
     }
 
-    pub(super) fn on_classic_heartbeat_response(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
+    pub(super) fn on_classic_heartbeat_response(
+        &mut self,
+        now_ms: u64,
+        generation: i32,
+        response: Option<Response>,
+    ) {
         if generation != self.generation || !self.is_in_classic_generation() {
             return;
         }
@@ -408,7 +466,9 @@ impl GroupMember {
                 output,
                 GroupMemberRequestKind::DescribeGroup { generation: self.generation },
                 |member| {
-                    Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(vec![member.wire_group_id()]))
+                    Request::DescribeGroups(
+                        DescribeGroupsRequest::default().with_groups(vec![member.wire_group_id()]),
+                    )
                 },
             );
         }
@@ -421,16 +481,28 @@ impl GroupMember {
 
     /// A static leader that has restarted finds out which partitions existed when they were assigned: all that some
     /// member has. A topic that changed before it was back would else stay without a reader.
-    pub(super) fn on_group_described(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != ClientClassicRebalancePhase::Stable {
+    pub(super) fn on_group_described(
+        &mut self,
+        now_ms: u64,
+        generation: i32,
+        response: Option<Response>,
+    ) {
+        if generation != self.generation
+            || self.classic.phase != ClientClassicRebalancePhase::Stable
+        {
             return;
         }
         let Some(Response::DescribeGroups(response)) = response else { return };
-        let (Some(group), Some(watched)) = (response.groups.first(), &mut self.classic.watched) else { return };
+        let (Some(group), Some(watched)) = (response.groups.first(), &mut self.classic.watched)
+        else {
+            return;
+        };
         match CoordinatorResponseStatus::from_code(group.error_code) {
             CoordinatorResponseStatus::Success if group.group_state.as_str() == STABLE => {
-                let assigned =
-                    group.members.iter().filter_map(|member| decode_assignment(member.member_assignment.clone()));
+                let assigned = group
+                    .members
+                    .iter()
+                    .filter_map(|member| decode_assignment(member.member_assignment.clone()));
                 let assigned: BTreeSet<(String, i32)> = assigned.flatten().collect();
                 let mut partitions = BTreeMap::new();
                 for (topic, _) in assigned {
@@ -440,15 +512,23 @@ impl GroupMember {
             }
             CoordinatorResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
             CoordinatorResponseStatus::Fatal(_) => {
-                self.classic.rejoin_reason = "the leader came back and may not know what the others have";
+                self.classic.rejoin_reason =
+                    "the leader came back and may not know what the others have";
                 self.rejoin(now_ms);
             }
             _ => watched.check_at_ms = now_ms + RETRY_BACKOFF_MS,
         }
     }
 
-    pub(super) fn on_watched_topics_metadata(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != ClientClassicRebalancePhase::Stable {
+    pub(super) fn on_watched_topics_metadata(
+        &mut self,
+        now_ms: u64,
+        generation: i32,
+        response: Option<Response>,
+    ) {
+        if generation != self.generation
+            || self.classic.phase != ClientClassicRebalancePhase::Stable
+        {
             return;
         }
         let Some(mut watched) = self.classic.watched.take() else { return };
@@ -471,7 +551,11 @@ impl GroupMember {
         let own = MemberIdentity::default()
             .with_member_id(to_str_bytes(&self.member_id))
             .with_reason(Some(to_str_bytes("the consumer is being closed")));
-        Request::LeaveGroup(LeaveGroupRequest::default().with_group_id(self.wire_group_id()).with_members(vec![own]))
+        Request::LeaveGroup(
+            LeaveGroupRequest::default()
+                .with_group_id(self.wire_group_id())
+                .with_members(vec![own]),
+        )
     }
 }
 

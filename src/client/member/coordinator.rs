@@ -36,16 +36,22 @@ impl CoordinatorResponseStatus {
     pub(super) fn from_code(code: i16) -> CoordinatorResponseStatus {
         match ErrorCode::from_code(code) {
             ErrorCode::None => CoordinatorResponseStatus::Success,
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => CoordinatorResponseStatus::Retry,
+            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => {
+                CoordinatorResponseStatus::Retry
+            }
             ErrorCode::StaleMemberEpoch => CoordinatorResponseStatus::StaleEpoch,
             ErrorCode::NotCoordinator
             | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::RequestTimedOut
             | ErrorCode::NetworkException => CoordinatorResponseStatus::NotCoordinator,
             ErrorCode::RebalanceInProgress => CoordinatorResponseStatus::Rejoin,
-            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => CoordinatorResponseStatus::Fenced,
+            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => {
+                CoordinatorResponseStatus::Fenced
+            }
             // A former coordinator with old metadata returns this for a group that was created elsewhere.
-            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => CoordinatorResponseStatus::UnknownMember,
+            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => {
+                CoordinatorResponseStatus::UnknownMember
+            }
             error => CoordinatorResponseStatus::Fatal(error),
         }
     }
@@ -53,7 +59,11 @@ impl CoordinatorResponseStatus {
 
 impl GroupMember {
     /// Looks for the coordinator if it is unknown; returns whether it is known.
-    pub(super) fn ensure_coordinator_known(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
+    pub(super) fn ensure_coordinator_known(
+        &mut self,
+        now_ms: u64,
+        output: &mut ClientStateMachineOutput,
+    ) -> bool {
         if self.coordinator.is_some() {
             return true;
         }
@@ -76,7 +86,11 @@ impl GroupMember {
 
     pub(super) fn on_find_coordinator(&mut self, now_ms: u64, response: Option<Response>) {
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
-        let Some(Response::FindCoordinator(FindCoordinatorResponse { coordinators, .. })) = response else { return };
+        let Some(Response::FindCoordinator(FindCoordinatorResponse { coordinators, .. })) =
+            response
+        else {
+            return;
+        };
         let Some(found) = coordinators.into_iter().next() else { return };
         match CoordinatorResponseStatus::from_code(found.error_code) {
             CoordinatorResponseStatus::Success => {
@@ -86,7 +100,9 @@ impl GroupMember {
                 self.coordinator = Some(broker);
                 self.not_before_ms = now_ms;
             }
-            CoordinatorResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
+            CoordinatorResponseStatus::Fatal(error) => {
+                self.fail(ConsumerError::from_code(&self.options.group, error))
+            }
             _ => {}
         }
     }
@@ -98,7 +114,11 @@ impl GroupMember {
     }
 
     /// Handles the meaning of any response of the coordinator. True if it is a success.
-    pub(super) fn handle_response_status(&mut self, now_ms: u64, outcome: CoordinatorResponseStatus) -> bool {
+    pub(super) fn handle_response_status(
+        &mut self,
+        now_ms: u64,
+        outcome: CoordinatorResponseStatus,
+    ) -> bool {
         match outcome {
             CoordinatorResponseStatus::Success => return true,
             CoordinatorResponseStatus::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
@@ -118,7 +138,9 @@ impl GroupMember {
                 self.member_id.clear();
                 self.rejoin_as_new(now_ms);
             }
-            CoordinatorResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
+            CoordinatorResponseStatus::Fatal(error) => {
+                self.fail(ConsumerError::from_code(&self.options.group, error))
+            }
         }
         false
     }

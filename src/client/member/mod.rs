@@ -19,7 +19,8 @@ mod tests;
 
 use crate::metadata::TopicPartition;
 use crate::{
-    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker, InFlightRequests,
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
+    InFlightRequests,
 };
 use assignor::ClientSideAssignor;
 use classic::ClientClassicMemberState;
@@ -124,9 +125,15 @@ impl std::fmt::Display for GroupMemberClientEvent {
             GroupMemberClientEvent::Joined { generation, partitions } => {
                 write!(f, "joins generation {generation} with {partitions} partitions")
             }
-            GroupMemberClientEvent::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
-            GroupMemberClientEvent::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
-            GroupMemberClientEvent::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
+            GroupMemberClientEvent::Assigned(partitions) => {
+                write!(f, "is assigned {} partitions", partitions.len())
+            }
+            GroupMemberClientEvent::Revoked(partitions) => {
+                write!(f, "revokes {} partitions", partitions.len())
+            }
+            GroupMemberClientEvent::Lost(partitions) => {
+                write!(f, "loses {} partitions", partitions.len())
+            }
             GroupMemberClientEvent::Warning(reason) => f.write_str(reason),
         }
     }
@@ -307,7 +314,8 @@ impl GroupMember {
 
     /// Whether all processed offsets are committed.
     pub fn has_committed_all(&self) -> bool {
-        !self.has_uncommitted() && !self.calls.any(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. }))
+        !self.has_uncommitted()
+            && !self.calls.any(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. }))
     }
 
     /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the member is static.
@@ -336,8 +344,12 @@ impl GroupMember {
         pending: GroupMemberRequestKind,
     ) {
         let timeout_ms = match pending {
-            GroupMemberRequestKind::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
-            GroupMemberRequestKind::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
+            GroupMemberRequestKind::Join => {
+                TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms)
+            }
+            GroupMemberRequestKind::Sync => {
+                TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms))
+            }
             _ => TIMEOUT_MS,
         };
         self.calls.send(output, to, request, timeout_ms, Some(pending));
@@ -370,7 +382,11 @@ impl GroupMember {
 
     /// Whether it still commits processed records before it continues.
     fn is_revoking(&self) -> bool {
-        if self.uses_consumer_protocol() { self.reconciling.is_revoking() } else { self.is_revoking_before_rejoin() }
+        if self.uses_consumer_protocol() {
+            self.reconciling.is_revoking()
+        } else {
+            self.is_revoking_before_rejoin()
+        }
     }
 
     /// Forgets the revoked partitions.
@@ -398,7 +414,12 @@ impl GroupMember {
     }
 
     /// Commits processed offsets until a time in milliseconds; true when that is done or no longer possible.
-    fn commit_before_revocation(&mut self, now_ms: u64, until_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
+    fn commit_before_revocation(
+        &mut self,
+        now_ms: u64,
+        until_ms: u64,
+        output: &mut ClientStateMachineOutput,
+    ) -> bool {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         if commits && !self.has_committed_all() && now_ms < until_ms {
             output.wake_at(until_ms);

@@ -6,11 +6,17 @@
 //! Not here: the metadata of commits.
 
 use super::coordinator::CoordinatorResponseStatus;
-use super::{GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, OffsetAndEpoch, RETRY_BACKOFF_MS};
+use super::{
+    GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, OffsetAndEpoch, RETRY_BACKOFF_MS,
+};
 use crate::metadata::{TopicPartition, to_topic_name};
 use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
@@ -20,7 +26,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl GroupMember {
     /// Requests the committed offsets of new partitions.
-    pub(super) fn request_committed_offsets(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
+    pub(super) fn request_committed_offsets(
+        &mut self,
+        now_ms: u64,
+        output: &mut ClientStateMachineOutput,
+    ) {
         let Some(coordinator) = self.coordinator else { return };
         if self.awaiting_offsets.is_empty() || !self.is_in_generation() {
             return;
@@ -28,7 +38,9 @@ impl GroupMember {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        if self.has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::OffsetFetch { .. })) {
+        if self
+            .has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::OffsetFetch { .. }))
+        {
             return;
         }
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
@@ -36,7 +48,9 @@ impl GroupMember {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
         let topic = |(name, partitions)| {
-            OffsetFetchRequestTopics::default().with_name(to_topic_name(name)).with_partition_indexes(partitions)
+            OffsetFetchRequestTopics::default()
+                .with_name(to_topic_name(name))
+                .with_partition_indexes(partitions)
         };
         let (member_id, epoch) = if self.uses_consumer_protocol() {
             (Some(to_str_bytes(&self.member_id)), self.generation)
@@ -48,12 +62,18 @@ impl GroupMember {
             .with_member_id(member_id)
             .with_member_epoch(epoch)
             .with_topics(Some(topics.into_iter().map(topic).collect()));
-        let request = OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
+        let request =
+            OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
         let pending = GroupMemberRequestKind::OffsetFetch {
             generation: self.generation,
             partitions: self.awaiting_offsets.clone(),
         };
-        self.send_request(output, DestinationBroker::Coordinator(coordinator), Request::OffsetFetch(request), pending);
+        self.send_request(
+            output,
+            DestinationBroker::Coordinator(coordinator),
+            Request::OffsetFetch(request),
+            pending,
+        );
     }
 
     pub(super) fn on_offset_fetch_response(
@@ -63,10 +83,15 @@ impl GroupMember {
         requested: &BTreeSet<TopicPartition>,
         response: Option<Response>,
     ) {
-        let Some(Response::OffsetFetch(OffsetFetchResponse { groups, .. })) = response else { return };
+        let Some(Response::OffsetFetch(OffsetFetchResponse { groups, .. })) = response else {
+            return;
+        };
         let Some(group) = groups.into_iter().next() else { return };
         if generation != self.generation
-            || !self.handle_response_status(now_ms, CoordinatorResponseStatus::from_code(group.error_code))
+            || !self.handle_response_status(
+                now_ms,
+                CoordinatorResponseStatus::from_code(group.error_code),
+            )
         {
             return;
         }
@@ -79,8 +104,10 @@ impl GroupMember {
                 }
                 match CoordinatorResponseStatus::from_code(part.error_code) {
                     CoordinatorResponseStatus::Success => {
-                        let position =
-                            OffsetAndEpoch { offset: part.committed_offset, leader_epoch: part.committed_leader_epoch };
+                        let position = OffsetAndEpoch {
+                            offset: part.committed_offset,
+                            leader_epoch: part.committed_leader_epoch,
+                        };
                         let known = (position.offset >= 0).then_some(position);
                         self.awaiting_offsets.remove(&partition);
                         if let Some(position) = known {
@@ -88,11 +115,16 @@ impl GroupMember {
                         }
                         self.fetched_offsets.insert(partition.clone(), part.committed_offset);
                         // Records processed during the request may be committed already, and are not read again.
-                        let own = self.processed.get(&partition).filter(|own| own.offset > position.offset);
+                        let own = self
+                            .processed
+                            .get(&partition)
+                            .filter(|own| own.offset > position.offset);
                         let start = own.copied().or(known);
                         positions.insert(partition, start);
                     }
-                    CoordinatorResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&partition, error)),
+                    CoordinatorResponseStatus::Fatal(error) => {
+                        self.fail(ConsumerError::from_code(&partition, error))
+                    }
                     _ => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
                 }
             }
@@ -112,7 +144,9 @@ impl GroupMember {
 
     /// When the next automatic commit is due.
     pub(super) fn next_commit_ms(&self, now_ms: u64) -> u64 {
-        self.options.auto_commit_interval_ms.map_or(u64::MAX, |interval_ms| now_ms.saturating_add(interval_ms))
+        self.options
+            .auto_commit_interval_ms
+            .map_or(u64::MAX, |interval_ms| now_ms.saturating_add(interval_ms))
     }
 
     pub(super) fn commit_when_due(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
@@ -146,8 +180,12 @@ impl GroupMember {
         let is_new = |(partition, position): &(&TopicPartition, &OffsetAndEpoch)| {
             self.committed.get(*partition).is_none_or(|known| known.offset != position.offset)
         };
-        let positions: BTreeMap<TopicPartition, OffsetAndEpoch> =
-            self.processed.iter().filter(is_new).map(|(partition, position)| (partition.clone(), *position)).collect();
+        let positions: BTreeMap<TopicPartition, OffsetAndEpoch> = self
+            .processed
+            .iter()
+            .filter(is_new)
+            .map(|(partition, position)| (partition.clone(), *position))
+            .collect();
         if positions.is_empty() {
             if self.commit_at_ms != u64::MAX {
                 output.wake_at(self.commit_at_ms);
@@ -159,7 +197,10 @@ impl GroupMember {
         self.send_request(output, DestinationBroker::Coordinator(coordinator), request, pending);
     }
 
-    fn build_commit_request(&self, positions: &BTreeMap<TopicPartition, OffsetAndEpoch>) -> Request {
+    fn build_commit_request(
+        &self,
+        positions: &BTreeMap<TopicPartition, OffsetAndEpoch>,
+    ) -> Request {
         let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
         for (partition, position) in positions {
             let part = OffsetCommitRequestPartition::default()
@@ -170,7 +211,9 @@ impl GroupMember {
             topics.entry(&partition.topic).or_default().push(part);
         }
         let topic = |(name, partitions)| {
-            OffsetCommitRequestTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
+            OffsetCommitRequestTopic::default()
+                .with_name(to_topic_name(name))
+                .with_partitions(partitions)
         };
         Request::OffsetCommit(
             OffsetCommitRequest::default()
@@ -204,8 +247,9 @@ impl GroupMember {
                     }
                     // An error of the partition, not of the member: the topic was deleted, for example.
                     CoordinatorResponseStatus::Fatal(_) => {
-                        self.events
-                            .push(GroupMemberClientEvent::Warning(format!("{partition} is not committed: {error}")));
+                        self.events.push(GroupMemberClientEvent::Warning(format!(
+                            "{partition} is not committed: {error}"
+                        )));
                         self.processed.remove(&partition);
                     }
                     CoordinatorResponseStatus::Success => {

@@ -93,8 +93,14 @@ impl GroupMember {
         for (id, numbers) in target {
             let Some(name) = self.reconciling.topics.topic_name_by_id(*id) else {
                 if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::TopicNames) {
-                    let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
-                    self.send_request(output, DestinationBroker::Any, request, GroupMemberRequestKind::TopicNames);
+                    let request =
+                        ClientMetadataCache::build_request(Some(&self.options.topics), false);
+                    self.send_request(
+                        output,
+                        DestinationBroker::Any,
+                        request,
+                        GroupMemberRequestKind::TopicNames,
+                    );
                 }
                 return;
             };
@@ -111,8 +117,10 @@ impl GroupMember {
         self.reconciling.target = None;
         if self.reconciling.reported_epoch != self.generation {
             self.reconciling.reported_epoch = self.generation;
-            self.events
-                .push(GroupMemberClientEvent::Joined { generation: self.generation, partitions: assigned.len() });
+            self.events.push(GroupMemberClientEvent::Joined {
+                generation: self.generation,
+                partitions: assigned.len(),
+            });
         }
         self.owned = assigned;
     }
@@ -126,10 +134,13 @@ impl GroupMember {
     }
 
     fn send_consumer_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
-        if self.has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::ConsumerHeartbeat { .. })) {
+        if self.has_in_flight(|pending| {
+            matches!(pending, GroupMemberRequestKind::ConsumerHeartbeat { .. })
+        }) {
             return;
         }
-        let has_moved = !self.reconciling.is_revoking() && self.reconciling.reported.as_ref() != Some(&self.owned);
+        let has_moved = !self.reconciling.is_revoking()
+            && self.reconciling.reported.as_ref() != Some(&self.owned);
         if self.generation >= 0 && !has_moved && now_ms < self.reconciling.heartbeat_at_ms {
             return output.wake_at(self.reconciling.heartbeat_at_ms);
         }
@@ -141,8 +152,11 @@ impl GroupMember {
             self.reconciling.target = None;
         }
         let owned = (is_full || has_moved).then(|| self.owned_and_revoking());
-        let request =
-            self.build_consumer_heartbeat(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
+        let request = self.build_consumer_heartbeat(
+            if joins { JOIN_EPOCH } else { self.generation },
+            is_full,
+            owned.as_ref(),
+        );
         let pending = GroupMemberRequestKind::ConsumerHeartbeat { epoch: self.generation, owned };
         self.send_request(output, DestinationBroker::Coordinator(coordinator), request, pending);
     }
@@ -152,7 +166,12 @@ impl GroupMember {
         self.owned.union(&self.revoking).cloned().collect()
     }
 
-    fn build_consumer_heartbeat(&self, epoch: i32, is_full: bool, owned: Option<&BTreeSet<TopicPartition>>) -> Request {
+    fn build_consumer_heartbeat(
+        &self,
+        epoch: i32,
+        is_full: bool,
+        owned: Option<&BTreeSet<TopicPartition>>,
+    ) -> Request {
         let mut request = ConsumerGroupHeartbeatRequest::default()
             .with_group_id(self.wire_group_id())
             .with_member_id(to_str_bytes(&self.member_id))
@@ -163,7 +182,9 @@ impl GroupMember {
         if is_full {
             let topics = self.options.topics.iter().map(|topic| to_topic_name(topic)).collect();
             request = request
-                .with_rebalance_timeout_ms(i32::try_from(self.options.rebalance_timeout_ms).unwrap_or(i32::MAX))
+                .with_rebalance_timeout_ms(
+                    i32::try_from(self.options.rebalance_timeout_ms).unwrap_or(i32::MAX),
+                )
                 .with_subscribed_topic_names(Some(topics));
         }
         if let Some(owned) = owned {
@@ -173,7 +194,9 @@ impl GroupMember {
                 let Some(id) = self.reconciling.topics.topic_id(&partition.topic) else { continue };
                 topics.entry(id).or_default().push(partition.partition);
             }
-            let topic = |(id, partitions)| TopicPartitions::default().with_topic_id(id).with_partitions(partitions);
+            let topic = |(id, partitions)| {
+                TopicPartitions::default().with_topic_id(id).with_partitions(partitions)
+            };
             request = request.with_topic_partitions(Some(topics.into_iter().map(topic).collect()));
         }
         Request::ConsumerGroupHeartbeat(request)
@@ -202,8 +225,10 @@ impl GroupMember {
             outcome => outcome,
         };
         if let CoordinatorResponseStatus::Fatal(error) = outcome {
-            let message = response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
-            let message = format!("{}: {}{message}", self.options.group, format_heartbeat_error(error));
+            let message =
+                response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
+            let message =
+                format!("{}: {}{message}", self.options.group, format_heartbeat_error(error));
             return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
         }
         if outcome != CoordinatorResponseStatus::Success {
@@ -224,7 +249,10 @@ impl GroupMember {
             self.reconciling.reported = owned;
         }
         if let Some(assignment) = response.assignment {
-            let topics = assignment.topic_partitions.into_iter().map(|topic| (topic.topic_id, topic.partitions));
+            let topics = assignment
+                .topic_partitions
+                .into_iter()
+                .map(|topic| (topic.topic_id, topic.partitions));
             self.reconciling.target = Some(topics.collect());
         }
     }
@@ -244,7 +272,8 @@ impl GroupMember {
     }
 
     pub(super) fn build_leave_heartbeat(&self) -> Request {
-        let epoch = if self.options.instance_id.is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
+        let epoch =
+            if self.options.instance_id.is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
         self.build_consumer_heartbeat(epoch, false, None)
     }
 }
@@ -252,7 +281,9 @@ impl GroupMember {
 /// The error of a heartbeat, as text if its name does not explain it.
 fn format_heartbeat_error(error: ErrorCode) -> String {
     match error {
-        ErrorCode::UnreleasedInstanceId => "another member of this instance id is in the group".to_owned(),
+        ErrorCode::UnreleasedInstanceId => {
+            "another member of this instance id is in the group".to_owned()
+        }
         error => error.to_string(),
     }
 }

@@ -10,7 +10,9 @@ mod pipelining;
 
 use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to_topic_name};
 use crate::throttle::ThrottleDeadlines;
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests};
+use crate::{
+    Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests,
+};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
@@ -89,7 +91,8 @@ impl ProducerRecord {
     /// The approximate size in a batch.
     pub fn estimated_size(&self) -> usize {
         let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-        let headers = self.headers.iter().map(|(name, value)| name.len() + of(value) + 4).sum::<usize>();
+        let headers =
+            self.headers.iter().map(|(name, value)| name.len() + of(value) + 4).sum::<usize>();
         of(&self.key) + of(&self.value) + headers + RECORD_OVERHEAD_BYTES
     }
 }
@@ -184,7 +187,9 @@ impl PartitionSendQueue {
     /// Splits the sealed batch into smaller ones (`ProducerBatch.split`). False if that is not possible.
     fn split_batch(&mut self, partition: &TopicPartition) -> bool {
         let divisible = self.sealed.as_ref().filter(|sealed| sealed.records.len() > 1);
-        let Some(Ok(records)) = divisible.map(|sealed| records::decode(&sealed.batch)) else { return false };
+        let Some(Ok(records)) = divisible.map(|sealed| records::decode(&sealed.batch)) else {
+            return false;
+        };
         let sealed = self.sealed.take().expect("it was just read");
         let record = |record: records::Record| ProducerRecord {
             topic: partition.topic.clone(),
@@ -195,7 +200,8 @@ impl PartitionSendQueue {
             timestamp_ms: record.timestamp,
         };
         let records: Vec<ProducerRecord> = records.into_iter().map(record).collect();
-        self.batch_bytes_max = Some(records.iter().map(ProducerRecord::estimated_size).sum::<usize>() / 2);
+        self.batch_bytes_max =
+            Some(records.iter().map(ProducerRecord::estimated_size).sum::<usize>() / 2);
         self.next_sequence = sealed.batch.header.base_sequence.max(0);
         for (number, record) in sealed.records.into_iter().zip(records).rev() {
             self.open.push_front((number, record, sealed.deadline_ms));
@@ -205,8 +211,12 @@ impl PartitionSendQueue {
 
     /// Rewrites the sealed batch as the first one of the producer's next epoch.
     fn reset_sequence(&mut self, producer: Option<(i64, i16)>) {
-        let (Some(sealed), Some((producer_id, producer_epoch))) = (&mut self.sealed, producer) else { return };
-        let header = BatchHeader { producer_id, producer_epoch, base_sequence: 0, ..sealed.batch.header };
+        let (Some(sealed), Some((producer_id, producer_epoch))) = (&mut self.sealed, producer)
+        else {
+            return;
+        };
+        let header =
+            BatchHeader { producer_id, producer_epoch, base_sequence: 0, ..sealed.batch.header };
         sealed.batch = Batch::from_parts(header, sealed.batch.body().clone());
         self.producer = producer;
         self.next_sequence = header.record_count;
@@ -292,7 +302,11 @@ impl Producer {
             self.topics.push(record.topic.clone());
             self.needs_metadata = true;
         }
-        self.unrouted.push_back((self.last_record, record, now_ms + self.options.delivery_timeout_ms));
+        self.unrouted.push_back((
+            self.last_record,
+            record,
+            now_ms + self.options.delivery_timeout_ms,
+        ));
         self.last_record
     }
 
@@ -322,7 +336,8 @@ impl Producer {
         };
         self.deliveries.extend(self.unrouted.drain(..).map(|(record, ..)| refused(record, None)));
         for (partition, queue) in &mut self.queues {
-            let waiting = queue.open.drain(..).map(|(record, ..)| refused(record, Some(partition.clone())));
+            let waiting =
+                queue.open.drain(..).map(|(record, ..)| refused(record, Some(partition.clone())));
             self.deliveries.extend(waiting);
         }
     }
@@ -345,7 +360,13 @@ impl Producer {
         pending: ProducerRequestKind,
         expects_response: bool,
     ) {
-        self.calls.send(output, to, request, self.options.request_timeout_ms, expects_response.then_some(pending));
+        self.calls.send(
+            output,
+            to,
+            request,
+            self.options.request_timeout_ms,
+            expects_response.then_some(pending),
+        );
     }
 
     fn route_to_partitions(&mut self) {
@@ -384,14 +405,22 @@ impl Producer {
 
     fn expire_records(&mut self, now_ms: u64) {
         let deliveries = &mut self.deliveries;
-        let mut give_up =
-            |number: u64, partition: Option<&TopicPartition>, batch: Option<&SealedBatch>, error: Option<ErrorCode>| {
-                let crc = batch.map(|sealed| sealed.batch.header.crc);
-                let may_be_written = batch.is_some_and(|sealed| sealed.may_be_written);
-                let partition = partition.cloned();
-                let outcome = Err(DeliveryError::TimedOut(error));
-                deliveries.push(DeliveryReport { record: number, partition, crc, outcome, may_be_written });
-            };
+        let mut give_up = |number: u64,
+                           partition: Option<&TopicPartition>,
+                           batch: Option<&SealedBatch>,
+                           error: Option<ErrorCode>| {
+            let crc = batch.map(|sealed| sealed.batch.header.crc);
+            let may_be_written = batch.is_some_and(|sealed| sealed.may_be_written);
+            let partition = partition.cloned();
+            let outcome = Err(DeliveryError::TimedOut(error));
+            deliveries.push(DeliveryReport {
+                record: number,
+                partition,
+                crc,
+                outcome,
+                may_be_written,
+            });
+        };
         self.unrouted.retain(|(number, _, deadline_ms)| {
             let keep = now_ms < *deadline_ms;
             if !keep {
@@ -401,10 +430,15 @@ impl Producer {
         });
         let mut is_sequence_open = false;
         for (partition, queue) in &mut self.queues {
-            if !queue.in_flight && queue.sealed.as_ref().is_some_and(|sealed| now_ms >= sealed.deadline_ms) {
+            if !queue.in_flight
+                && queue.sealed.as_ref().is_some_and(|sealed| now_ms >= sealed.deadline_ms)
+            {
                 let sealed = queue.sealed.take().expect("just seen");
                 let error = queue.last_error.take();
-                sealed.records.iter().for_each(|number| give_up(*number, Some(partition), Some(&sealed), error));
+                sealed
+                    .records
+                    .iter()
+                    .for_each(|number| give_up(*number, Some(partition), Some(&sealed), error));
                 is_sequence_open |= queue.producer == self.producer;
                 queue.select_oldest_retry();
             }
@@ -433,8 +467,9 @@ impl Producer {
     /// Sends batches that are ready: one request per broker, and one batch per partition.
     fn send_batches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let max_in_flight = self.max_in_flight();
-        let has_room =
-            |leader: BrokerId| self.busy_brokers.iter().filter(|busy| **busy == leader).count() < max_in_flight;
+        let has_room = |leader: BrokerId| {
+            self.busy_brokers.iter().filter(|busy| **busy == leader).count() < max_in_flight
+        };
 
         let mut ready: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
         for (partition, queue) in &mut self.queues {
@@ -446,12 +481,16 @@ impl Producer {
                 continue;
             }
             let leader = self.metadata.leader(partition);
-            if let Some(until_ms) = leader.and_then(|leader| self.throttled.throttled_until(now_ms, leader)) {
+            if let Some(until_ms) =
+                leader.and_then(|leader| self.throttled.throttled_until(now_ms, leader))
+            {
                 output.wake_at(until_ms);
                 continue;
             }
             match leader.filter(|leader| !self.disconnected.contains(leader)) {
-                Some(leader) if has_room(leader) => ready.entry(leader).or_default().push(partition.clone()),
+                Some(leader) if has_room(leader) => {
+                    ready.entry(leader).or_default().push(partition.clone())
+                }
                 Some(_) => {}
                 None => self.needs_metadata = true,
             }
@@ -460,14 +499,22 @@ impl Producer {
             let mut data: BTreeMap<String, Vec<PartitionProduceData>> = BTreeMap::new();
             for partition in &partitions {
                 if let Some(bytes) = self.seal_batch(partition) {
-                    let part =
-                        PartitionProduceData::default().with_index(partition.partition).with_records(Some(bytes));
+                    let part = PartitionProduceData::default()
+                        .with_index(partition.partition)
+                        .with_records(Some(bytes));
                     data.entry(partition.topic.clone()).or_default().push(part);
                 }
             }
             let topic = |(name, parts): (String, Vec<PartitionProduceData>)| {
-                let id = self.metadata.topic_id(&name).filter(|_| self.options.pins_topic_ids).unwrap_or_default();
-                TopicProduceData::default().with_name(to_topic_name(&name)).with_topic_id(id).with_partition_data(parts)
+                let id = self
+                    .metadata
+                    .topic_id(&name)
+                    .filter(|_| self.options.pins_topic_ids)
+                    .unwrap_or_default();
+                TopicProduceData::default()
+                    .with_name(to_topic_name(&name))
+                    .with_topic_id(id)
+                    .with_partition_data(parts)
             };
             let timeout_ms = i32::try_from(self.options.request_timeout_ms).unwrap_or(i32::MAX);
             let request = ProduceRequest::default()
@@ -514,10 +561,16 @@ impl Producer {
             let mut last_deadline_ms = 0;
             let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
             while let Some((_, next, _)) = queue.open.front()
-                && (records.is_empty() || builder.uncompressed_size() + next.estimated_size() <= limit)
+                && (records.is_empty()
+                    || builder.uncompressed_size() + next.estimated_size() <= limit)
             {
                 let (number, record, deadline_ms) = queue.open.pop_front().expect("just seen");
-                builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
+                builder.push(
+                    record.timestamp_ms,
+                    record.key.as_deref(),
+                    record.value.as_deref(),
+                    &record.headers,
+                );
                 records.push(number);
                 last_deadline_ms = deadline_ms;
             }
@@ -546,7 +599,12 @@ impl Producer {
         queue.sealed.as_ref().map(|sealed| sealed.batch.to_bytes())
     }
 
-    fn fail_records(&mut self, partition: &TopicPartition, records: &[u64], error: &BatchBodyError) {
+    fn fail_records(
+        &mut self,
+        partition: &TopicPartition,
+        records: &[u64],
+        error: &BatchBodyError,
+    ) {
         let outcome = Err(DeliveryError::Encoding(error.to_string()));
         for record in records {
             let record = *record;
@@ -571,8 +629,9 @@ impl Producer {
         let crc = Some(sealed.batch.header.crc);
         let may_be_written = sealed.may_be_written && outcome.is_err();
         for (index, record) in (0_i64..).zip(sealed.records) {
-            let outcome =
-                outcome.map(|base| if base < 0 { base } else { base + index }).map_err(DeliveryError::Rejected);
+            let outcome = outcome
+                .map(|base| if base < 0 { base } else { base + index })
+                .map_err(DeliveryError::Rejected);
             self.deliveries.push(DeliveryReport {
                 record,
                 partition: Some(partition.clone()),
@@ -590,7 +649,8 @@ impl Producer {
 
     /// Notes that the last attempt of a partition's batch may have reached the log.
     fn mark_possibly_written(&mut self, partition: &TopicPartition) {
-        if let Some(sealed) = self.queues.get_mut(partition).and_then(|queue| queue.sealed.as_mut()) {
+        if let Some(sealed) = self.queues.get_mut(partition).and_then(|queue| queue.sealed.as_mut())
+        {
             sealed.may_be_written = true;
         }
     }
@@ -617,7 +677,12 @@ impl Producer {
         }
     }
 
-    fn on_produce_response(&mut self, now_ms: u64, partitions: &[TopicPartition], response: &Response) {
+    fn on_produce_response(
+        &mut self,
+        now_ms: u64,
+        partitions: &[TopicPartition],
+        response: &Response,
+    ) {
         let Response::Produce(response) = response else { return };
         for topic in &response.responses {
             for part in &topic.partition_responses {
@@ -651,7 +716,10 @@ impl Producer {
                         self.schedule_retry(now_ms, &partition, true);
                     }
                     ErrorCode::MessageTooLarge
-                        if self.queues.get_mut(&partition).is_some_and(|queue| queue.split_batch(&partition)) =>
+                        if self
+                            .queues
+                            .get_mut(&partition)
+                            .is_some_and(|queue| queue.split_batch(&partition)) =>
                     {
                         self.schedule_retry(now_ms, &partition, false);
                     }
@@ -689,7 +757,13 @@ impl Client for Producer {
                 // The crate's default is an empty name, which brokers refuse: no name is no transactions.
                 let request = InitProducerIdRequest::default().with_transactional_id(None);
                 let request = Request::InitProducerId(request);
-                self.send_request(&mut output, DestinationBroker::Any, request, ProducerRequestKind::ProducerId, true);
+                self.send_request(
+                    &mut output,
+                    DestinationBroker::Any,
+                    request,
+                    ProducerRequestKind::ProducerId,
+                    true,
+                );
             }
         } else {
             self.send_batches(now_ms, &mut output);
@@ -699,8 +773,17 @@ impl Client for Producer {
         if self.needs_metadata && !has_metadata_request {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
-                let request = ClientMetadataCache::build_request(Some(&self.topics), self.options.creates_topics);
-                self.send_request(&mut output, DestinationBroker::Any, request, ProducerRequestKind::Metadata, true);
+                let request = ClientMetadataCache::build_request(
+                    Some(&self.topics),
+                    self.options.creates_topics,
+                );
+                self.send_request(
+                    &mut output,
+                    DestinationBroker::Any,
+                    request,
+                    ProducerRequestKind::Metadata,
+                    true,
+                );
                 self.request_reconnects(&mut output);
             } else {
                 output.wake_at(self.metadata_not_before_ms);
@@ -739,16 +822,18 @@ impl Client for Producer {
                 ProducerRequestKind::LeaderCheck(_) | ProducerRequestKind::Reconnect(_),
                 ClientRequestResult::Failed(_),
             ) => {}
-            (ProducerRequestKind::ProducerId, ClientRequestResult::Response(response)) => match *response {
-                Response::InitProducerId(given) if given.error_code == 0 => {
-                    self.init_error = None;
-                    self.producer = Some((given.producer_id.0, given.producer_epoch));
+            (ProducerRequestKind::ProducerId, ClientRequestResult::Response(response)) => {
+                match *response {
+                    Response::InitProducerId(given) if given.error_code == 0 => {
+                        self.init_error = None;
+                        self.producer = Some((given.producer_id.0, given.producer_epoch));
+                    }
+                    Response::InitProducerId(given) => {
+                        self.on_producer_id_error(now_ms, ErrorCode::from_code(given.error_code))
+                    }
+                    _ => self.not_before_ms = now_ms + self.options.retry_backoff_ms,
                 }
-                Response::InitProducerId(given) => {
-                    self.on_producer_id_error(now_ms, ErrorCode::from_code(given.error_code))
-                }
-                _ => self.not_before_ms = now_ms + self.options.retry_backoff_ms,
-            },
+            }
             (ProducerRequestKind::Produce(leader, partitions), result) => {
                 if let Some(index) = self.busy_brokers.iter().position(|busy| *busy == leader) {
                     self.busy_brokers.swap_remove(index);
@@ -763,10 +848,14 @@ impl Client for Producer {
                     ClientRequestResult::Failed(error) => {
                         // Every other kind of error comes before the request is sent.
                         if error.kind == crate::ClientRequestErrorKind::Connection {
-                            partitions.iter().for_each(|partition| self.mark_possibly_written(partition));
+                            partitions
+                                .iter()
+                                .for_each(|partition| self.mark_possibly_written(partition));
                         }
                         self.needs_metadata = true;
-                        partitions.iter().for_each(|partition| self.schedule_retry(now_ms, partition, true));
+                        partitions
+                            .iter()
+                            .for_each(|partition| self.schedule_retry(now_ms, partition, true));
                     }
                 }
                 self.for_each_queue(&partitions, PartitionSendQueue::select_oldest_retry);

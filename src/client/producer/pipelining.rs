@@ -59,7 +59,11 @@ impl Producer {
         if is_idempotent { 1 } else { self.options.max_in_flight.max(1) }
     }
 
-    pub(super) fn for_each_queue(&mut self, partitions: &[TopicPartition], change: impl Fn(&mut PartitionSendQueue)) {
+    pub(super) fn for_each_queue(
+        &mut self,
+        partitions: &[TopicPartition],
+        change: impl Fn(&mut PartitionSendQueue),
+    ) {
         for partition in partitions {
             if let Some(queue) = self.queues.get_mut(partition) {
                 change(queue);

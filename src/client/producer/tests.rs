@@ -12,7 +12,11 @@ use kafka_protocol::messages::{
 };
 
 fn send(producer: &mut Producer, now_ms: u64) {
-    let record = ProducerRecord { topic: "t".to_owned(), value: Some(Bytes::from_static(b"v")), ..Default::default() };
+    let record = ProducerRecord {
+        topic: "t".to_owned(),
+        value: Some(Bytes::from_static(b"v")),
+        ..Default::default()
+    };
     producer.send(now_ms, record);
 }
 
@@ -21,8 +25,12 @@ fn respond(producer: &mut Producer, now_ms: u64, call: &OutgoingClientRequest, r
 }
 
 fn metadata(leader: i32) -> Response {
-    let partition = MetadataResponsePartition::default().with_leader_id(WireBrokerId(leader)).with_leader_epoch(1);
-    let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("t"))).with_partitions(vec![partition]);
+    let partition = MetadataResponsePartition::default()
+        .with_leader_id(WireBrokerId(leader))
+        .with_leader_epoch(1);
+    let topic = MetadataResponseTopic::default()
+        .with_name(Some(to_topic_name("t")))
+        .with_partitions(vec![partition]);
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
 
@@ -31,9 +39,16 @@ fn ready_producer(options: ProducerOptions) -> (Producer, OutgoingClientRequest)
     let mut producer = Producer::new(options);
     send(&mut producer, 0);
     for call in producer.poll(0).requests {
-        let given = InitProducerIdResponse::default().with_producer_id(ProducerId(7)).with_producer_epoch(0);
+        let given = InitProducerIdResponse::default()
+            .with_producer_id(ProducerId(7))
+            .with_producer_epoch(0);
         let is_metadata = matches!(call.request, Request::Metadata(_));
-        respond(&mut producer, 0, &call, if is_metadata { metadata(1) } else { Response::InitProducerId(given) });
+        respond(
+            &mut producer,
+            0,
+            &call,
+            if is_metadata { metadata(1) } else { Response::InitProducerId(given) },
+        );
     }
     let call = producer.poll(0).requests.pop().expect("a batch can be sent");
     (producer, call)
@@ -48,7 +63,8 @@ fn epoch_and_sequence(call: &OutgoingClientRequest) -> (i16, i32) {
 
 #[test]
 fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
-    let (mut producer, first) = ready_producer(ProducerOptions { delivery_timeout_ms: 1_000, ..Default::default() });
+    let (mut producer, first) =
+        ready_producer(ProducerOptions { delivery_timeout_ms: 1_000, ..Default::default() });
     assert_eq!(epoch_and_sequence(&first), (0, 0));
     send(&mut producer, 900);
     producer.on_result(
@@ -62,8 +78,15 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
         response.iter().map(|delivery| &delivery.outcome).collect::<Vec<_>>(),
         [&Err(DeliveryError::TimedOut(None))]
     );
-    let second = calls.iter().find(|call| matches!(call.request, Request::Produce(_))).expect("the next batch");
-    assert_eq!(epoch_and_sequence(second), (1, 0), "it is unknown whether sequence 0 of epoch 0 was written");
+    let second = calls
+        .iter()
+        .find(|call| matches!(call.request, Request::Produce(_)))
+        .expect("the next batch");
+    assert_eq!(
+        epoch_and_sequence(second),
+        (1, 0),
+        "it is unknown whether sequence 0 of epoch 0 was written"
+    );
 }
 
 #[test]
@@ -71,13 +94,15 @@ fn a_failed_record_may_be_written_only_if_an_attempt_can_have_reached_the_log() 
     use ErrorCode::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, TopicAuthorizationFailed};
     let refusal = |error: ErrorCode| {
         let partition = PartitionProduceResponse::default().with_error_code(error.code());
-        let topic =
-            TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![partition]);
+        let topic = TopicProduceResponse::default()
+            .with_name(to_topic_name("t"))
+            .with_partition_responses(vec![partition]);
         ClientRequestResult::Response(Box::new(Response::Produce(
             ProduceResponse::default().with_responses(vec![topic]),
         )))
     };
-    let no_response = || ClientRequestResult::Failed(ClientRequestError::connection_failed("no answer in time"));
+    let no_response =
+        || ClientRequestResult::Failed(ClientRequestError::connection_failed("no answer in time"));
 
     for (first, second, expected) in [
         (refusal(NotEnoughReplicas), refusal(NotEnoughReplicas), false),
@@ -85,13 +110,22 @@ fn a_failed_record_may_be_written_only_if_an_attempt_can_have_reached_the_log() 
         (no_response(), refusal(NotEnoughReplicas), true),
         (no_response(), refusal(TopicAuthorizationFailed), true),
     ] {
-        let (mut producer, call) = ready_producer(ProducerOptions { delivery_timeout_ms: 5_000, ..Default::default() });
+        let (mut producer, call) =
+            ready_producer(ProducerOptions { delivery_timeout_ms: 5_000, ..Default::default() });
         producer.on_result(0, call.id, first);
-        let retry = producer.poll(2_000).requests.into_iter().find(|call| matches!(call.request, Request::Produce(_)));
+        let retry = producer
+            .poll(2_000)
+            .requests
+            .into_iter()
+            .find(|call| matches!(call.request, Request::Produce(_)));
         producer.on_result(2_000, retry.expect("a retry").id, second);
         producer.poll(5_000);
         let report = producer.take_delivery_reports().pop().expect("a report");
-        assert_eq!((report.outcome.is_err(), report.may_be_written), (true, expected), "{report:?}");
+        assert_eq!(
+            (report.outcome.is_err(), report.may_be_written),
+            (true, expected),
+            "{report:?}"
+        );
     }
 }
 
@@ -99,9 +133,11 @@ fn a_failed_record_may_be_written_only_if_an_attempt_can_have_reached_the_log() 
 fn a_batch_that_is_too_large_is_split() {
     let (mut producer, call) = ready_producer(ProducerOptions::default());
     let response_with = |error: ErrorCode| {
-        let response = PartitionProduceResponse::default().with_index(0).with_error_code(error.code());
-        let topic =
-            TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![response]);
+        let response =
+            PartitionProduceResponse::default().with_index(0).with_error_code(error.code());
+        let topic = TopicProduceResponse::default()
+            .with_name(to_topic_name("t"))
+            .with_partition_responses(vec![response]);
         Response::Produce(ProduceResponse::default().with_responses(vec![topic]))
     };
     (0..4).for_each(|_| send(&mut producer, 0));
@@ -123,12 +159,16 @@ fn a_batch_that_is_too_large_is_split() {
 
 /// A metadata response from a broker that knows this many brokers, with the leader and its epoch.
 fn metadata_with_leader(brokers: i32, leader: i32, epoch: i32) -> Response {
-    let Response::Metadata(response) = metadata(leader) else { unreachable!("it is an answer about metadata") };
+    let Response::Metadata(response) = metadata(leader) else {
+        unreachable!("it is an answer about metadata")
+    };
     let mut topics = response.topics;
     topics[0].partitions[0].leader_epoch = epoch;
     let broker = |id| MetadataResponseBroker::default().with_node_id(WireBrokerId(id));
     Response::Metadata(
-        MetadataResponse::default().with_brokers((1..=brokers).map(broker).collect()).with_topics(topics),
+        MetadataResponse::default()
+            .with_brokers((1..=brokers).map(broker).collect())
+            .with_topics(topics),
     )
 }
 
@@ -141,11 +181,15 @@ fn out_of_order(
     let (mut producer, mut call) = ready_producer(ProducerOptions::default());
     let code = ErrorCode::OutOfOrderSequenceNumber.code();
     let response = PartitionProduceResponse::default().with_index(0).with_error_code(code);
-    let topic = TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![response]);
+    let topic = TopicProduceResponse::default()
+        .with_name(to_topic_name("t"))
+        .with_partition_responses(vec![response]);
     let error_response = Response::Produce(ProduceResponse::default().with_responses(vec![topic]));
     let mut now_ms = 0;
     let mut times = 0;
-    while times < times_max && epoch_and_sequence(&call) == (0, 0) && call.to == DestinationBroker::Broker(BrokerId(1))
+    while times < times_max
+        && epoch_and_sequence(&call) == (0, 0)
+        && call.to == DestinationBroker::Broker(BrokerId(1))
     {
         respond(&mut producer, now_ms, &call, error_response.clone());
         times += 1;
@@ -160,7 +204,9 @@ fn out_of_order(
                 None => producer.on_result(
                     now_ms,
                     request.id,
-                    ClientRequestResult::Failed(ClientRequestError::connection_failed("no answer in time")),
+                    ClientRequestResult::Failed(ClientRequestError::connection_failed(
+                        "no answer in time",
+                    )),
                 ),
             }
         }
@@ -191,15 +237,21 @@ fn an_out_of_order_batch_is_resent_in_the_next_epoch_once_most_brokers_confirm_t
 /// of the simulator had this case.
 #[test]
 fn the_epoch_stays_if_only_a_deposed_leader_is_reachable() {
-    let is_cut_off = |request: DestinationBroker| !matches!(request, DestinationBroker::Broker(BrokerId(2 | 3)));
-    let (_, batch, to) = out_of_order(200, |request| is_cut_off(request).then(|| metadata_with_leader(3, 1, 1)));
+    let is_cut_off =
+        |request: DestinationBroker| !matches!(request, DestinationBroker::Broker(BrokerId(2 | 3)));
+    let (_, batch, to) =
+        out_of_order(200, |request| is_cut_off(request).then(|| metadata_with_leader(3, 1, 1)));
     assert_eq!(
         (batch, to),
         ((0, 0), DestinationBroker::Broker(BrokerId(1))),
         "a leader that has the batch deduplicates it"
     );
     let (times, batch, to) = out_of_order(200, |request| {
-        Some(if is_cut_off(request) { metadata_with_leader(3, 1, 1) } else { metadata_with_leader(3, 2, 2) })
+        Some(if is_cut_off(request) {
+            metadata_with_leader(3, 1, 1)
+        } else {
+            metadata_with_leader(3, 2, 2)
+        })
     });
     assert!(times <= 3, "another broker has newer metadata: {times}");
     assert_eq!((batch, to), ((0, 0), DestinationBroker::Broker(BrokerId(2))));
@@ -235,10 +287,23 @@ fn an_authorization_error_fails_at_once_and_an_election_is_retried() {
         for call in producer.poll(0).requests {
             let refused = InitProducerIdResponse::default().with_error_code(error.code());
             let is_metadata = matches!(call.request, Request::Metadata(_));
-            respond(&mut producer, 0, &call, if is_metadata { metadata(1) } else { Response::InitProducerId(refused) });
+            respond(
+                &mut producer,
+                0,
+                &call,
+                if is_metadata { metadata(1) } else { Response::InitProducerId(refused) },
+            );
         }
-        assert_eq!(producer.last_error(), Some(error), "the last error is available during the wait");
-        producer.take_delivery_reports().into_iter().map(|delivery| delivery.outcome).collect::<Vec<_>>()
+        assert_eq!(
+            producer.last_error(),
+            Some(error),
+            "the last error is available during the wait"
+        );
+        producer
+            .take_delivery_reports()
+            .into_iter()
+            .map(|delivery| delivery.outcome)
+            .collect::<Vec<_>>()
     };
     let error = ErrorCode::ClusterAuthorizationFailed;
     assert_eq!(refused_with(error), [Err(DeliveryError::Rejected(error))]);

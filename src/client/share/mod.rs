@@ -14,11 +14,13 @@ mod responses;
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::{
-    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker, InFlightRequests,
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
+    InFlightRequests,
 };
 use kafka_protocol::messages::{
-    FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
-    ShareGroupHeartbeatResponse, share_acknowledge_request as acknowledge, share_fetch_request as fetch,
+    FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest,
+    ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+    share_acknowledge_request as acknowledge, share_fetch_request as fetch,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
@@ -221,7 +223,8 @@ impl ShareConsumer {
     /// The content of acquired records: fewer than their offsets if some are no longer in the log.
     pub fn take_records(&mut self, range: &AcquiredOffsetRange) -> Vec<ConsumerRecord> {
         let is_in = |one: &mut ConsumerRecord| {
-            one.partition == range.partition && (range.first..=range.last).contains(&one.record.offset)
+            one.partition == range.partition
+                && (range.first..=range.last).contains(&one.record.offset)
         };
         self.records.extract_if(.., is_in).collect()
     }
@@ -243,8 +246,11 @@ impl ShareConsumer {
 
     /// Whether it holds no records, and several responses of each leader were empty.
     pub fn is_drained(&self) -> bool {
-        let is_drained = |session: &ShareConsumerSession| session.empty_responses >= EMPTY_RESPONSES_MAX;
-        self.unacknowledged.is_empty() && !self.sessions.is_empty() && self.sessions.values().all(is_drained)
+        let is_drained =
+            |session: &ShareConsumerSession| session.empty_responses >= EMPTY_RESPONSES_MAX;
+        self.unacknowledged.is_empty()
+            && !self.sessions.is_empty()
+            && self.sessions.values().all(is_drained)
     }
 
     /// The results of acknowledgements since the last call.
@@ -270,7 +276,8 @@ impl ShareConsumer {
     /// Acknowledges records: a complete delivery, or a part of it.
     pub fn acknowledge(&mut self, range: &AcquiredOffsetRange, ack_type: AcknowledgeType) {
         let is_in = |unacknowledged: &AcquiredOffsetRange| {
-            (unacknowledged.session, unacknowledged.requested_ms) == (range.session, range.requested_ms)
+            (unacknowledged.session, unacknowledged.requested_ms)
+                == (range.session, range.requested_ms)
                 && unacknowledged.partition == range.partition
                 && unacknowledged.first <= range.first
                 && range.last <= unacknowledged.last
@@ -278,10 +285,12 @@ impl ShareConsumer {
         let Some(index) = self.unacknowledged.iter().position(is_in) else { return };
         let unacknowledged = self.unacknowledged.remove(index);
         if unacknowledged.first < range.first {
-            self.unacknowledged.push(AcquiredOffsetRange { last: range.first - 1, ..unacknowledged.clone() });
+            self.unacknowledged
+                .push(AcquiredOffsetRange { last: range.first - 1, ..unacknowledged.clone() });
         }
         if range.last < unacknowledged.last {
-            self.unacknowledged.push(AcquiredOffsetRange { first: range.last + 1, ..unacknowledged });
+            self.unacknowledged
+                .push(AcquiredOffsetRange { first: range.last + 1, ..unacknowledged });
         }
         self.pending_acks.push((range.clone(), ack_type));
     }
@@ -352,7 +361,12 @@ impl ShareConsumer {
         }
         self.metadata_at_ms = None;
         let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
-        self.send_request(output, DestinationBroker::Any, request, ShareConsumerRequestKind::Metadata);
+        self.send_request(
+            output,
+            DestinationBroker::Any,
+            request,
+            ShareConsumerRequestKind::Metadata,
+        );
     }
 
     fn send_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
@@ -379,7 +393,9 @@ impl ShareConsumer {
             .with_group_id(self.wire_group_id())
             .with_member_id(StrBytes::from_string(self.options.member_id.clone()))
             .with_member_epoch(epoch)
-            .with_subscribed_topic_names((epoch == 0 || (epoch > 0 && !self.has_heartbeat_response)).then(topics));
+            .with_subscribed_topic_names(
+                (epoch == 0 || (epoch > 0 && !self.has_heartbeat_response)).then(topics),
+            );
         let to = DestinationBroker::Coordinator(coordinator);
         self.send_request(
             output,
@@ -418,7 +434,12 @@ impl ShareConsumer {
         }
         for (broker, assigned) in by_leader {
             let is_last = self.leaving == ShareLeaveState::InProgress || assigned.is_empty();
-            if is_last && self.sessions.get(&broker).is_none_or(|session| session.epoch == 0 && !session.is_in_flight) {
+            if is_last
+                && self
+                    .sessions
+                    .get(&broker)
+                    .is_none_or(|session| session.epoch == 0 && !session.is_in_flight)
+            {
                 self.end_session(now_ms, broker);
                 continue;
             }
@@ -436,7 +457,9 @@ impl ShareConsumer {
             }
             let number = session.number;
             let (acks, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
-                std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| range.session == number);
+                std::mem::take(&mut self.pending_acks)
+                    .into_iter()
+                    .partition(|(range, _)| range.session == number);
             self.pending_acks = others;
             if is_last || self.is_fetch_paused {
                 if is_last || !acks.is_empty() {
@@ -457,13 +480,19 @@ impl ShareConsumer {
         acks: Vec<PendingShareAck>,
         is_last: bool,
     ) {
-        let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<acknowledge::AcknowledgementBatch>>> = BTreeMap::new();
+        let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<acknowledge::AcknowledgementBatch>>> =
+            BTreeMap::new();
         for (range, ack_type) in &acks {
             let batch = acknowledge::AcknowledgementBatch::default()
                 .with_first_offset(range.first)
                 .with_last_offset(range.last)
                 .with_acknowledge_types(vec![*ack_type as i8]);
-            topics.entry(range.topic_id).or_default().entry(range.partition.partition).or_default().push(batch);
+            topics
+                .entry(range.topic_id)
+                .or_default()
+                .entry(range.partition.partition)
+                .or_default()
+                .push(batch);
         }
         let partition = |(number, mut batches): (i32, Vec<acknowledge::AcknowledgementBatch>)| {
             batches.sort_by_key(|batch| batch.first_offset);
@@ -488,9 +517,19 @@ impl ShareConsumer {
             .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(epoch)
             .with_topics(topics.into_iter().map(topic).collect());
-        let pending =
-            ShareConsumerRequestKind::Session { broker, session: number, acks, requested_ms: now_ms, ends: is_last };
-        self.send_request(output, DestinationBroker::Broker(broker), Request::ShareAcknowledge(request), pending);
+        let pending = ShareConsumerRequestKind::Session {
+            broker,
+            session: number,
+            acks,
+            requested_ms: now_ms,
+            ends: is_last,
+        };
+        self.send_request(
+            output,
+            DestinationBroker::Broker(broker),
+            Request::ShareAcknowledge(request),
+            pending,
+        );
     }
 
     /// Fetches records, with acknowledgements of others.
@@ -502,9 +541,12 @@ impl ShareConsumer {
         acks: Vec<PendingShareAck>,
         assigned: BTreeSet<TopicPartition>,
     ) {
-        let id_of = |partition: &TopicPartition| self.metadata.topic_id(&partition.topic).unwrap_or_default();
+        let id_of = |partition: &TopicPartition| {
+            self.metadata.topic_id(&partition.topic).unwrap_or_default()
+        };
         let session = &self.sessions[&broker];
-        let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<fetch::AcknowledgementBatch>>> = BTreeMap::new();
+        let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<fetch::AcknowledgementBatch>>> =
+            BTreeMap::new();
         for partition in assigned.difference(&session.known) {
             topics.entry(id_of(partition)).or_default().entry(partition.partition).or_default();
         }
@@ -513,18 +555,27 @@ impl ShareConsumer {
                 .with_first_offset(range.first)
                 .with_last_offset(range.last)
                 .with_acknowledge_types(vec![*ack_type as i8]);
-            topics.entry(range.topic_id).or_default().entry(range.partition.partition).or_default().push(batch);
+            topics
+                .entry(range.topic_id)
+                .or_default()
+                .entry(range.partition.partition)
+                .or_default()
+                .push(batch);
         }
         let partition = |(number, mut batches): (i32, Vec<fetch::AcknowledgementBatch>)| {
             batches.sort_by_key(|batch| batch.first_offset);
-            fetch::FetchPartition::default().with_partition_index(number).with_acknowledgement_batches(batches)
+            fetch::FetchPartition::default()
+                .with_partition_index(number)
+                .with_acknowledgement_batches(batches)
         };
         let topic = |(id, partitions): (Uuid, BTreeMap<i32, _>)| {
             let partitions = partitions.into_iter().map(partition).collect();
             fetch::FetchTopic::default().with_topic_id(id).with_partitions(partitions)
         };
         let forgotten = session.known.difference(&assigned).map(|partition| {
-            fetch::ForgottenTopic::default().with_topic_id(id_of(partition)).with_partitions(vec![partition.partition])
+            fetch::ForgottenTopic::default()
+                .with_topic_id(id_of(partition))
+                .with_partitions(vec![partition.partition])
         });
         let request = ShareFetchRequest::default()
             .with_group_id(Some(self.wire_group_id()))
@@ -547,7 +598,12 @@ impl ShareConsumer {
             requested_ms: now_ms,
             ends: false,
         };
-        self.send_request(output, DestinationBroker::Broker(broker), Request::ShareFetch(request), pending);
+        self.send_request(
+            output,
+            DestinationBroker::Broker(broker),
+            Request::ShareFetch(request),
+            pending,
+        );
     }
 
     fn new_session(&mut self) -> ShareConsumerSession {
@@ -561,17 +617,22 @@ impl ShareConsumer {
         let unacknowledged = &self.unacknowledged;
         let records = &mut self.records;
         let is_in = |range: &AcquiredOffsetRange, one: &ConsumerRecord| {
-            range.partition == one.partition && (range.first..=range.last).contains(&one.record.offset)
+            range.partition == one.partition
+                && (range.first..=range.last).contains(&one.record.offset)
         };
         records.retain(|one| unacknowledged.iter().any(|range| is_in(range, one)));
     }
 
     /// The records of an ended session are no longer its own.
     fn end_session(&mut self, now_ms: u64, broker: BrokerId) {
-        let Some(ShareConsumerSession { number, .. }) = self.sessions.remove(&broker) else { return };
+        let Some(ShareConsumerSession { number, .. }) = self.sessions.remove(&broker) else {
+            return;
+        };
         self.drop_session_records(number);
         let (invalidated, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
-            std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| range.session == number);
+            std::mem::take(&mut self.pending_acks)
+                .into_iter()
+                .partition(|(range, _)| range.session == number);
         self.pending_acks = others;
         self.complete_acks(now_ms, invalidated, |_| ShareAckOutcome::Invalid);
     }
@@ -585,15 +646,28 @@ impl ShareConsumer {
         for (acquired, ack_type) in acks {
             let outcome = match outcome(&acquired) {
                 // After the lock's expiry, Kafka also confirms records that other members have finished.
-                ShareAckOutcome::Stored if now_ms >= acquired.locked_until_ms => ShareAckOutcome::Unknown,
+                ShareAckOutcome::Stored if now_ms >= acquired.locked_until_ms => {
+                    ShareAckOutcome::Unknown
+                }
                 outcome => outcome,
             };
-            self.ack_results.push(CompletedShareAck { range: acquired, ack_type, outcome, at_ms: now_ms });
+            self.ack_results.push(CompletedShareAck {
+                range: acquired,
+                ack_type,
+                outcome,
+                at_ms: now_ms,
+            });
         }
     }
 
-    fn on_heartbeat_response(&mut self, now_ms: u64, epoch: i32, response: Option<ShareGroupHeartbeatResponse>) {
-        self.has_heartbeat_response = response.as_ref().is_some_and(|response| response.error_code == 0);
+    fn on_heartbeat_response(
+        &mut self,
+        now_ms: u64,
+        epoch: i32,
+        response: Option<ShareGroupHeartbeatResponse>,
+    ) {
+        self.has_heartbeat_response =
+            response.as_ref().is_some_and(|response| response.error_code == 0);
         let Some(response) = response else {
             self.coordinator = None;
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
@@ -613,16 +687,22 @@ impl ShareConsumer {
                 self.heartbeat_at_ms = now_ms + interval_ms.max(RETRY_BACKOFF_MS);
                 if let Some(assignment) = response.assignment {
                     let topics = assignment.topic_partitions.into_iter();
-                    let ids = topics.flat_map(|topic| topic.partitions.into_iter().map(move |id| (topic.topic_id, id)));
+                    let ids = topics.flat_map(|topic| {
+                        topic.partitions.into_iter().map(move |id| (topic.topic_id, id))
+                    });
                     self.assigned = ids.collect();
                 }
             }
             // The member was removed from the group.
-            ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch | ErrorCode::GroupIdNotFound => {
+            ErrorCode::UnknownMemberId
+            | ErrorCode::FencedMemberEpoch
+            | ErrorCode::GroupIdNotFound => {
                 self.epoch = 0;
                 self.assigned.clear();
             }
-            error => self.errors.push(ConsumerError::other(format!("{error} at a heartbeat in epoch {epoch}"))),
+            error => self
+                .errors
+                .push(ConsumerError::other(format!("{error} at a heartbeat in epoch {epoch}"))),
         }
     }
 }
@@ -656,7 +736,11 @@ impl Client for ShareConsumer {
                 let found = response.coordinators.into_iter().find(|found| found.error_code == 0);
                 if let Some(found) = found {
                     let broker = BrokerId(found.node_id.0);
-                    self.addresses.push((broker, found.host.to_string(), u16::try_from(found.port).unwrap_or(0)));
+                    self.addresses.push((
+                        broker,
+                        found.host.to_string(),
+                        u16::try_from(found.port).unwrap_or(0),
+                    ));
                     self.coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
@@ -675,7 +759,9 @@ impl Client for ShareConsumer {
                 };
                 self.on_heartbeat_response(now_ms, epoch, response);
             }
-            pending @ ShareConsumerRequestKind::Session { .. } => self.on_session_response(now_ms, pending, response),
+            pending @ ShareConsumerRequestKind::Session { .. } => {
+                self.on_session_response(now_ms, pending, response)
+            }
         }
     }
 }

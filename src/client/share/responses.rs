@@ -1,8 +1,8 @@
 //! Handles the responses of a share group's leaders: acquired records, and the results of acknowledgements.
 
 use super::{
-    AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckOutcome, ShareConsumer, ShareConsumerRequestKind,
-    ShareConsumerSession,
+    AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckOutcome, ShareConsumer,
+    ShareConsumerRequestKind, ShareConsumerSession,
 };
 use crate::ConsumerError;
 use crate::consumer::ConsumerRecord;
@@ -24,7 +24,9 @@ impl ShareConsumer {
         pending: ShareConsumerRequestKind,
         response: Option<Response>,
     ) {
-        let ShareConsumerRequestKind::Session { broker, session: number, acks, requested_ms, ends } = pending else {
+        let ShareConsumerRequestKind::Session { broker, session: number, acks, requested_ms, ends } =
+            pending
+        else {
             return;
         };
         let wait_ms = response.as_ref().map_or(0, Response::throttled_ms);
@@ -33,17 +35,19 @@ impl ShareConsumer {
             Some(Response::ShareAcknowledge(response)) => {
                 let topics = response.responses.iter();
                 let codes = topics.flat_map(|topic| {
-                    topic.partitions.iter().map(|range| ((topic.topic_id, range.partition_index), range.error_code))
+                    topic
+                        .partitions
+                        .iter()
+                        .map(|range| ((topic.topic_id, range.partition_index), range.error_code))
                 });
                 (ErrorCode::from_code(response.error_code), codes.collect::<BTreeMap<_, _>>())
             }
             Some(Response::ShareFetch(response)) => {
                 let topics = response.responses.iter();
                 let codes = topics.flat_map(|topic| {
-                    topic
-                        .partitions
-                        .iter()
-                        .map(|range| ((topic.topic_id, range.partition_index), range.acknowledge_error_code))
+                    topic.partitions.iter().map(|range| {
+                        ((topic.topic_id, range.partition_index), range.acknowledge_error_code)
+                    })
                 });
                 let codes = codes.collect::<BTreeMap<_, _>>();
                 if response.error_code == 0 {
@@ -51,7 +55,8 @@ impl ShareConsumer {
                     self.collect_acquired_records(now_ms, broker, number, requested_ms, &response);
                     let is_empty = self.unacknowledged.len() == had;
                     if let Some(session) = self.sessions.get_mut(&broker) {
-                        session.empty_responses = if is_empty { session.empty_responses + 1 } else { 0 };
+                        session.empty_responses =
+                            if is_empty { session.empty_responses + 1 } else { 0 };
                     }
                 }
                 (ErrorCode::from_code(response.error_code), codes)
@@ -59,13 +64,16 @@ impl ShareConsumer {
             Some(_) => (ErrorCode::UnknownServerError, BTreeMap::new()),
         };
         self.complete_acks(now_ms, acks, |range| {
-            let codes = codes.get(&(range.topic_id, range.partition.partition)).map(|code| ErrorCode::from_code(*code));
+            let codes = codes
+                .get(&(range.topic_id, range.partition.partition))
+                .map(|code| ErrorCode::from_code(*code));
             match (error, codes) {
                 (ErrorCode::None, Some(ErrorCode::None)) => ShareAckOutcome::Stored,
                 // Any other error may come after it was written.
-                (ErrorCode::None, Some(ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest)) => {
-                    ShareAckOutcome::Invalid
-                }
+                (
+                    ErrorCode::None,
+                    Some(ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest),
+                ) => ShareAckOutcome::Invalid,
                 (ErrorCode::None | ErrorCode::NetworkException, _) => ShareAckOutcome::Unknown,
                 _ => ShareAckOutcome::Invalid,
             }
@@ -81,7 +89,10 @@ impl ShareConsumer {
         self.end_session(now_ms, broker);
         if !ends {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
-            let redelivered = ShareConsumerSession { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.new_session() };
+            let redelivered = ShareConsumerSession {
+                not_before_ms: now_ms + RETRY_BACKOFF_MS,
+                ..self.new_session()
+            };
             self.sessions.insert(broker, redelivered);
         }
     }
@@ -97,15 +108,17 @@ impl ShareConsumer {
         let rest = |range: AcquiredOffsetRange| {
             let before = (range.first < redelivered.first)
                 .then(|| AcquiredOffsetRange { last: redelivered.first - 1, ..range.clone() });
-            let after =
-                (redelivered.last < range.last).then(|| AcquiredOffsetRange { first: redelivered.last + 1, ..range });
+            let after = (redelivered.last < range.last)
+                .then(|| AcquiredOffsetRange { first: redelivered.last + 1, ..range });
             [before, after].into_iter().flatten()
         };
-        let (remaining, cut) = std::mem::take(&mut self.unacknowledged).into_iter().partition(is_other);
+        let (remaining, cut) =
+            std::mem::take(&mut self.unacknowledged).into_iter().partition(is_other);
         self.unacknowledged = remaining;
         self.unacknowledged.extend(cut.into_iter().flat_map(rest));
-        let (remaining, invalidated) =
-            std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| is_other(range));
+        let (remaining, invalidated) = std::mem::take(&mut self.pending_acks)
+            .into_iter()
+            .partition(|(range, _)| is_other(range));
         self.pending_acks = remaining;
         self.complete_acks(now_ms, invalidated, |_| ShareAckOutcome::Invalid);
     }
@@ -122,7 +135,10 @@ impl ShareConsumer {
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
         let locked_until_ms = requested_ms + lock_ms * 9 / 10;
         for topic_id in &response.responses {
-            let Some(name) = self.metadata.topic_name_by_id(topic_id.topic_id).map(str::to_owned) else { continue };
+            let Some(name) = self.metadata.topic_name_by_id(topic_id.topic_id).map(str::to_owned)
+            else {
+                continue;
+            };
             for range in &topic_id.partitions {
                 let partition = TopicPartition::new(&name, range.partition_index);
                 if range.error_code != 0 {
@@ -131,14 +147,19 @@ impl ShareConsumer {
                         session.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                     }
                 }
-                let batches =
-                    range.records.clone().and_then(|records| Batch::parse_all(&records).ok()).unwrap_or_default();
+                let batches = range
+                    .records
+                    .clone()
+                    .and_then(|records| Batch::parse_all(&records).ok())
+                    .unwrap_or_default();
                 for acquired in &range.acquired_records {
                     let first = acquired.first_offset;
                     let last = acquired.last_offset;
                     let is_there = |offset: i64| {
                         let mut headers = batches.iter().map(|batch| &batch.header);
-                        headers.any(|header| (header.base_offset..header.next_offset()).contains(&offset))
+                        headers.any(|header| {
+                            (header.base_offset..header.next_offset()).contains(&offset)
+                        })
                     };
                     if first > last || !is_there(first) || !is_there(last) {
                         self.errors.push(ConsumerError::other(format!(
@@ -171,21 +192,37 @@ impl ShareConsumer {
     }
 
     /// Keeps the content of acquired records. It replaces any earlier content of these offsets.
-    fn store_records(&mut self, partition: &TopicPartition, acquired: RangeInclusive<i64>, batches: &[Batch]) {
-        self.records.retain(|one| one.partition != *partition || !acquired.contains(&one.record.offset));
+    fn store_records(
+        &mut self,
+        partition: &TopicPartition,
+        acquired: RangeInclusive<i64>,
+        batches: &[Batch],
+    ) {
+        self.records
+            .retain(|one| one.partition != *partition || !acquired.contains(&one.record.offset));
         for batch in batches {
             let base = batch.header.base_offset;
             let leader_epoch = batch.header.leader_epoch;
-            if batch.header.is_control() || base > *acquired.end() || batch.header.next_offset() <= *acquired.start() {
+            if batch.header.is_control()
+                || base > *acquired.end()
+                || batch.header.next_offset() <= *acquired.start()
+            {
                 continue;
             }
             match records::decode(batch) {
                 Ok(decoded) => {
-                    let assigned = decoded.into_iter().filter(|record| acquired.contains(&record.offset));
-                    let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
+                    let assigned =
+                        decoded.into_iter().filter(|record| acquired.contains(&record.offset));
+                    let known = |record| ConsumerRecord {
+                        partition: partition.clone(),
+                        record,
+                        leader_epoch,
+                    };
                     self.records.extend(assigned.map(known));
                 }
-                Err(error) => self.errors.push(ConsumerError::corrupt_batch(partition, base, error)),
+                Err(error) => {
+                    self.errors.push(ConsumerError::corrupt_batch(partition, base, error))
+                }
             }
         }
     }

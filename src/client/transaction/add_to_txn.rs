@@ -8,7 +8,9 @@ use super::{TransactionalProducer, TransactionalProducerRequestKind};
 use crate::metadata::to_topic_name;
 use crate::{ClientStateMachineOutput, DestinationBroker};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
-use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId};
+use kafka_protocol::messages::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -52,7 +54,9 @@ impl TransactionalProducer {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
         let topic = |(name, numbers)| {
-            AddPartitionsToTxnTopic::default().with_name(to_topic_name(name)).with_partitions(numbers)
+            AddPartitionsToTxnTopic::default()
+                .with_name(to_topic_name(name))
+                .with_partitions(numbers)
         };
         let request = AddPartitionsToTxnRequest::default()
             .with_v3_and_below_transactional_id(self.transactional_id())
@@ -80,7 +84,8 @@ impl TransactionalProducer {
             return;
         }
         let offsets = self.active.as_ref().and_then(|active| active.transaction.offsets.as_ref());
-        let group = offsets.map(|offsets| offsets.group.clone()).expect("the transaction has offsets");
+        let group =
+            offsets.map(|offsets| offsets.group.clone()).expect("the transaction has offsets");
         let request = AddOffsetsToTxnRequest::default()
             .with_transactional_id(self.transactional_id())
             .with_producer_id(ProducerId(producer.0))
@@ -96,17 +101,22 @@ impl TransactionalProducer {
 
     pub(super) fn on_add_partitions_response(&mut self, now_ms: u64, response: &Response) {
         let Response::AddPartitionsToTxn(response) = response else { return };
-        let topics = response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+        let topics = response
+            .results_by_topic_v3_and_below
+            .iter()
+            .flat_map(|topic| &topic.results_by_partition);
         let codes = topics.map(|result| ErrorCode::from_code(result.partition_error_code));
         // The others failed only because of one invalid partition.
-        let worst =
-            codes.filter(|error| !error.is_none()).min_by_key(|error| *error == ErrorCode::OperationNotAttempted);
+        let worst = codes
+            .filter(|error| !error.is_none())
+            .min_by_key(|error| *error == ErrorCode::OperationNotAttempted);
         self.on_add_to_txn_result(now_ms, worst, |active| active.are_partitions_added = true);
     }
 
     pub(super) fn on_add_offsets_response(&mut self, now_ms: u64, response: &Response) {
         let Response::AddOffsetsToTxn(response) = response else { return };
-        let error = Some(ErrorCode::from_code(response.error_code)).filter(|error| !error.is_none());
+        let error =
+            Some(ErrorCode::from_code(response.error_code)).filter(|error| !error.is_none());
         self.on_add_to_txn_result(now_ms, error, |active| active.is_group_added = true);
     }
 

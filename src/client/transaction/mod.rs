@@ -14,15 +14,17 @@ mod batches;
 use crate::member::OffsetAndEpoch;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::{ProducerRecord, is_retriable};
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests};
+use crate::{
+    Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests,
+};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{
-    EndTxnRequest, FindCoordinatorRequest, FindCoordinatorResponse, GroupId, InitProducerIdRequest, ProduceRequest,
-    ProducerId, TransactionalId, TxnOffsetCommitRequest,
+    EndTxnRequest, FindCoordinatorRequest, FindCoordinatorResponse, GroupId, InitProducerIdRequest,
+    ProduceRequest, ProducerId, TransactionalId, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::batch::Batch;
@@ -104,7 +106,13 @@ struct TxnPartitionBatches {
 
 impl TxnPartitionBatches {
     fn new(batches: Vec<Batch>) -> TxnPartitionBatches {
-        TxnPartitionBatches { batches, not_before_ms: 0, in_flight: 0, is_recovering: false, base_offsets: Vec::new() }
+        TxnPartitionBatches {
+            batches,
+            not_before_ms: 0,
+            in_flight: 0,
+            is_recovering: false,
+            base_offsets: Vec::new(),
+        }
     }
 
     /// Whether every batch was written.
@@ -232,7 +240,8 @@ impl TransactionalProducer {
     /// # Panics
     /// If there is no transaction.
     pub fn set_commit_metadata(&mut self, commit_metadata: BTreeMap<TopicPartition, String>) {
-        self.active.as_mut().expect("a transaction is in progress").commit_metadata = commit_metadata;
+        self.active.as_mut().expect("a transaction is in progress").commit_metadata =
+            commit_metadata;
     }
 
     fn track_topic(&mut self, topic: &str) {
@@ -305,7 +314,9 @@ impl TransactionalProducer {
                     TransactionalProducerRequestKind::Coordinator,
                 );
             }
-            Some(coordinator) if !self.has_in_flight(&TransactionalProducerRequestKind::ProducerId) => {
+            Some(coordinator)
+                if !self.has_in_flight(&TransactionalProducerRequestKind::ProducerId) =>
+            {
                 let request = InitProducerIdRequest::default()
                     .with_transactional_id(Some(self.transactional_id()))
                     .with_transaction_timeout_ms(self.options.transaction_timeout_ms)
@@ -328,7 +339,9 @@ impl TransactionalProducer {
         let active = self.active.as_mut().expect("there is something to do");
         if active.parts.is_empty() {
             active.parts = build_batches(&active.transaction.records, producer);
-            active.parts.extend(batches::with_producer_and_sequences(&active.raw_batches, producer));
+            active
+                .parts
+                .extend(batches::with_producer_and_sequences(&active.raw_batches, producer));
         }
         let is_written = active.parts.values().all(|part| part.is_written());
         if !is_written && !active.is_ending {
@@ -382,7 +395,9 @@ impl TransactionalProducer {
                 Some(leader) => {
                     let before = ready.len();
                     ready.extend(
-                        part.sendable_batches().iter().map(|batch| (leader, partition.clone(), batch.to_bytes())),
+                        part.sendable_batches()
+                            .iter()
+                            .map(|batch| (leader, partition.clone(), batch.to_bytes())),
                     );
                     part.in_flight += ready.len() - before;
                 }
@@ -390,9 +405,12 @@ impl TransactionalProducer {
             }
         }
         for (leader, partition, bytes) in ready {
-            let part = PartitionProduceData::default().with_index(partition.partition).with_records(Some(bytes));
-            let topic =
-                TopicProduceData::default().with_name(to_topic_name(&partition.topic)).with_partition_data(vec![part]);
+            let part = PartitionProduceData::default()
+                .with_index(partition.partition)
+                .with_records(Some(bytes));
+            let topic = TopicProduceData::default()
+                .with_name(to_topic_name(&partition.topic))
+                .with_partition_data(vec![part]);
             let request = ProduceRequest::default()
                 .with_transactional_id(Some(self.transactional_id()))
                 .with_acks(-1)
@@ -408,7 +426,12 @@ impl TransactionalProducer {
     }
 
     /// Finds the group's coordinator, and sends it the offsets.
-    fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut ClientStateMachineOutput) {
+    fn send_offsets(
+        &mut self,
+        now_ms: u64,
+        producer: (i64, i16),
+        output: &mut ClientStateMachineOutput,
+    ) {
         if self.has_in_flight(&TransactionalProducerRequestKind::Offsets)
             || self.has_in_flight(&TransactionalProducerRequestKind::GroupCoordinator)
         {
@@ -442,7 +465,9 @@ impl TransactionalProducer {
             topics.entry(&partition.topic).or_default().push(part);
         }
         let topic = |(name, partitions)| {
-            TxnOffsetCommitRequestTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
+            TxnOffsetCommitRequestTopic::default()
+                .with_name(to_topic_name(name))
+                .with_partitions(partitions)
         };
         let request = TxnOffsetCommitRequest::default()
             .with_transactional_id(self.transactional_id())
@@ -463,7 +488,8 @@ impl TransactionalProducer {
 
     fn on_offset_commit_response(&mut self, now_ms: u64, response: &Response) {
         let Response::TxnOffsetCommit(response) = response else { return };
-        let codes = response.topics.iter().flat_map(|topic| &topic.partitions).map(|part| part.error_code);
+        let codes =
+            response.topics.iter().flat_map(|topic| &topic.partitions).map(|part| part.error_code);
         let worst = codes.map(ErrorCode::from_code).find(|error| *error != ErrorCode::None);
         let Some(active) = &mut self.active else { return };
         match worst {
@@ -485,7 +511,9 @@ impl TransactionalProducer {
                 active.transaction.commits = false;
                 active.is_ending = true;
             }
-            Some(ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress) => self.back_off(now_ms),
+            Some(ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress) => {
+                self.back_off(now_ms)
+            }
             Some(error) if is_retriable(error) => self.back_off(now_ms),
             Some(error) => self.fail_transaction(error),
         }
@@ -535,11 +563,19 @@ impl TransactionalProducer {
         }
     }
 
-    fn on_produce_response(&mut self, now_ms: u64, partition: &TopicPartition, response: &Response) {
+    fn on_produce_response(
+        &mut self,
+        now_ms: u64,
+        partition: &TopicPartition,
+        response: &Response,
+    ) {
         let Response::Produce(response) = response else { return };
         let found = response.responses.first().and_then(|topic| topic.partition_responses.first());
         let Some(result) = found else { return self.schedule_write_retry(now_ms, partition) };
-        let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition)) else { return };
+        let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition))
+        else {
+            return;
+        };
         let error = ErrorCode::from_code(result.error_code);
         let is_written = matches!(error, ErrorCode::None | ErrorCode::DuplicateSequenceNumber);
         if part.is_recovering && (is_written || error == ErrorCode::OutOfOrderSequenceNumber) {
@@ -560,11 +596,15 @@ impl TransactionalProducer {
         result: &PartitionProduceResponse,
     ) {
         if is_retriable(error)
-            || matches!(error, ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress)
+            || matches!(
+                error,
+                ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress
+            )
         {
             let leader = result.current_leader.leader_id.0;
             let epoch = result.current_leader.leader_epoch;
-            let is_hinted = leader >= 0 && self.metadata.apply_leader_hint(partition, BrokerId(leader), epoch);
+            let is_hinted =
+                leader >= 0 && self.metadata.apply_leader_hint(partition, BrokerId(leader), epoch);
             self.needs_metadata |= !is_hinted;
             return self.schedule_write_retry(now_ms, partition);
         }
@@ -576,7 +616,8 @@ impl TransactionalProducer {
 
     fn schedule_write_retry(&mut self, now_ms: u64, partition: &TopicPartition) {
         let not_before_ms = now_ms + self.options.retry_backoff_ms;
-        if let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition)) {
+        if let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition))
+        {
             part.in_flight -= 1;
             part.is_recovering = true;
             part.not_before_ms = not_before_ms;
@@ -587,17 +628,29 @@ impl TransactionalProducer {
     fn extract_coordinator(&mut self, response: &FindCoordinatorResponse) -> Option<BrokerId> {
         let found = response.coordinators.first().filter(|found| found.error_code == 0)?;
         let broker = BrokerId(found.node_id.0);
-        self.addresses.push((broker, found.host.to_string(), u16::try_from(found.port).unwrap_or(0)));
+        self.addresses.push((
+            broker,
+            found.host.to_string(),
+            u16::try_from(found.port).unwrap_or(0),
+        ));
         Some(broker)
     }
 
-    fn on_response(&mut self, now_ms: u64, pending: TransactionalProducerRequestKind, response: Response) {
+    fn on_response(
+        &mut self,
+        now_ms: u64,
+        pending: TransactionalProducerRequestKind,
+        response: Response,
+    ) {
         match (pending, response) {
             (TransactionalProducerRequestKind::Metadata, response) => {
                 self.addresses.extend(self.metadata.update(&response));
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            (TransactionalProducerRequestKind::Coordinator, Response::FindCoordinator(response)) => {
+            (
+                TransactionalProducerRequestKind::Coordinator,
+                Response::FindCoordinator(response),
+            ) => {
                 self.back_off(now_ms);
                 if let Some(broker) = self.extract_coordinator(&response) {
                     self.coordinator = Some(broker);
@@ -606,14 +659,19 @@ impl TransactionalProducer {
             }
             (TransactionalProducerRequestKind::ProducerId, Response::InitProducerId(given)) => {
                 match ErrorCode::from_code(given.error_code) {
-                    ErrorCode::None => self.producer = Some((given.producer_id.0, given.producer_epoch)),
+                    ErrorCode::None => {
+                        self.producer = Some((given.producer_id.0, given.producer_epoch))
+                    }
                     error => _ = self.on_coordinator_error(now_ms, error),
                 }
             }
             (TransactionalProducerRequestKind::Produce(partition), response) => {
                 self.on_produce_response(now_ms, &partition, &response)
             }
-            (TransactionalProducerRequestKind::GroupCoordinator, Response::FindCoordinator(response)) => {
+            (
+                TransactionalProducerRequestKind::GroupCoordinator,
+                Response::FindCoordinator(response),
+            ) => {
                 self.back_off(now_ms);
                 if let Some(broker) = self.extract_coordinator(&response) {
                     self.group_coordinator = Some(broker);
@@ -623,14 +681,21 @@ impl TransactionalProducer {
             (TransactionalProducerRequestKind::AddPartitions, response) => {
                 self.on_add_partitions_response(now_ms, &response)
             }
-            (TransactionalProducerRequestKind::AddOffsets, response) => self.on_add_offsets_response(now_ms, &response),
-            (TransactionalProducerRequestKind::Offsets, response) => self.on_offset_commit_response(now_ms, &response),
+            (TransactionalProducerRequestKind::AddOffsets, response) => {
+                self.on_add_offsets_response(now_ms, &response)
+            }
+            (TransactionalProducerRequestKind::Offsets, response) => {
+                self.on_offset_commit_response(now_ms, &response)
+            }
             (TransactionalProducerRequestKind::End, Response::EndTxn(response)) => {
                 match ErrorCode::from_code(response.error_code) {
                     ErrorCode::None => {
                         let Some(active) = &self.active else { return };
                         let offsets = active.parts.iter().map(|(partition, part)| {
-                            (partition.clone(), *part.base_offsets.first().expect("it was written before it ended"))
+                            (
+                                partition.clone(),
+                                *part.base_offsets.first().expect("it was written before it ended"),
+                            )
                         });
                         let outcome = if active.transaction.commits {
                             TransactionOutcome::Committed(offsets.collect())
@@ -660,9 +725,8 @@ impl TransactionalProducer {
                 self.needs_metadata = true;
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            TransactionalProducerRequestKind::Coordinator | TransactionalProducerRequestKind::GroupCoordinator => {
-                self.back_off(now_ms)
-            }
+            TransactionalProducerRequestKind::Coordinator
+            | TransactionalProducerRequestKind::GroupCoordinator => self.back_off(now_ms),
             TransactionalProducerRequestKind::Offsets => {
                 self.group_coordinator = None;
                 self.back_off(now_ms);
@@ -721,14 +785,23 @@ impl Client for TransactionalProducer {
 }
 
 /// One batch for each partition, each the first of the producer epoch there.
-fn build_batches(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
+fn build_batches(
+    records: &[ProducerRecord],
+    (id, epoch): (i64, i16),
+) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
     let mut builders: BTreeMap<TopicPartition, BatchBuilder> = BTreeMap::new();
     for record in records {
-        let partition = TopicPartition::new(&record.topic, record.partition.expect("a partition is named"));
-        let builder = builders
-            .entry(partition)
-            .or_insert_with(|| BatchBuilder::new().with_producer(id, epoch, 0).mark_transactional());
-        builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
+        let partition =
+            TopicPartition::new(&record.topic, record.partition.expect("a partition is named"));
+        let builder = builders.entry(partition).or_insert_with(|| {
+            BatchBuilder::new().with_producer(id, epoch, 0).mark_transactional()
+        });
+        builder.push(
+            record.timestamp_ms,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &record.headers,
+        );
     }
     let part = |(partition, builder): (TopicPartition, BatchBuilder)| {
         (partition, TxnPartitionBatches::new(vec![builder.build().expect("an uncompressed batch")]))

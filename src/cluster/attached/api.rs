@@ -81,7 +81,9 @@ impl ClusterApi for AttachedCluster {
 
     fn check_ready(&self) -> Result<(), String> {
         match self.status() {
-            (ClusterHealth::Unreachable, _) => Err(format!("{}: no broker answers", self.inner.options.name)),
+            (ClusterHealth::Unreachable, _) => {
+                Err(format!("{}: no broker answers", self.inner.options.name))
+            }
             _ => check_readiness(&self.inner.lock_state().observer.findings()),
         }
     }

@@ -11,15 +11,15 @@ use super::handle::AttachedCluster;
 use super::node_command::NodeCommand;
 use super::observer_state::STALE_MS;
 use kafkarium_command::{
-    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, RunCommandDuration,
-    command_docs, complete, parse_line,
+    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply,
+    RunCommandDuration, command_docs, complete, parse_line,
 };
 use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
 use kafkarium_view::cluster_api::ClusterApi;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential, PredictedCommandEffect,
-    SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential,
+    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
+    TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,9 +47,16 @@ pub struct AttachedBackend {
 fn offered_commands(node_command: Option<&NodeCommand>) -> Vec<CommandDoc> {
     let mut supported = Vec::new();
     let mut unsupported = Vec::new();
-    for doc in command_docs().into_iter().filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str())) {
-        match parse_line(&doc.example).ok().and_then(|command| unsupported_reason(&command, node_command)) {
-            Some(reason) => unsupported.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc }),
+    for doc in
+        command_docs().into_iter().filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str()))
+    {
+        match parse_line(&doc.example)
+            .ok()
+            .and_then(|command| unsupported_reason(&command, node_command))
+        {
+            Some(reason) => {
+                unsupported.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc })
+            }
             None => supported.push(doc),
         }
     }
@@ -112,8 +119,11 @@ impl ConsoleBackend for AttachedBackend {
         self.shown_prompt = observed.faults.prompt().map(|prompt| prompt.id);
         let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
         drop(observed);
-        let stale_ms =
-            if is_paused { now_ms.saturating_sub(view.at_ms) } else { now_ms.saturating_sub(last_response_ms) };
+        let stale_ms = if is_paused {
+            now_ms.saturating_sub(view.at_ms)
+        } else {
+            now_ms.saturating_sub(last_response_ms)
+        };
         if is_paused || matches!(view.clock, ViewTimeMode::Live { .. }) && stale_ms >= STALE_MS {
             view.clock = ViewTimeMode::Paused { stale_ms: Some(stale_ms) };
         }
@@ -133,11 +143,15 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
-        let done = |summary: &str| ConsoleCommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
+        let done = |summary: &str| ConsoleCommandOutcome::Done {
+            summary: summary.to_owned(),
+            output: Vec::new(),
+        };
         match parse_line(line) {
             Ok(Command::Pause) => {
                 self.paused_at_ms = Some(self.cluster.inner.lock_state().observer.time().at_ms);
-                self.requests.reply_now(line, done("The view is paused; the cluster keeps running."))
+                self.requests
+                    .reply_now(line, done("The view is paused; the cluster keeps running."))
             }
             Ok(Command::Run { far: RunCommandDuration::Unlimited }) => {
                 self.paused_at_ms = None;
@@ -145,11 +159,13 @@ impl ConsoleBackend for AttachedBackend {
             }
             Ok(command) => {
                 let cluster = self.cluster.clone();
-                self.requests.spawn_command(line, move || cluster.execute(command).into_console_outcome())
+                self.requests
+                    .spawn_command(line, move || cluster.execute(command).into_console_outcome())
             }
-            Err(error) => self
-                .requests
-                .reply_now(line, ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() }),
+            Err(error) => self.requests.reply_now(
+                line,
+                ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
+            ),
         }
     }
 
@@ -166,9 +182,9 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
-        let command = parse_line(line)
-            .ok()
-            .filter(|command| is_node_fault(command) && self.cluster.command_rejection_reason(command).is_none())?;
+        let command = parse_line(line).ok().filter(|command| {
+            is_node_fault(command) && self.cluster.command_rejection_reason(command).is_none()
+        })?;
         command.undo_command().map(|opposite| opposite.to_string())
     }
 
@@ -241,8 +257,15 @@ impl ConsoleBackend for AttachedBackend {
 
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
-        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.lock_state().observer.event_log_json()));
-        self.requests.set_repeating_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
+        let witness = Arc::new(move |_: Option<&str>| {
+            Ok(cluster.inner.lock_state().observer.event_log_json())
+        });
+        self.requests.set_repeating_query(
+            &self.cluster.inner.workload,
+            query,
+            SQL_MIN_INTERVAL,
+            witness,
+        );
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {
@@ -257,7 +280,8 @@ mod tests {
     #[test]
     fn supported_commands_are_listed_first() {
         let commands = offered_commands(None);
-        let place = |name: &str| commands.iter().position(|doc| doc.name == name).expect("a command");
+        let place =
+            |name: &str| commands.iter().position(|doc| doc.name == name).expect("a command");
         assert!(place("topic create") < place("kill") && place("drain") < place("link cut"));
         assert!(commands[place("kill")].summary.starts_with("Not here: that takes the machines"));
         assert!(!commands[0].summary.starts_with("Not here"), "{}", commands[0].name);

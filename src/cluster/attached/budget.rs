@@ -19,7 +19,11 @@ impl AttachedClusterRateLimiter {
     /// A budget of requests per second, at least one.
     pub(super) fn new(per_second: u32) -> AttachedClusterRateLimiter {
         let per_second = u64::from(per_second.max(1));
-        AttachedClusterRateLimiter { per_second, millitokens: per_second * 1_000 * BURST_S, refilled_ms: 0 }
+        AttachedClusterRateLimiter {
+            per_second,
+            millitokens: per_second * 1_000 * BURST_S,
+            refilled_ms: 0,
+        }
     }
 
     /// How many milliseconds of the budget requests take.
@@ -30,7 +34,8 @@ impl AttachedClusterRateLimiter {
     /// Takes one request from the budget, if one is left.
     pub(super) fn try_acquire(&mut self, now_ms: u64) -> bool {
         let earned = now_ms.saturating_sub(self.refilled_ms).saturating_mul(self.per_second);
-        self.millitokens = self.millitokens.saturating_add(earned).min(self.per_second * 1_000 * BURST_S);
+        self.millitokens =
+            self.millitokens.saturating_add(earned).min(self.per_second * 1_000 * BURST_S);
         self.refilled_ms = self.refilled_ms.max(now_ms);
         let has_one = self.millitokens >= 1_000;
         if has_one {
@@ -53,7 +58,10 @@ mod tests {
     fn the_rate_is_limited_and_allows_a_burst() {
         let mut budget = AttachedClusterRateLimiter::new(20);
         let taken = |budget: &mut AttachedClusterRateLimiter, from_ms: u64, until_ms: u64| {
-            (from_ms..until_ms).flat_map(|at_ms| [at_ms; 5]).filter(|at_ms| budget.try_acquire(*at_ms)).count()
+            (from_ms..until_ms)
+                .flat_map(|at_ms| [at_ms; 5])
+                .filter(|at_ms| budget.try_acquire(*at_ms))
+                .count()
         };
         assert_eq!(taken(&mut budget, 0, 1), 5, "as many as are asked for");
         assert_eq!(taken(&mut budget, 1, 10_001), 60 - 5 + 200);

@@ -7,9 +7,9 @@
 
 use kafkarium_command::client_faults::ClientFaultCommand;
 use kafkarium_command::{
-    BrokerCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ConsumeOptions, ElectCommand,
-    GroupCommand, PartitionArg, ProduceOrStopCommand, QuorumCommand, QuotaCommand, ReassignCommand, ScramUserCommand,
-    TopicCommand, TransactionCommand, UserLoginFaultCommand,
+    BrokerCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ConsumeOptions,
+    ElectCommand, GroupCommand, PartitionArg, ProduceOrStopCommand, QuorumCommand, QuotaCommand,
+    ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
 };
 use std::fmt;
 
@@ -98,26 +98,33 @@ fn changes_without_throttle(command: &Command) -> Vec<Change> {
         Command::Produce(command) => produce_changes(command),
         Command::Consume(command) => consume_change(command).into_iter().collect(),
 
-        Command::Reassign(ReassignCommand::Start { partitions, .. } | ReassignCommand::Cancel { partitions }) => {
-            alter_partitions(partitions, "the reassignments of all topics")
-        }
-        Command::Reassign(ReassignCommand::Topic { topics, .. }) | Command::Spread { topics, .. } => {
+        Command::Reassign(
+            ReassignCommand::Start { partitions, .. } | ReassignCommand::Cancel { partitions },
+        ) => alter_partitions(partitions, "the reassignments of all topics"),
+        Command::Reassign(ReassignCommand::Topic { topics, .. })
+        | Command::Spread { topics, .. } => {
             alter_topics(topics.iter(), "the replicas of all topics")
         }
-        Command::Elect(ElectCommand::Preferred { partitions } | ElectCommand::Unclean { partitions }) => {
-            alter_partitions(partitions, "the leaders of all topics")
-        }
+        Command::Elect(
+            ElectCommand::Preferred { partitions } | ElectCommand::Unclean { partitions },
+        ) => alter_partitions(partitions, "the leaders of all topics"),
 
         Command::Drain { .. } => vec![Change::Shared("the replicas of all topics")],
         Command::Acl(acl) if acl.is_mutating() => vec![Change::Shared("the ACLs")],
-        Command::Quota(QuotaCommand::Set { .. } | QuotaCommand::Remove { .. }) => vec![Change::Shared("the quotas")],
-        Command::Broker(BrokerCommand::Add | BrokerCommand::Remove { .. }) => vec![Change::Shared("the brokers")],
+        Command::Quota(QuotaCommand::Set { .. } | QuotaCommand::Remove { .. }) => {
+            vec![Change::Shared("the quotas")]
+        }
+        Command::Broker(BrokerCommand::Add | BrokerCommand::Remove { .. }) => {
+            vec![Change::Shared("the brokers")]
+        }
         Command::Demo => vec![Change::Shared("the topics of the demo workload")],
 
         Command::Acl(_)
         | Command::Quota(QuotaCommand::List)
         | Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::List))
-        | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. })
+        | Command::Broker(
+            BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. },
+        )
         | Command::Reassign(ReassignCommand::List)
         | Command::Quorum(QuorumCommand::Describe)
         | Command::ClientFault(ClientFaultCommand::Requests { .. })
@@ -177,10 +184,12 @@ fn topic_change(command: &TopicCommand) -> Option<Change> {
             Some(Change::Shared("an internal topic"))
         }
         TopicCommand::Create { name, .. } => Some(Change::Create(Resource::topic(name))),
-        TopicCommand::Alter { name, .. } | TopicCommand::Replicate { name, .. } | TopicCommand::Delete { name } => {
-            Some(Change::Alter(Resource::topic(name)))
+        TopicCommand::Alter { name, .. }
+        | TopicCommand::Replicate { name, .. }
+        | TopicCommand::Delete { name } => Some(Change::Alter(Resource::topic(name))),
+        TopicCommand::DeleteRecords { partition, .. } => {
+            Some(Change::Alter(Resource::topic(&partition.topic)))
         }
-        TopicCommand::DeleteRecords { partition, .. } => Some(Change::Alter(Resource::topic(&partition.topic))),
     }
 }
 
@@ -193,14 +202,20 @@ fn config_change(command: &ConfigCommand) -> Option<Change> {
         ConfigResourceArg::Topic(name) => Change::Alter(Resource::topic(name)),
         // A group can get settings before its first member joins.
         ConfigResourceArg::Group(name) => Change::Use(Resource::group(name)),
-        ConfigResourceArg::ClientMetrics(_) => Change::Shared("the subscriptions to client metrics"),
-        ConfigResourceArg::Broker(_) | ConfigResourceArg::Brokers => Change::Shared("the settings of brokers"),
+        ConfigResourceArg::ClientMetrics(_) => {
+            Change::Shared("the subscriptions to client metrics")
+        }
+        ConfigResourceArg::Broker(_) | ConfigResourceArg::Brokers => {
+            Change::Shared("the settings of brokers")
+        }
     })
 }
 
 fn group_change(command: &GroupCommand) -> Option<Change> {
     match command {
-        GroupCommand::List | GroupCommand::Describe { .. } | GroupCommand::Reset { execute: false, .. } => None,
+        GroupCommand::List
+        | GroupCommand::Describe { .. }
+        | GroupCommand::Reset { execute: false, .. } => None,
         GroupCommand::Reset { name, .. } => Some(Change::Use(Resource::group(name))),
         GroupCommand::Delete { name } => Some(Change::Alter(Resource::group(name))),
     }
@@ -219,7 +234,9 @@ fn transaction_changes(command: &TransactionCommand) -> Vec<Change> {
 
 fn produce_changes(command: &ProduceOrStopCommand) -> Vec<Change> {
     match command {
-        ProduceOrStopCommand::Stop { .. } | ProduceOrStopCommand::Control { .. } => vec![Change::OwnClients],
+        ProduceOrStopCommand::Stop { .. } | ProduceOrStopCommand::Control { .. } => {
+            vec![Change::OwnClients]
+        }
         ProduceOrStopCommand::Records(produce) if kafkarium_view::is_internal(&produce.topic) => {
             vec![Change::Shared("an internal topic")]
         }
@@ -233,7 +250,9 @@ fn produce_changes(command: &ProduceOrStopCommand) -> Vec<Change> {
 
 fn consume_change(command: &ConsumeCommand) -> Option<Change> {
     // A member causes a rebalance, and commits offsets. Reading changes no topic.
-    let join = |options: &ConsumeOptions| Some(Change::Use(Resource::group(options.membership.group.as_ref()?)));
+    let join = |options: &ConsumeOptions| {
+        Some(Change::Use(Resource::group(options.membership.group.as_ref()?)))
+    };
     match command {
         ConsumeCommand::Records(options) => join(options),
         ConsumeCommand::Join(member) => join(&member.consume),
@@ -256,7 +275,11 @@ mod tests {
         for doc in command_docs() {
             let command = parse_line(&doc.example).expect("an example");
             let is_local = command.is_for_sim_viewer() || matches!(command, Command::Console(_));
-            assert_eq!(changes_of(&command).is_empty(), command.is_read_only() || is_local, "{command}");
+            assert_eq!(
+                changes_of(&command).is_empty(),
+                command.is_read_only() || is_local,
+                "{command}"
+            );
         }
     }
 
@@ -267,11 +290,19 @@ mod tests {
 
         assert_eq!(changes("spread a --plan"), []);
         assert_eq!(changes("spread a"), std::slice::from_ref(&topic));
-        assert_eq!(changes("spread a --throttle 1MiB/s"), [topic, Change::Shared("the throttles of the brokers")]);
-        for line in ["spread", "elect preferred", "reassign cancel", "topic create __consumer_offsets"] {
+        assert_eq!(
+            changes("spread a --throttle 1MiB/s"),
+            [topic, Change::Shared("the throttles of the brokers")]
+        );
+        for line in
+            ["spread", "elect preferred", "reassign cancel", "topic create __consumer_offsets"]
+        {
             assert!(matches!(changes(line)[..], [Change::Shared(_)]), "{line}");
         }
         assert_eq!(changes("consume a --group b"), [Change::Use(Resource::group("b"))]);
-        assert_eq!(changes("produce a --open-transaction t")[1], Change::Use(Resource::transactional_id("t")));
+        assert_eq!(
+            changes("produce a --open-transaction t")[1],
+            Change::Use(Resource::transactional_id("t"))
+        );
     }
 }

@@ -8,7 +8,8 @@ use super::changes::{Resource, ResourceKind};
 use super::consent::CreatedResource;
 use super::handle::AttachedCluster;
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand, TransactionCommand,
+    Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand,
+    TransactionCommand,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_workload::commands::WorkloadLauncher;
@@ -49,7 +50,10 @@ impl AttachedCluster {
     pub fn created_resources(&self) -> Vec<String> {
         let observed = self.inner.lock_state();
         let created = observed.change_log.created.keys();
-        created.filter(|resource| resource.kind != ResourceKind::TransactionalId).map(Resource::to_string).collect()
+        created
+            .filter(|resource| resource.kind != ResourceKind::TransactionalId)
+            .map(Resource::to_string)
+            .collect()
     }
 
     /// The commands with which a lesson has changed something that it had not created. The clean-up does not revert them.
@@ -101,9 +105,9 @@ impl AttachedCluster {
     fn remove(&self, resource: &Resource, details: &CreatedResource) -> Result<Removal, String> {
         let name = resource.name.clone();
         match resource.kind {
-            ResourceKind::Topic if !self.owns(resource) => {
-                Ok(Removal::Kept(format!("The topic {name} stays, because another client has replaced it.")))
-            }
+            ResourceKind::Topic if !self.owns(resource) => Ok(Removal::Kept(format!(
+                "The topic {name} stays, because another client has replaced it."
+            ))),
             ResourceKind::Topic => {
                 // A load that still has records to send would create the topic again.
                 self.inner.workload.on_topic_deleted(&name);
@@ -121,13 +125,20 @@ impl AttachedCluster {
     /// next topic of that name. A lesson's retention of seconds must not reach somebody else's records.
     fn delete_topic_settings(&self, name: &str) {
         let entity = ConfigResourceArg::Topic(name.to_owned());
-        let describe = Command::Config(ConfigCommand::Describe { entity: entity.clone(), all: false });
+        let describe =
+            Command::Config(ConfigCommand::Describe { entity: entity.clone(), all: false });
         let Reply::Done { data, .. } = self.execute_permitted(&describe) else { return };
 
-        let own = data.as_array().into_iter().flatten().filter(|setting| setting["source"] == "topic");
-        let delete: Vec<String> = own.filter_map(|setting| Some(setting["name"].as_str()?.to_owned())).collect();
+        let own =
+            data.as_array().into_iter().flatten().filter(|setting| setting["source"] == "topic");
+        let delete: Vec<String> =
+            own.filter_map(|setting| Some(setting["name"].as_str()?.to_owned())).collect();
         if !delete.is_empty() {
-            self.execute_permitted(&Command::Config(ConfigCommand::Alter { entity, set: Vec::new(), delete }));
+            self.execute_permitted(&Command::Config(ConfigCommand::Alter {
+                entity,
+                set: Vec::new(),
+                delete,
+            }));
         }
     }
 
@@ -139,7 +150,8 @@ impl AttachedCluster {
             )));
         }
 
-        let removal = self.delete(&Command::Group(GroupCommand::Delete { name: group.name.clone() }))?;
+        let removal =
+            self.delete(&Command::Group(GroupCommand::Delete { name: group.name.clone() }))?;
         if details.group_settings.is_empty() {
             return Ok(removal);
         }
@@ -152,13 +164,16 @@ impl AttachedCluster {
 
     /// Aborts the open transaction of a transactional id. Kafka has no request that deletes the id.
     fn end_transaction(&self, name: String) -> Result<Removal, String> {
-        let is_open = match self
-            .execute_permitted(&Command::Transaction(TransactionCommand::Describe { name: name.clone() }))
-        {
-            Reply::Done { data, .. } => data["state"] == "Ongoing",
-            Reply::Failed { error_code: Some(ErrorCode::TransactionalIdNotFound), .. } => return Ok(Removal::NotFound),
-            Reply::Failed { reason, .. } => return Err(reason),
-        };
+        let is_open =
+            match self.execute_permitted(&Command::Transaction(TransactionCommand::Describe {
+                name: name.clone(),
+            })) {
+                Reply::Done { data, .. } => data["state"] == "Ongoing",
+                Reply::Failed { error_code: Some(ErrorCode::TransactionalIdNotFound), .. } => {
+                    return Ok(Removal::NotFound);
+                }
+                Reply::Failed { reason, .. } => return Err(reason),
+            };
 
         if is_open {
             let name = Some(name.clone());
@@ -168,7 +183,9 @@ impl AttachedCluster {
                 start_offset: None,
             }))?;
         }
-        Ok(Removal::Kept(format!("The transactional id {name} stays until it expires, without an open transaction.")))
+        Ok(Removal::Kept(format!(
+            "The transactional id {name} stays until it expires, without an open transaction."
+        )))
     }
 
     /// Executes a command that deletes something, and repeats it while the members of a group are still leaving.
@@ -177,10 +194,14 @@ impl AttachedCluster {
         loop {
             match self.execute_permitted(command) {
                 Reply::Done { .. } => return Ok(Removal::Removed),
-                Reply::Failed { error_code: Some(code), .. } if NOT_FOUND_ERRORS.contains(&code) => {
+                Reply::Failed { error_code: Some(code), .. }
+                    if NOT_FOUND_ERRORS.contains(&code) =>
+                {
                     return Ok(Removal::NotFound);
                 }
-                Reply::Failed { error_code: Some(ErrorCode::NonEmptyGroup), .. } if Instant::now() < deadline => {
+                Reply::Failed { error_code: Some(ErrorCode::NonEmptyGroup), .. }
+                    if Instant::now() < deadline =>
+                {
                     std::thread::sleep(RETRY_BACKOFF);
                 }
                 Reply::Failed { reason, .. } => return Err(reason),

@@ -11,8 +11,8 @@ use super::handle::AttachedCluster;
 use super::incident::CHANGE_REFUSAL;
 use kafkarium_admin::{AdminError, lookup};
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, PartitionArg, ProduceOrStopCommand, Reply,
-    TopicCommand,
+    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, PartitionArg,
+    ProduceOrStopCommand, Reply, TopicCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -164,20 +164,30 @@ impl AttachedCluster {
     ///
     /// # Errors
     /// For the first command that would be refused, or that creates an existing topic.
-    pub fn check_lesson_commands<'a>(&self, commands: impl Iterator<Item = &'a Command>) -> Result<(), LessonRefusal> {
+    pub fn check_lesson_commands<'a>(
+        &self,
+        commands: impl Iterator<Item = &'a Command>,
+    ) -> Result<(), LessonRefusal> {
         let may_operate = self.permission().covers_foreign_resources();
         let mut checked = BTreeSet::new();
         let mut to_look_up = Vec::new();
 
         for command in commands {
-            let refuse = |reason| LessonRefusal::NeedsOperate(format!("`{}`: {reason}", command.clone().redacted()));
+            let refuse = |reason| {
+                LessonRefusal::NeedsOperate(format!("`{}`: {reason}", command.clone().redacted()))
+            };
             for change in changes_of(command) {
                 match change {
                     Change::Create(topic) => {
                         // With `--operate`, an earlier command may have deleted it.
-                        let is_optional =
-                            matches!(command, Command::Topic(TopicCommand::Create { if_not_exists: true, .. }));
-                        if self.has_topic(&topic.name) && !checked.contains(&topic) && !(may_operate && is_optional) {
+                        let is_optional = matches!(
+                            command,
+                            Command::Topic(TopicCommand::Create { if_not_exists: true, .. })
+                        );
+                        if self.has_topic(&topic.name)
+                            && !checked.contains(&topic)
+                            && !(may_operate && is_optional)
+                        {
                             return Err(LessonRefusal::Unsuitable(format!(
                                 "the cluster has a topic {} already",
                                 topic.name
@@ -185,8 +195,12 @@ impl AttachedCluster {
                         }
                         checked.insert(topic);
                     }
-                    Change::Alter(resource) | Change::Use(resource) if may_operate => _ = checked.insert(resource),
-                    Change::Shared(what) if !may_operate => return Err(refuse(needs_operate(what))),
+                    Change::Alter(resource) | Change::Use(resource) if may_operate => {
+                        _ = checked.insert(resource)
+                    }
+                    Change::Shared(what) if !may_operate => {
+                        return Err(refuse(needs_operate(what)));
+                    }
                     Change::Alter(resource) if kafkarium_view::is_internal(&resource.name) => {
                         return Err(refuse(not_created(&resource)));
                     }
@@ -208,7 +222,10 @@ impl AttachedCluster {
                 Ok(true) => not_created(&resource),
                 Err(reason) => reason,
             };
-            return Err(LessonRefusal::NeedsOperate(format!("`{}`: {reason}", command.clone().redacted())));
+            return Err(LessonRefusal::NeedsOperate(format!(
+                "`{}`: {reason}",
+                command.clone().redacted()
+            )));
         }
         Ok(())
     }
@@ -243,7 +260,9 @@ impl AttachedCluster {
             for change in changes {
                 match self.check_ownership(change) {
                     Ok(new) => consent.new.extend(new.cloned()),
-                    Err(_) if self.permission().covers_foreign_resources() => consent.is_foreign = true,
+                    Err(_) if self.permission().covers_foreign_resources() => {
+                        consent.is_foreign = true
+                    }
                     Err(reason) => return Err(reason),
                 }
             }
@@ -256,12 +275,18 @@ impl AttachedCluster {
             return Err(CLOSED_REFUSAL.to_owned());
         }
         if log.created.len() + consent.new.len() > CREATED_MAX {
-            return Err(format!("a lesson creates at most {CREATED_MAX} topics, groups and transactional ids"));
+            return Err(format!(
+                "a lesson creates at most {CREATED_MAX} topics, groups and transactional ids"
+            ));
         }
 
         for resource in &consent.new {
-            let earlier_topic_id = observed.observer.metadata_image().topic_ids.get(&resource.name).copied();
-            log.created.insert(resource.clone(), CreatedResource { earlier_topic_id, ..CreatedResource::default() });
+            let earlier_topic_id =
+                observed.observer.metadata_image().topic_ids.get(&resource.name).copied();
+            log.created.insert(
+                resource.clone(),
+                CreatedResource { earlier_topic_id, ..CreatedResource::default() },
+            );
         }
         log.note_group_use(command);
         log.in_flight += 1;
@@ -278,9 +303,9 @@ impl AttachedCluster {
             Change::Use(resource) if !self.exists(resource)? => Ok(Some(resource)),
             Change::Alter(group) if group.kind == ResourceKind::Group && self.owns(group) => {
                 match self.foreign_topic_of_group(group)? {
-                    Some(topic) => {
-                        Err(needs_operate(format!("the offsets that another client has committed for {topic}")))
-                    }
+                    Some(topic) => Err(needs_operate(format!(
+                        "the offsets that another client has committed for {topic}"
+                    ))),
                     None => Ok(None),
                 }
             }
@@ -322,7 +347,9 @@ impl AttachedCluster {
             // The broker may have created the topic, and refused the records.
             Reply::Failed { .. } if is_produce => self.exists(topic).unwrap_or(true),
             // A controller can execute a request after its timeout.
-            Reply::Failed { error_code, .. } => error_code.is_none_or(|code| code == ErrorCode::RequestTimedOut),
+            Reply::Failed { error_code, .. } => {
+                error_code.is_none_or(|code| code == ErrorCode::RequestTimedOut)
+            }
         }
     }
 
@@ -332,7 +359,9 @@ impl AttachedCluster {
         let Some(created) = observed.change_log.created.get(resource) else { return false };
 
         match (created.topic_id, observed.observer.metadata_image().topic_ids.get(&resource.name)) {
-            (Some(own), Some(present)) => own == *present || created.earlier_topic_id == Some(*present),
+            (Some(own), Some(present)) => {
+                own == *present || created.earlier_topic_id == Some(*present)
+            }
             _ => true,
         }
     }
@@ -341,10 +370,13 @@ impl AttachedCluster {
     ///
     /// # Errors
     /// Why the group's offsets are unknown.
-    pub(super) fn foreign_topic_of_group(&self, group: &Resource) -> Result<Option<String>, String> {
-        let committed = self
-            .look_up(|transport| lookup::topics_of_group(&group.name, transport))
-            .map_err(|reason| format!("the offsets of {group} are unknown: {reason}"))?;
+    pub(super) fn foreign_topic_of_group(
+        &self,
+        group: &Resource,
+    ) -> Result<Option<String>, String> {
+        let committed =
+            self.look_up(|transport| lookup::topics_of_group(&group.name, transport))
+                .map_err(|reason| format!("the offsets of {group} are unknown: {reason}"))?;
 
         let observed = self.inner.lock_state();
         let own = observed.change_log.created.get(group).map(|created| &created.group_topics);
@@ -366,12 +398,17 @@ impl AttachedCluster {
     }
 
     /// Repeats a lookup while brokers fail over, which a lesson may have caused.
-    fn look_up<T>(&self, lookup: impl Fn(&mut TcpTransport) -> Result<T, AdminError>) -> Result<T, String> {
+    fn look_up<T>(
+        &self,
+        lookup: impl Fn(&mut TcpTransport) -> Result<T, AdminError>,
+    ) -> Result<T, String> {
         let deadline = Instant::now() + LOOKUP_TIMEOUT;
         loop {
             let mut transport = self.open_transport().map_err(|error| error.to_string())?;
             match lookup(&mut transport) {
-                Err(error) if error.is_temporary() && Instant::now() < deadline => std::thread::sleep(LOOKUP_BACKOFF),
+                Err(error) if error.is_temporary() && Instant::now() < deadline => {
+                    std::thread::sleep(LOOKUP_BACKOFF)
+                }
                 result => return result.map_err(|error| error.into_message(&transport)),
             }
         }
@@ -392,20 +429,29 @@ impl AttachedCluster {
 
 impl ChangeLog {
     /// The partitions of the topics that this run has created.
-    pub(super) fn created_partitions(&self, image: &MetadataImage) -> impl Iterator<Item = PartitionId> {
+    pub(super) fn created_partitions(
+        &self,
+        image: &MetadataImage,
+    ) -> impl Iterator<Item = PartitionId> {
         let names = self.created.keys().filter(|resource| resource.kind == ResourceKind::Topic);
         let ids = names.filter_map(|topic| image.topic_ids.get(&topic.name));
 
         ids.flat_map(|id| {
-            let numbers = image.topics.get(id).into_iter().flat_map(|topic| topic.partitions.keys());
+            let numbers =
+                image.topics.get(id).into_iter().flat_map(|topic| topic.partitions.keys());
             numbers.map(|number| PartitionId { topic: *id, partition: *number })
         })
     }
 
     /// Notes the ids of created topics whose command has not returned one, such as `produce`.
     pub(super) fn learn_topic_ids(&mut self, image: &MetadataImage) {
-        for (topic, created) in self.created.iter_mut().filter(|(resource, _)| resource.kind == ResourceKind::Topic) {
-            let present_id = image.topic_ids.get(&topic.name).filter(|id| Some(**id) != created.earlier_topic_id);
+        for (topic, created) in
+            self.created.iter_mut().filter(|(resource, _)| resource.kind == ResourceKind::Topic)
+        {
+            let present_id = image
+                .topic_ids
+                .get(&topic.name)
+                .filter(|id| Some(**id) != created.earlier_topic_id);
             created.topic_id = created.topic_id.or(present_id.copied());
         }
     }
@@ -419,17 +465,26 @@ impl ChangeLog {
             Command::Consume(ConsumeCommand::Join(join)) => {
                 (join.consume.membership.group.as_ref(), Some(&join.consume.topic), &[][..])
             }
-            Command::Group(GroupCommand::Reset { name, topic, .. }) => (Some(name), Some(topic), &[][..]),
-            Command::Config(ConfigCommand::Alter { entity: ConfigResourceArg::Group(name), set, .. }) => {
-                (Some(name), None, &set[..])
+            Command::Group(GroupCommand::Reset { name, topic, .. }) => {
+                (Some(name), Some(topic), &[][..])
             }
+            Command::Config(ConfigCommand::Alter {
+                entity: ConfigResourceArg::Group(name),
+                set,
+                ..
+            }) => (Some(name), None, &set[..]),
             _ => return,
         };
-        let Some(created) = group.and_then(|name| self.created.get_mut(&Resource::group(name))) else { return };
+        let Some(created) = group.and_then(|name| self.created.get_mut(&Resource::group(name)))
+        else {
+            return;
+        };
 
         created.group_topics.extend(topic.cloned());
         created.group_settings.extend(settings.iter().map(|setting| setting.key.clone()));
-        if let (Command::Group(_), Some(Ok(partition))) = (command, topic.map(|topic| topic.parse::<PartitionArg>())) {
+        if let (Command::Group(_), Some(Ok(partition))) =
+            (command, topic.map(|topic| topic.parse::<PartitionArg>()))
+        {
             created.group_topics.insert(partition.topic);
         }
     }

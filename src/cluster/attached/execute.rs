@@ -18,8 +18,9 @@ use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_cluster::published_incident::MEASUREMENTS;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand, ElectCommand,
-    LinkFaultCommand, ProduceOrStopCommand, Reply, UserLoginFaultCommand, resolve_selector,
+    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand,
+    ElectCommand, LinkFaultCommand, ProduceOrStopCommand, Reply, UserLoginFaultCommand,
+    resolve_selector,
 };
 use kafkarium_faults::Fault;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
@@ -37,7 +38,10 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why a command cannot run on a cluster that another program hosts; `None`: it can.
-pub fn unsupported_reason(command: &Command, node_command: Option<&NodeCommand>) -> Option<&'static str> {
+pub fn unsupported_reason(
+    command: &Command,
+    node_command: Option<&NodeCommand>,
+) -> Option<&'static str> {
     if let Some(node_command) = node_command.filter(|_| is_node_fault(command)) {
         return node_fault_refusal(command, node_command);
     }
@@ -60,7 +64,9 @@ pub fn unsupported_reason(command: &Command, node_command: Option<&NodeCommand>)
         | Command::Broker(BrokerCommand::Add | BrokerCommand::Remove { .. })
         | Command::Disk(_)
         | Command::Clock(_) => "that takes the machines that its brokers run on",
-        Command::Broker(BrokerCommand::Metrics) => "its brokers do not report their disks and links to clients",
+        Command::Broker(BrokerCommand::Metrics) => {
+            "its brokers do not report their disks and links to clients"
+        }
         Command::Console(ConsoleCommand::Xray { .. }) => {
             "its brokers do not report the batches of a replica to clients"
         }
@@ -81,7 +87,9 @@ pub fn unsupported_reason(command: &Command, node_command: Option<&NodeCommand>)
             "only a simulated world can do that"
         }
         Command::Heal | Command::Undo { .. } => "kafkarium has injected no fault there",
-        Command::Demo => "demo data are for a cluster that kafkarium hosts: `produce` writes records",
+        Command::Demo => {
+            "demo data are for a cluster that kafkarium hosts: `produce` writes records"
+        }
         _ => return None,
     })
 }
@@ -92,11 +100,17 @@ impl AttachedCluster {
         let node_command = self.node_command();
         match unsupported_reason(command, node_command.as_ref()) {
             // A cluster that may not be changed gets no node command, whatever its options say.
-            Some(_) if is_node_fault(command) && self.inner.is_read_only && !self.runs_incident() => {
+            Some(_)
+                if is_node_fault(command) && self.inner.is_read_only && !self.runs_incident() =>
+            {
                 self.read_only_reason()
             }
-            Some(_) if self.runs_incident() => (!MEASUREMENTS.contains(command)).then(|| CHANGE_REFUSAL.to_owned()),
-            Some(reason) => Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name)),
+            Some(_) if self.runs_incident() => {
+                (!MEASUREMENTS.contains(command)).then(|| CHANGE_REFUSAL.to_owned())
+            }
+            Some(reason) => {
+                Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name))
+            }
             None => changes_of(command).iter().find_map(|change| self.known_refusal(change)),
         }
     }
@@ -109,7 +123,11 @@ impl AttachedCluster {
     /// The brokers that answer.
     pub fn responding_brokers(&self) -> Vec<BrokerId> {
         let cards = self.inner.lock_state().observer.broker_cards(0);
-        cards.into_iter().filter(|card| card.state == BrokerState::Running).map(|card| card.id).collect()
+        cards
+            .into_iter()
+            .filter(|card| card.state == BrokerState::Running)
+            .map(|card| card.id)
+            .collect()
     }
 
     /// Whether the cluster has a topic.
@@ -145,7 +163,8 @@ impl AttachedCluster {
         }
 
         let state = self.inner.lock_state();
-        let suspended = state.faults.nodes.down().filter(|(_, fault)| matches!(fault, Fault::Suspended(_)));
+        let suspended =
+            state.faults.nodes.down().filter(|(_, fault)| matches!(fault, Fault::Suspended(_)));
         let suspended: Vec<BrokerId> = suspended.map(|(node, _)| node).collect();
         if *selector == BrokerSelector::Suspended && !suspended.is_empty() {
             return Ok(suspended);
@@ -196,26 +215,36 @@ impl AttachedCluster {
         match command {
             command if is_node_fault(command) => self.execute_node_fault(command),
             Command::Status { why: true } => self.status_with_diagnosis(None).1,
-            Command::Status { why: false } | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) => {
+            Command::Status { why: false }
+            | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) => {
                 status::cluster_status(self).1
             }
-            Command::Wait { predicate, within } => {
-                self.with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within))
-            }
+            Command::Wait { predicate, within } => self
+                .with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within)),
             Command::Expect { predicate } => self.with_predicate_polled(predicate, || {
-                let PredicateResult { holds, observed } = predicate.evaluate_on(&self.inner.lock_state().observer);
+                let PredicateResult { holds, observed } =
+                    predicate.evaluate_on(&self.inner.lock_state().observer);
                 match holds {
-                    true => Reply::success_with_data(format!("{observed}."), json!({ "seen": observed })),
+                    true => Reply::success_with_data(
+                        format!("{observed}."),
+                        json!({ "seen": observed }),
+                    ),
                     false => Reply::failed(format!("expected {predicate}, but {observed}")),
                 }
             }),
-            Command::Pipelines { name, tapping } => self.execute_pipelines_command(name.as_deref(), tapping),
-            Command::Produce(command) => match (commands::execute_produce(&mut clients, command), command) {
-                (reply, ProduceOrStopCommand::Records(produce)) => {
-                    self.explain_missing_acl(reply, RequiredAcl::topic_write(&produce.topic), None)
+            Command::Pipelines { name, tapping } => {
+                self.execute_pipelines_command(name.as_deref(), tapping)
+            }
+            Command::Produce(command) => {
+                match (commands::execute_produce(&mut clients, command), command) {
+                    (reply, ProduceOrStopCommand::Records(produce)) => self.explain_missing_acl(
+                        reply,
+                        RequiredAcl::topic_write(&produce.topic),
+                        None,
+                    ),
+                    (reply, _) => reply,
                 }
-                (reply, _) => reply,
-            },
+            }
             Command::Consume(command) => match (self.execute_consume(command), command) {
                 (reply, ConsumeCommand::Records(consume)) => self.explain_missing_acl(
                     reply,
@@ -229,12 +258,17 @@ impl AttachedCluster {
                     if other.cancels_all_reassignments() {
                         clients.stop_reassigners();
                     }
-                    if let Some((reply, rest)) = kafkarium_admin::reassignment::start_command(other, &mut transport) {
-                        rest.into_iter().for_each(|reassigner| clients.start_reassigner(reassigner));
+                    if let Some((reply, rest)) =
+                        kafkarium_admin::reassignment::start_command(other, &mut transport)
+                    {
+                        rest.into_iter()
+                            .for_each(|reassigner| clients.start_reassigner(reassigner));
                         return reply;
                     }
                     kafkarium_admin::run(other, &mut transport).unwrap_or_else(|| {
-                        Reply::failed(format!("`{other}` works only in the console: type it at its `:` prompt"))
+                        Reply::failed(format!(
+                            "`{other}` works only in the console: type it at its `:` prompt"
+                        ))
                     })
                 }
                 Err(error) => Reply::failed(error.to_string()),
@@ -252,10 +286,16 @@ impl AttachedCluster {
     }
 
     /// Names the missing right in a failure, if one is missing.
-    fn explain_missing_acl(&self, reply: Reply, topic_acl: RequiredAcl, group: Option<&str>) -> Reply {
+    fn explain_missing_acl(
+        &self,
+        reply: Reply,
+        topic_acl: RequiredAcl,
+        group: Option<&str>,
+    ) -> Reply {
         match reply {
             Reply::Failed { reason, exit_code, error_code } => {
-                let reason = self.inner.options.config.explain_denial(reason, error_code, topic_acl, group);
+                let reason =
+                    self.inner.options.config.explain_denial(reason, error_code, topic_acl, group);
                 Reply::Failed { reason, exit_code, error_code }
             }
             done => done,
@@ -263,7 +303,11 @@ impl AttachedCluster {
     }
 
     /// Evaluates a predicate while the poller requests its data, after the first responses.
-    fn with_predicate_polled(&self, predicate: &ClusterPredicate, evaluate: impl FnOnce() -> Reply) -> Reply {
+    fn with_predicate_polled(
+        &self,
+        predicate: &ClusterPredicate,
+        evaluate: impl FnOnce() -> Reply,
+    ) -> Reply {
         let predicate_id = self.inner.lock_state().watch_predicate(predicate.clone());
         self.wait_for_responses();
         let reply = evaluate();
@@ -277,9 +321,9 @@ impl AttachedCluster {
     }
 
     fn wait_for_predicate(&self, predicate: &ClusterPredicate, within: Duration) -> Reply {
-        if let Some(reason) =
-            predicate.never_holds_reason(|selector| self.inner.lock_state().observer.resolve_brokers(selector))
-        {
+        if let Some(reason) = predicate.never_holds_reason(|selector| {
+            self.inner.lock_state().observer.resolve_brokers(selector)
+        }) {
             return Reply::failed(reason);
         }
 
@@ -307,9 +351,17 @@ mod tests {
 
     #[test]
     fn commands_that_need_the_host_machine_are_unsupported() {
-        for line in
-            ["kill 1", "suspend 1", "link cut 1 2", "disk full 1", "speed 0.5", "heal", "chaos", "demo", "broker add"]
-        {
+        for line in [
+            "kill 1",
+            "suspend 1",
+            "link cut 1 2",
+            "disk full 1",
+            "speed 0.5",
+            "heal",
+            "chaos",
+            "demo",
+            "broker add",
+        ] {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
             assert!(unsupported_reason(&command, None).is_some(), "{line}");
         }

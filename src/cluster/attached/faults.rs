@@ -17,8 +17,8 @@ use kafkarium_command::{
     BrokerSelector, ClusterPredicate, Command, ConsumeCommand, LinkFaultCommand, Reply, parse_line,
 };
 use kafkarium_faults::{
-    CLIENTS, Fault, FaultCategory, FaultEdit, FaultId, FaultSet, FaultTarget, Link, LinkFault, LinkFaultTable,
-    fault_edits,
+    CLIENTS, Fault, FaultCategory, FaultEdit, FaultId, FaultSet, FaultTarget, Link, LinkFault,
+    LinkFaultTable, fault_edits,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{BrokerState, FaultPrompt};
@@ -112,21 +112,29 @@ impl InjectedFaults {
         let (action, since_ms) = self.running.values().min_by_key(|(_, since_ms)| *since_ms)?;
         let took_ms = now_ms.saturating_sub(*since_ms);
         let took = format_duration(took_ms / 1_000 * 1_000);
-        (took_ms >= SLOW_COMMAND_MS).then(|| format!("{} {} has been running for {took}", action.verb(), action.node()))
+        (took_ms >= SLOW_COMMAND_MS)
+            .then(|| format!("{} {} has been running for {took}", action.verb(), action.node()))
     }
 
     /// See [`AttachedCluster::pending_node_commands`].
     fn pending(&self, now_ms: u64) -> Vec<String> {
-        let running = self
-            .running
-            .values()
-            .map(|(action, _)| format!("the node command for `{} {}`", action.verb(), action.node()));
-        let failed = self.nodes.unconfirmed().filter(|(_, since_ms)| now_ms < since_ms + FAILED_COMMAND_GRACE_MS);
-        running.chain(failed.map(|(node, _)| format!("the effect of the failed command on node {node}"))).collect()
+        let running = self.running.values().map(|(action, _)| {
+            format!("the node command for `{} {}`", action.verb(), action.node())
+        });
+        let failed = self
+            .nodes
+            .unconfirmed()
+            .filter(|(_, since_ms)| now_ms < since_ms + FAILED_COMMAND_GRACE_MS);
+        running
+            .chain(
+                failed.map(|(node, _)| format!("the effect of the failed command on node {node}")),
+            )
+            .collect()
     }
 
     fn cut_links(&self) -> Vec<Link> {
-        let link = |fault: &Fault| if let Fault::Link(link, _) = fault { Some(*link) } else { None };
+        let link =
+            |fault: &Fault| if let Fault::Link(link, _) = fault { Some(*link) } else { None };
         self.active.injected().filter_map(link).collect()
     }
 }
@@ -148,10 +156,16 @@ pub(super) fn is_node_fault(command: &Command) -> bool {
 }
 
 /// Why a node command cannot execute one of the commands of [`is_node_fault`].
-pub(super) fn node_fault_refusal(command: &Command, node_command: &NodeCommand) -> Option<&'static str> {
+pub(super) fn node_fault_refusal(
+    command: &Command,
+    node_command: &NodeCommand,
+) -> Option<&'static str> {
     let Command::Link(link) = command else { return None };
-    let has_clients =
-        link.link_selector().directed_links().into_iter().any(|(from, to)| from == CLIENTS || to == CLIENTS);
+    let has_clients = link
+        .link_selector()
+        .directed_links()
+        .into_iter()
+        .any(|(from, to)| from == CLIENTS || to == CLIENTS);
 
     if !node_command.cuts_links() {
         return Some("the node command has no {peer}, so it does not offer to cut links");
@@ -176,7 +190,9 @@ impl AttachedObserverState {
             })
         });
 
-        faults.active.set_observed(faults.nodes.down().map(|(_, fault)| fault.clone()).collect(), now);
+        faults
+            .active
+            .set_observed(faults.nodes.down().map(|(_, fault)| fault.clone()).collect(), now);
         self.observer.set_faults(faults.active.list(&LinkFaultTable::default(), now));
         self.observer.set_machine_notice(faults.slow_command_notice(now_ms));
         self.feed.known_states = faults.known_states(now_ms);
@@ -220,7 +236,8 @@ impl AttachedCluster {
     pub fn wait_for_node_commands(&self) {
         self.request_refresh();
         let has_ended = |observed: &mut AttachedObserverState| {
-            observed.faults.pending(self.inner.now_ms()).is_empty() && observed.faults.restart.is_none()
+            observed.faults.pending(self.inner.now_ms()).is_empty()
+                && observed.faults.restart.is_none()
         };
         while !self.inner.wait_until(NODE_COMMAND_TIMEOUT, has_ended) {}
     }
@@ -228,7 +245,8 @@ impl AttachedCluster {
     /// The faults of the node command that are active or may be, each as the command that has injected it.
     pub fn active_faults(&self) -> Vec<String> {
         let faults = &self.inner.lock_state().faults;
-        let mut lines: Vec<String> = faults.nodes.down().map(|(_, fault)| fault.command().to_string()).collect();
+        let mut lines: Vec<String> =
+            faults.nodes.down().map(|(_, fault)| fault.command().to_string()).collect();
 
         // A link that is cut in both directions is listed once.
         let links = faults.cut_links();
@@ -240,7 +258,9 @@ impl AttachedCluster {
             }
         }
         for (from, to) in &faults.unconfirmed_links {
-            lines.push(format!("link cut {from} to {to} (its command has failed, so the effect is unknown)"));
+            lines.push(format!(
+                "link cut {from} to {to} (its command has failed, so the effect is unknown)"
+            ));
         }
         lines
     }
@@ -318,11 +338,16 @@ impl AttachedCluster {
         let faults = &mut observed.faults;
         match faults.confirmation {
             Confirmation::Given => return Ok(()),
-            Confirmation::Asking(_) => return Err("another fault waits for its confirmation".to_owned()),
+            Confirmation::Asking(_) => {
+                return Err("another fault waits for its confirmation".to_owned());
+            }
             Confirmation::NotAsked => {}
         }
         faults.prompt_count += 1;
-        faults.confirmation = Confirmation::Asking(FaultPrompt { id: faults.prompt_count, line: command.to_string() });
+        faults.confirmation = Confirmation::Asking(FaultPrompt {
+            id: faults.prompt_count,
+            line: command.to_string(),
+        });
         drop(observed);
 
         self.inner.wait_until(CONFIRMATION_TIMEOUT, |observed| observed.faults.prompt().is_none());
@@ -352,9 +377,12 @@ impl AttachedCluster {
         actions.iter().try_for_each(|action| self.check_process_state(*action))?;
 
         std::thread::scope(|scope| {
-            let threads: Vec<_> = actions.iter().map(|action| scope.spawn(|| step(*action))).collect();
-            let errors: Vec<String> =
-                threads.into_iter().filter_map(|thread| thread.join().expect("it does not panic").err()).collect();
+            let threads: Vec<_> =
+                actions.iter().map(|action| scope.spawn(|| step(*action))).collect();
+            let errors: Vec<String> = threads
+                .into_iter()
+                .filter_map(|thread| thread.join().expect("it does not panic").err())
+                .collect();
             if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
         })
     }
@@ -363,14 +391,19 @@ impl AttachedCluster {
         let observed = self.inner.lock_state();
         let node = action.node();
         let problem = match (action, observed.faults.nodes.fault(node)) {
-            (NodeAction::Start(_), Some(Fault::Suspended(_))) => "is suspended: `resume` continues it",
+            (NodeAction::Start(_), Some(Fault::Suspended(_))) => {
+                "is suspended: `resume` continues it"
+            }
             (NodeAction::Start(_), None) if observed.is_responsive(node) => "runs already",
             (NodeAction::Resume(_), Some(Fault::Down(..))) => "is not suspended",
             (NodeAction::Resume(_), None) if observed.is_responsive(node) => "is not suspended",
-            (NodeAction::Suspend(_) | NodeAction::Stop(_), Some(Fault::Suspended(_))) => "is suspended",
-            (NodeAction::Kill(_) | NodeAction::Stop(_) | NodeAction::Suspend(_), Some(Fault::Down(..))) => {
-                "is down already"
+            (NodeAction::Suspend(_) | NodeAction::Stop(_), Some(Fault::Suspended(_))) => {
+                "is suspended"
             }
+            (
+                NodeAction::Kill(_) | NodeAction::Stop(_) | NodeAction::Suspend(_),
+                Some(Fault::Down(..)),
+            ) => "is down already",
             _ => return Ok(()),
         };
         Err(format!("broker {node} {problem}"))
@@ -392,7 +425,8 @@ impl AttachedCluster {
             }
             before
         });
-        let (call, (earlier_fault, was_responsive)) = call.map_err(|error| describe_error(action, &error))?;
+        let (call, (earlier_fault, was_responsive)) =
+            call.map_err(|error| describe_error(action, &error))?;
 
         let result = self.finish_node_command(call, |observed, result| {
             let now_ms = self.inner.now_ms();
@@ -403,7 +437,9 @@ impl AttachedCluster {
                 (Ok(()) | Err(NodeCommandError::TimedOut), Some(_), _) => {}
                 (Err(_), Some(_), Some(earlier)) => nodes.set_down(node, earlier, now_ms),
                 // The connection to the node's machine can break after the signal was sent.
-                (Err(_), Some(fault), None) if was_responsive => nodes.set_unconfirmed(node, fault, now_ms),
+                (Err(_), Some(fault), None) if was_responsive => {
+                    nodes.set_unconfirmed(node, fault, now_ms)
+                }
                 (Err(_), Some(_), None) => nodes.forget(node),
             }
         });
@@ -464,7 +500,11 @@ impl AttachedCluster {
 
         let state = match fault {
             Some(fault) => {
-                self.inner.lock_state().faults.nodes.set_unconfirmed(node, fault, self.inner.now_ms());
+                self.inner.lock_state().faults.nodes.set_unconfirmed(
+                    node,
+                    fault,
+                    self.inner.now_ms(),
+                );
                 "still answers"
             }
             None => "does not answer",
@@ -477,15 +517,18 @@ impl AttachedCluster {
     fn refresh_log_ends(&self, broker: BrokerId) {
         let observed = self.inner.lock_state();
         let image = observed.observer.metadata_image();
-        let hosted = image
-            .partitions()
-            .find(|(_, topic, state)| state.replicas.contains(&broker) && !kafkarium_view::is_internal(&topic.name));
-        let condition =
-            hosted.map(|(id, topic, _)| format!("log-end {}-{} on {broker} >= 0", topic.name, id.partition));
+        let hosted = image.partitions().find(|(_, topic, state)| {
+            state.replicas.contains(&broker) && !kafkarium_view::is_internal(&topic.name)
+        });
+        let condition = hosted.map(|(id, topic, _)| {
+            format!("log-end {}-{} on {broker} >= 0", topic.name, id.partition)
+        });
         let answers = observed.is_responsive(broker);
         drop(observed);
 
-        if let Some(predicate) = condition.filter(|_| answers).and_then(|text| text.parse::<ClusterPredicate>().ok()) {
+        if let Some(predicate) =
+            condition.filter(|_| answers).and_then(|text| text.parse::<ClusterPredicate>().ok())
+        {
             self.execute_command(Command::Expect { predicate });
         }
     }
@@ -498,7 +541,11 @@ impl AttachedCluster {
         }
     }
 
-    fn change_links(&self, command: &Command, link_command: &LinkFaultCommand) -> Result<Reply, String> {
+    fn change_links(
+        &self,
+        command: &Command,
+        link_command: &LinkFaultCommand,
+    ) -> Result<Reply, String> {
         let links = link_command.link_selector().directed_links();
         self.check_nodes_exist(links.iter().flat_map(|(from, to)| [*from, *to]))?;
 
@@ -513,20 +560,33 @@ impl AttachedCluster {
         observed.refresh_faults(self.inner.now_ms());
         if !began.is_empty() {
             let nodes: Vec<BrokerId> = links.iter().flat_map(|(from, to)| [*from, *to]).collect();
-            observed.observer.record_fault_event(FaultCategory::LinkCut, command.to_string(), &nodes, began);
+            observed.observer.record_fault_event(
+                FaultCategory::LinkCut,
+                command.to_string(),
+                &nodes,
+                began,
+            );
         }
         result.map(|()| Reply::success(format!("`{command}` is done.")))
     }
 
     /// Cuts or heals one direction of a link, and adds the id of a new fault to `began`.
-    fn change_link(&self, link: Link, is_cut: bool, began: &mut Vec<FaultId>) -> Result<(), String> {
+    fn change_link(
+        &self,
+        link: Link,
+        is_cut: bool,
+        began: &mut Vec<FaultId>,
+    ) -> Result<(), String> {
         let (peer, node) = link;
         let now = Instant::from_millis(self.inner.now_ms());
         let cut = [FaultEdit::Set(Fault::Link(link, LinkFault::Cut))];
-        let action = if is_cut { NodeAction::Cut { node, peer } } else { NodeAction::Heal { node, peer } };
+        let action =
+            if is_cut { NodeAction::Cut { node, peer } } else { NodeAction::Heal { node, peer } };
 
         let call = self.begin_node_command(action, |observed| match is_cut {
-            true => observed.faults.active.apply(&cut, now).began.iter().map(|entry| entry.id).collect(),
+            true => {
+                observed.faults.active.apply(&cut, now).began.iter().map(|entry| entry.id).collect()
+            }
             false => Vec::new(),
         });
         let (call, ids) = call.map_err(|error| describe_error(action, &error))?;
@@ -552,7 +612,11 @@ impl AttachedCluster {
     fn heal(&self) -> Result<Reply, String> {
         // The restart first starts the broker that it has stopped.
         let was_restarting = self.cancel_restart();
-        while !self.inner.wait_until(NODE_COMMAND_TIMEOUT, |observed| observed.faults.restart.is_none()) {}
+        while !self
+            .inner
+            .wait_until(NODE_COMMAND_TIMEOUT, |observed| observed.faults.restart.is_none())
+        {
+        }
 
         let observed = self.inner.lock_state();
         let mut links = observed.faults.cut_links();
@@ -560,31 +624,45 @@ impl AttachedCluster {
         let consumers = observed.faults.active.faulty_consumers();
         drop(observed);
 
-        let nodes: Vec<NodeAction> = self.downed_nodes().into_iter().map(|node| self.recovery_action(node)).collect();
+        let nodes: Vec<NodeAction> =
+            self.downed_nodes().into_iter().map(|node| self.recovery_action(node)).collect();
         if links.is_empty() && consumers.is_empty() && nodes.is_empty() {
-            let text = if was_restarting { "The restart is cancelled." } else { "This console has no active fault." };
+            let text = if was_restarting {
+                "The restart is cancelled."
+            } else {
+                "This console has no active fault."
+            };
             return Ok(Reply::success(text));
         }
 
         for name in consumers {
             self.execute_consume(&ConsumeCommand::Resume { name });
         }
-        let mut errors: Vec<String> =
-            links.into_iter().filter_map(|link| self.change_link(link, false, &mut Vec::new()).err()).collect();
+        let mut errors: Vec<String> = links
+            .into_iter()
+            .filter_map(|link| self.change_link(link, false, &mut Vec::new()).err())
+            .collect();
         errors.extend(self.recover_nodes(&nodes).err());
-        if errors.is_empty() { Ok(Reply::success("Every fault has ended.")) } else { Err(errors.join("; ")) }
+        if errors.is_empty() {
+            Ok(Reply::success("Every fault has ended."))
+        } else {
+            Err(errors.join("; "))
+        }
     }
 
     /// Starts and resumes nodes, and waits for them only after all commands have ended, when a quorum is possible again.
     fn recover_nodes(&self, actions: &[NodeAction]) -> Result<(), String> {
         let started = self.for_each_action(actions, |action| self.change_process(action));
-        let answered = self.starting_nodes().into_iter().try_for_each(|node| self.wait_for_node(node, None));
+        let answered =
+            self.starting_nodes().into_iter().try_for_each(|node| self.wait_for_node(node, None));
         started.and(answered)
     }
 
     fn record_undo(&self, command: &Command) {
         let undo = &mut self.inner.lock_state().faults.undo;
-        undo.retain(|opposite| *command != Command::Heal && opposite != command && !command.supersedes_undo(opposite));
+        undo.retain(|opposite| {
+            *command != Command::Heal && opposite != command && !command.supersedes_undo(opposite)
+        });
 
         let is_fault = matches!(
             command,
@@ -603,8 +681,10 @@ impl AttachedCluster {
             [] => self.inner.lock_state().faults.undo.last().cloned(),
             words => parse_line(&words.join(" ")).ok().and_then(|fault| fault.undo_command()),
         };
-        opposite
-            .map_or_else(|| Reply::failed("there is no such fault to undo"), |opposite| self.execute_command(opposite))
+        opposite.map_or_else(
+            || Reply::failed("there is no such fault to undo"),
+            |opposite| self.execute_command(opposite),
+        )
     }
 
     /// Executes `consume …`, and updates the faults of the background consumers.
@@ -632,7 +712,10 @@ impl AttachedCluster {
 }
 
 pub(super) fn done_on(text: &str, nodes: &[BrokerId]) -> Reply {
-    Reply::success_with_data(text, json!({ "brokers": Vec::from_iter(nodes.iter().map(|id| id.0)) }))
+    Reply::success_with_data(
+        text,
+        json!({ "brokers": Vec::from_iter(nodes.iter().map(|id| id.0)) }),
+    )
 }
 
 fn describe_error(action: NodeAction, error: &NodeCommandError) -> String {
@@ -640,11 +723,18 @@ fn describe_error(action: NodeAction, error: &NodeCommandError) -> String {
     match error {
         NodeCommandError::Failed(reason) => format!("{call} failed: {reason}"),
         NodeCommandError::TimedOut => {
-            format!("{call} was ended after {} s, and its effect is unknown", NODE_COMMAND_TIMEOUT.as_secs())
+            format!(
+                "{call} was ended after {} s, and its effect is unknown",
+                NODE_COMMAND_TIMEOUT.as_secs()
+            )
         }
         NodeCommandError::Closed => CLOSED_REFUSAL.to_owned(),
         NodeCommandError::Busy(other) => {
-            format!("{call} cannot run yet: that for `{} {}` is still running", other.verb(), other.node())
+            format!(
+                "{call} cannot run yet: that for `{} {}` is still running",
+                other.verb(),
+                other.node()
+            )
         }
     }
 }

@@ -22,7 +22,9 @@ use kafkarium_engine::observe::{
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{AttachedClusterDataKind, BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode};
+use kafkarium_view::{
+    AttachedClusterDataKind, BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -69,13 +71,18 @@ fn election_reason(
     let Some(leader) = after.leader else { return PartitionElectionReason::NoneEligible };
     let had_live_leader = before.leader.is_some_and(|old| !is_silent(old) && old != leader);
     match () {
-        () if before.isr.contains(&leader) && had_live_leader && after.preferred_leader() == Some(leader) => {
+        () if before.isr.contains(&leader)
+            && had_live_leader
+            && after.preferred_leader() == Some(leader) =>
+        {
             PartitionElectionReason::Preferred
         }
         () if before.isr.contains(&leader) => PartitionElectionReason::InSync,
         () if before.elr.contains(&leader) => PartitionElectionReason::EligibleLeaderReplica,
         // Before it was among those in sync: it may have come back in between.
-        () if before.leader.is_none() && before.isr.is_empty() => PartitionElectionReason::LastKnownLeader,
+        () if before.leader.is_none() && before.isr.is_empty() => {
+            PartitionElectionReason::LastKnownLeader
+        }
         () if !before.replicas.contains(&leader) => PartitionElectionReason::Reassignment,
         () => PartitionElectionReason::Unclean,
     }
@@ -127,24 +134,32 @@ impl PolledClusterEventEmitter {
             // Includes brokers that were not asked yet: a broker without a snapshot counts as starting.
             updated.extend(self.states.keys());
         }
-        let is_responding = |broker: &BrokerId| self.states.get(broker).is_some_and(BrokerState::is_responsive);
+        let is_responding =
+            |broker: &BrokerId| self.states.get(broker).is_some_and(BrokerState::is_responsive);
         let responding: Vec<BrokerId> = updated.iter().copied().filter(is_responding).collect();
         for broker in &responding {
             self.report_rebalances(&poller.remote, observer, *broker);
         }
         self.forget_deleted_groups(&poller.remote);
-        let groups = responding.iter().filter_map(|broker| poller.remote.groups.get(broker)).flatten();
-        let offset_times = groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
+        let groups =
+            responding.iter().filter_map(|broker| poller.remote.groups.get(broker)).flatten();
+        let offset_times =
+            groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
         observer.set_offsets_reported_at(offset_times.collect());
-        let snapshots: Vec<_> =
-            responding.iter().map(|broker| self.build_broker_snapshot(&poller.remote, *broker, now_ms)).collect();
+        let snapshots: Vec<_> = responding
+            .iter()
+            .map(|broker| self.build_broker_snapshot(&poller.remote, *broker, now_ms))
+            .collect();
         if let Some(broker) = responding.first() {
             observer.set_offsets_period_ms(poller.offsets_period_ms(*broker, now_ms));
         }
         observer.apply_snapshots(&snapshots);
         observer.set_without_quotas(poller.remote.is_without_quotas);
-        let is_down =
-            |id| self.states.get(&id).is_some_and(|state| state.is_dead() || *state == BrokerState::Suspended);
+        let is_down = |id| {
+            self.states
+                .get(&id)
+                .is_some_and(|state| state.is_dead() || *state == BrokerState::Suspended)
+        };
         if poller.remote.has_lost_controller(now_ms, is_down)
             && self.election_ms.is_none_or(|at_ms| now_ms >= at_ms + ELECTION_EVIDENCE_MS)
         {
@@ -154,9 +169,13 @@ impl PolledClusterEventEmitter {
             if let Some(disk) = poller.remote.disks.get(&broker) {
                 observer.set_disk_usage(broker, *disk);
             }
-            observer.set_failed_log_dirs(broker, poller.remote.failed_log_dirs.get(&broker).map_or(&[], Vec::as_slice));
+            observer.set_failed_log_dirs(
+                broker,
+                poller.remote.failed_log_dirs.get(&broker).map_or(&[], Vec::as_slice),
+            );
 
-            let claimed = poller.remote.stale_leaderships.get(&broker).into_iter().flat_map(BTreeMap::keys);
+            let claimed =
+                poller.remote.stale_leaderships.get(&broker).into_iter().flat_map(BTreeMap::keys);
             observer.set_stale_leaderships(broker, claimed.copied().collect());
         }
         if has_changed {
@@ -175,14 +194,20 @@ impl PolledClusterEventEmitter {
             observer.set_broker_port(*id, node.port);
         }
         // The quorum's response can come after the metadata.
-        let voters: BTreeSet<BrokerId> = remote.quorum.iter().flat_map(PolledQuorum::voters).copied().collect();
-        let has_former_voter =
-            observer.nodes().any(|(id, is_controller_only)| is_controller_only && !voters.contains(&id));
-        if Arc::ptr_eq(&remote.image, &self.image) && voters.is_subset(&known) && !has_former_voter {
+        let voters: BTreeSet<BrokerId> =
+            remote.quorum.iter().flat_map(PolledQuorum::voters).copied().collect();
+        let has_former_voter = observer
+            .nodes()
+            .any(|(id, is_controller_only)| is_controller_only && !voters.contains(&id));
+        if Arc::ptr_eq(&remote.image, &self.image) && voters.is_subset(&known) && !has_former_voter
+        {
             return;
         }
-        let hosts: BTreeSet<BrokerId> =
-            remote.image.partitions().flat_map(|(_, _, state)| state.replicas.iter().copied()).collect();
+        let hosts: BTreeSet<BrokerId> = remote
+            .image
+            .partitions()
+            .flat_map(|(_, _, state)| state.replicas.iter().copied())
+            .collect();
         for id in hosts.iter().filter(|id| !known.contains(id) && !remote.nodes.contains_key(id)) {
             observer.add_broker(*id, NO_PORT);
         }
@@ -194,7 +219,8 @@ impl PolledClusterEventEmitter {
 
         // A node that the node command has taken down stays, so that it can be started.
         for id in known {
-            let is_member = remote.nodes.contains_key(&id) || hosts.contains(&id) || voters.contains(&id);
+            let is_member =
+                remote.nodes.contains_key(&id) || hosts.contains(&id) || voters.contains(&id);
             if !is_member && !self.known_states.contains_key(&id) {
                 self.report_removal(id, observer);
             }
@@ -231,7 +257,9 @@ impl PolledClusterEventEmitter {
             let member = poller.remote.quorum.as_ref().and_then(|quorum| quorum.members.get(&id));
             let state = match (poller.unresponsive.get(&id), is_controller_only) {
                 // Only the active controller reports the others.
-                (_, true) if poller.remote.lacks_controller() || poller.remote.is_quorum_outdated => {
+                (_, true)
+                    if poller.remote.lacks_controller() || poller.remote.is_quorum_outdated =>
+                {
                     Some(BrokerState::Unknown)
                 }
                 (_, true) => match member.map(|member| member.is_absent) {
@@ -241,11 +269,13 @@ impl PolledClusterEventEmitter {
                 },
                 (Some(silence), false) => match poller.remote.nodes.get(&id) {
                     // The bootstrap address has answered, and this one never has.
-                    Some(node) if node.is_listed && silence.last_response_ms.is_none() => silent(&format!(
-                        "{} at its advertised address {}",
-                        silence.error.message,
-                        format_host_port(&node.host, node.port)
-                    )),
+                    Some(node) if node.is_listed && silence.last_response_ms.is_none() => {
+                        silent(&format!(
+                            "{} at its advertised address {}",
+                            silence.error.message,
+                            format_host_port(&node.host, node.port)
+                        ))
+                    }
                     _ => silent(&silence.error.message),
                 },
                 // The metadata from before its return may still name it as a leader.
@@ -256,7 +286,9 @@ impl PolledClusterEventEmitter {
                 }
                 (None, false) if !poller.remote.is_listed(id) => None,
                 // Too many to ask at once: the metadata names only brokers that are not fenced.
-                (None, false) if poller.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX => Some(BrokerState::Running),
+                (None, false) if poller.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX => {
+                    Some(BrokerState::Running)
+                }
                 (None, false) => None,
             };
             let Some(state) = state else { continue };
@@ -266,16 +298,18 @@ impl PolledClusterEventEmitter {
             };
             let before = self.states.get(&id);
             // A broker with another error is in the same outage. A controller changes its reason when the quorum returns.
-            if before
-                .is_some_and(|before| if is_controller_only { *before == state } else { before.name() == state.name() })
-            {
+            if before.is_some_and(|before| {
+                if is_controller_only { *before == state } else { before.name() == state.name() }
+            }) {
                 continue;
             }
             let was_silent = self.unresponsive_events.contains_key(&id);
 
             // A node that a command has failed to bring back keeps the outage that it had.
-            let is_known_outage =
-                matches!(before, Some(BrokerState::Killed | BrokerState::Stopped | BrokerState::Suspended));
+            let is_known_outage = matches!(
+                before,
+                Some(BrokerState::Killed | BrokerState::Stopped | BrokerState::Suspended)
+            );
             if is_known_outage && !state.is_responsive() && !self.known_states.contains_key(&id) {
                 continue;
             }
@@ -296,7 +330,12 @@ impl PolledClusterEventEmitter {
                 self.unresponsive_from_start.remove(&id);
                 self.returned.insert(id);
                 if is_controller_only || poller.remote.is_listed(id) {
-                    self.emit_event(observer, CausalEventId::HOST, None, EventKind::BrokerUnfenced { broker: id });
+                    self.emit_event(
+                        observer,
+                        CausalEventId::HOST,
+                        None,
+                        EventKind::BrokerUnfenced { broker: id },
+                    );
                 }
             }
             observer.set_earliest_event_time(None);
@@ -309,7 +348,13 @@ impl PolledClusterEventEmitter {
         }
     }
 
-    fn emit_event(&self, observer: &mut Observer, source: BrokerId, cause: Option<CausalEventId>, kind: EventKind) {
+    fn emit_event(
+        &self,
+        observer: &mut Observer,
+        source: BrokerId,
+        cause: Option<CausalEventId>,
+        kind: EventKind,
+    ) {
         let id = observer.allocate_event_id(source);
         let at = Instant::from_millis(observer.time().at_ms);
         observer.apply_event(&BrokerEvent { id, cause, at, kind });
@@ -332,7 +377,9 @@ impl PolledClusterEventEmitter {
             self.complete_until_ms = match remote.controller_seen_ms {
                 Some(seen_ms) => self.metadata_ms.min(Some(seen_ms)),
                 // A cluster that does not describe its quorum gives no better evidence than its metadata.
-                None if remote.unavailable.contains_key(&AttachedClusterDataKind::Quorum) => self.metadata_ms,
+                None if remote.unavailable.contains_key(&AttachedClusterDataKind::Quorum) => {
+                    self.metadata_ms
+                }
                 None => None,
             };
         }
@@ -341,7 +388,9 @@ impl PolledClusterEventEmitter {
         }
         // What the first metadata contains happened before it.
         if metadata_ms.is_some() && !is_correction {
-            observer.set_earliest_event_time(complete_until_ms.or(Some(0)).filter(|until_ms| *until_ms < now_ms));
+            observer.set_earliest_event_time(
+                complete_until_ms.or(Some(0)).filter(|until_ms| *until_ms < now_ms),
+            );
             self.report_metadata_changes(&before, poller, observer);
             observer.set_earliest_event_time(None);
         }
@@ -349,11 +398,23 @@ impl PolledClusterEventEmitter {
         true
     }
 
-    fn report_metadata_changes(&mut self, before: &MetadataImage, poller: &ClusterPoller, observer: &mut Observer) {
+    fn report_metadata_changes(
+        &mut self,
+        before: &MetadataImage,
+        poller: &ClusterPoller,
+        observer: &mut Observer,
+    ) {
         let after = &self.image;
         let delta = MetadataImage::diff(before, after);
-        for topic in delta.removed_topics.values().filter(|topic| !after.topic_ids.contains_key(&topic.name)) {
-            self.emit_event(observer, CausalEventId::HOST, None, EventKind::TopicDeleted { topic: topic.name.clone() });
+        for topic in
+            delta.removed_topics.values().filter(|topic| !after.topic_ids.contains_key(&topic.name))
+        {
+            self.emit_event(
+                observer,
+                CausalEventId::HOST,
+                None,
+                EventKind::TopicDeleted { topic: topic.name.clone() },
+            );
         }
         let new = after.topics.iter().filter(|(id, _)| !before.topics.contains_key(id));
         for (id, topic) in new {
@@ -386,9 +447,12 @@ impl PolledClusterEventEmitter {
     /// Reports the brokers that were fenced or unfenced while they kept answering. The others have the events of their outage.
     fn report_fencing(&self, before: &MetadataImage, observer: &mut Observer) {
         for (&broker, now) in &self.image.brokers {
-            let has_changed = before.brokers.get(&broker).is_some_and(|before| before.fenced != now.fenced);
-            let has_answered_before =
-                self.responsive_since_ms.get(&broker).is_some_and(|since_ms| *since_ms < observer.time().at_ms);
+            let has_changed =
+                before.brokers.get(&broker).is_some_and(|before| before.fenced != now.fenced);
+            let has_answered_before = self
+                .responsive_since_ms
+                .get(&broker)
+                .is_some_and(|since_ms| *since_ms < observer.time().at_ms);
             if !has_changed || !has_answered_before {
                 continue;
             }
@@ -410,7 +474,8 @@ impl PolledClusterEventEmitter {
         observer: &mut Observer,
     ) {
         let is_silent = |broker: BrokerId| {
-            self.unresponsive_events.contains_key(&broker) || poller.unresponsive.contains_key(&broker)
+            self.unresponsive_events.contains_key(&broker)
+                || poller.unresponsive.contains_key(&broker)
         };
         if (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch) {
             let reason = election_reason(old, new, is_silent);
@@ -447,14 +512,28 @@ impl PolledClusterEventEmitter {
             );
         }
         let was_cancelled = old.adding.iter().any(|broker| !new.replicas.contains(broker));
-        if old.is_reassigning() && !new.is_reassigning() && !was_cancelled && !same(&old.replicas, &new.replicas) {
+        if old.is_reassigning()
+            && !new.is_reassigning()
+            && !was_cancelled
+            && !same(&old.replicas, &new.replicas)
+        {
             let replicas = new.replicas.clone();
-            self.emit_event(observer, CausalEventId::HOST, None, EventKind::ReassignmentDone { partition, replicas });
+            self.emit_event(
+                observer,
+                CausalEventId::HOST,
+                None,
+                EventKind::ReassignmentDone { partition, replicas },
+            );
         }
     }
 
     /// Reports a new controller.
-    fn report_controller_change(&mut self, remote: &PolledClusterState, observer: &mut Observer, now_ms: u64) {
+    fn report_controller_change(
+        &mut self,
+        remote: &PolledClusterState,
+        observer: &mut Observer,
+        now_ms: u64,
+    ) {
         let Some(quorum) = &remote.quorum else { return };
         let Some(leader) = quorum.leader else { return };
         let epoch = quorum.epoch;
@@ -465,17 +544,32 @@ impl PolledClusterEventEmitter {
             observer.set_earliest_event_time(seen_ms.filter(|seen_ms| *seen_ms < now_ms));
             let from = QuorumRole::Follower;
             let to = QuorumRole::Leader;
-            let kind = EventKind::QuorumRole { from, to, epoch, leader: Some(leader), reason: "seen from outside" };
+            let kind = EventKind::QuorumRole {
+                from,
+                to,
+                epoch,
+                leader: Some(leader),
+                reason: "seen from outside",
+            };
             self.emit_event(observer, leader, None, kind);
             observer.set_earliest_event_time(None);
         }
     }
 
     /// Reports rebalances between two responses about a group.
-    fn report_rebalances(&mut self, remote: &PolledClusterState, observer: &mut Observer, broker: BrokerId) {
+    fn report_rebalances(
+        &mut self,
+        remote: &PolledClusterState,
+        observer: &mut Observer,
+        broker: BrokerId,
+    ) {
         for (name, group) in remote.groups.get(&broker).into_iter().flatten() {
             let reported_ms = self.rebalances.get(name).copied().unwrap_or(0);
-            let new = group.snapshot.rebalances.iter().filter(|rebalance| rebalance.at.as_millis() > reported_ms);
+            let new = group
+                .snapshot
+                .rebalances
+                .iter()
+                .filter(|rebalance| rebalance.at.as_millis() > reported_ms);
             for RebalanceStart { at, cause, .. } in new {
                 observer.set_earliest_event_time(group.before_rebalance_ms);
                 let event = GroupCoordinatorEvent::Rebalancing {
@@ -484,7 +578,12 @@ impl PolledClusterEventEmitter {
                     cause: cause.clone(),
                 };
                 let id = observer.allocate_event_id(broker);
-                observer.apply_event(&BrokerEvent { id, cause: None, at: *at, kind: EventKind::Group(event) });
+                observer.apply_event(&BrokerEvent {
+                    id,
+                    cause: None,
+                    at: *at,
+                    kind: EventKind::Group(event),
+                });
                 observer.set_earliest_event_time(None);
                 self.rebalances.insert(Arc::clone(name), at.as_millis());
             }
@@ -494,16 +593,21 @@ impl PolledClusterEventEmitter {
     /// Drops the rebalances of groups that no broker has, once there are more of them than groups.
     fn forget_deleted_groups(&mut self, remote: &PolledClusterState) {
         if self.rebalances.len() > remote.groups.values().map(BTreeMap::len).sum() {
-            self.rebalances.retain(|name, _| remote.groups.values().any(|groups| groups.contains_key(name)));
+            self.rebalances
+                .retain(|name, _| remote.groups.values().any(|groups| groups.contains_key(name)));
         }
     }
 
     /// A broker's snapshot, as far as clients can request it.
-    fn build_broker_snapshot(&self, remote: &PolledClusterState, broker: BrokerId, now_ms: u64) -> BrokerSnapshot {
-        let log_detail = remote
-            .producers
-            .as_ref()
-            .filter(|(id, _)| remote.image.partition(*id).is_some_and(|state| state.leader == Some(broker)));
+    fn build_broker_snapshot(
+        &self,
+        remote: &PolledClusterState,
+        broker: BrokerId,
+        now_ms: u64,
+    ) -> BrokerSnapshot {
+        let log_detail = remote.producers.as_ref().filter(|(id, _)| {
+            remote.image.partition(*id).is_some_and(|state| state.leader == Some(broker))
+        });
         let log_detail = log_detail.map(|(partition, producers)| ReplicaLogOutline {
             partition: *partition,
             last_stable_offset: -1,
@@ -530,7 +634,13 @@ impl PolledClusterEventEmitter {
             bytes_out: 0,
             replicas: remote.replica_snapshots(broker),
             log_detail,
-            groups: remote.groups.get(&broker).into_iter().flatten().map(|(_, group)| group.snapshot.clone()).collect(),
+            groups: remote
+                .groups
+                .get(&broker)
+                .into_iter()
+                .flatten()
+                .map(|(_, group)| group.snapshot.clone())
+                .collect(),
             requested_groups: None,
             shares: Vec::new(),
             stored_shares: Vec::new(),
@@ -549,7 +659,8 @@ mod tests {
     #[test]
     fn the_rebalances_of_deleted_groups_are_dropped() {
         let rebalances = [(Arc::from("billing"), 1_000)].into();
-        let mut emitter = PolledClusterEventEmitter { rebalances, ..PolledClusterEventEmitter::default() };
+        let mut emitter =
+            PolledClusterEventEmitter { rebalances, ..PolledClusterEventEmitter::default() };
         emitter.forget_deleted_groups(&PolledClusterState::default());
         assert!(emitter.rebalances.is_empty());
     }

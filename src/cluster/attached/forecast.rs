@@ -14,7 +14,10 @@ impl AttachedCluster {
     /// What a command would do now, or why it is refused.
     pub(super) fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if let Some(reason) = self.command_rejection_reason(command) {
-            return Some(PredictedCommandEffect::new(CommandEffectSeverity::Refused, format!("{reason}.")));
+            return Some(PredictedCommandEffect::new(
+                CommandEffectSeverity::Refused,
+                format!("{reason}."),
+            ));
         }
         let observed = self.inner.lock_state();
         match observed.unknown_data_warning(command) {
@@ -43,10 +46,14 @@ impl AttachedObserverState {
             Command::Topic(
                 TopicCommand::Delete { name }
                 | TopicCommand::Alter { name, .. }
-                | TopicCommand::DeleteRecords { partition: kafkarium_command::PartitionArg { topic: name, .. }, .. },
-            ) if !self.coverage.knows_topics => {
-                Some((CommandEffectSeverity::Notice, format!("Whether there is a topic {name} is not known yet.")))
-            }
+                | TopicCommand::DeleteRecords {
+                    partition: kafkarium_command::PartitionArg { topic: name, .. },
+                    ..
+                },
+            ) if !self.coverage.knows_topics => Some((
+                CommandEffectSeverity::Notice,
+                format!("Whether there is a topic {name} is not known yet."),
+            )),
             _ => None,
         }
     }
@@ -54,9 +61,13 @@ impl AttachedObserverState {
     /// Whether new settings delete records; `None` if that is not known. Only the settings of topics in view are up to
     /// date, and they do not include the default behind an override.
     fn deletes_records(&self, command: &Command) -> Option<bool> {
-        let (ConfigResourceArg::Topic(topic), set, delete) = command.config_changes()? else { return None };
-        let settings = self.coverage.settings.get(&topic).filter(|_| self.scope.topics.contains(&topic))?;
-        let before = |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
+        let (ConfigResourceArg::Topic(topic), set, delete) = command.config_changes()? else {
+            return None;
+        };
+        let settings =
+            self.coverage.settings.get(&topic).filter(|_| self.scope.topics.contains(&topic))?;
+        let before =
+            |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
         let after = |name: &str| match set.iter().rfind(|setting| setting.key == name) {
             _ if delete.iter().any(|key| key == name) => None,
             Some(setting) => Some(setting.value.as_str()),
@@ -65,7 +76,10 @@ impl AttachedObserverState {
         Some(Retention::from_settings(after)?.deletes_more_than(Retention::from_settings(before)?))
     }
 
-    fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(CommandEffectSeverity, String)> {
+    fn unknown_group_warning(
+        &self,
+        command: &GroupCommand,
+    ) -> Option<(CommandEffectSeverity, String)> {
         let (name, effect) = match command {
             GroupCommand::Delete { name } => (name, "is removed"),
             GroupCommand::Reset { name, .. } => (name, "is overwritten"),

@@ -62,7 +62,9 @@ impl AttachedClusterInner {
         limit: Duration,
         mut condition: impl FnMut(&mut AttachedObserverState) -> bool,
     ) -> bool {
-        let waited = self.updated.wait_timeout_while(self.lock_state(), limit, |observed| !condition(observed));
+        let waited = self
+            .updated
+            .wait_timeout_while(self.lock_state(), limit, |observed| !condition(observed));
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
 
@@ -93,19 +95,21 @@ impl AttachedCluster {
     /// # Errors
     /// If the operating system gives no threads.
     pub fn start_observing(options: AttachOptions) -> io::Result<AttachedCluster> {
-        let first = options.config.addresses.first().map(BrokerAddress::to_string).unwrap_or_default();
+        let first =
+            options.config.addresses.first().map(BrokerAddress::to_string).unwrap_or_default();
         let name = if options.name.is_empty() { first } else { options.name.clone() };
         let is_read_only = options.config.is_read_only;
         let permission = if is_read_only { ChangePermission::ReadOnly } else { options.permission };
         let may_change = permission != ChangePermission::ReadOnly;
         let config = ConnectionConfig { is_read_only: !may_change, ..options.config };
         let options = AttachOptions { config, name, permission, ..options };
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let handle = runtime.handle().clone();
         let driver = {
             let _context = runtime.enter();
-            let poller =
-                ClusterPoller::new(options.requests_per_s).with_bootstrap_servers(options.config.addresses.clone());
+            let poller = ClusterPoller::new(options.requests_per_s)
+                .with_bootstrap_servers(options.config.addresses.clone());
             TcpClientDriver::from_config(poller, options.config.clone())
         };
         let status = AttachedClusterStatus {
@@ -116,9 +120,14 @@ impl AttachedCluster {
             needs_config: options.config.tls.is_some() || options.config.account.is_some(),
             ..AttachedClusterStatus::default()
         };
-        let observed = AttachedObserverState::new(&options.name, options.config.bootstrap_servers(), status);
+        let observed =
+            AttachedObserverState::new(&options.name, options.config.bootstrap_servers(), status);
         let inner = Arc::new(AttachedClusterInner {
-            workload: WorkloadTasks::with_config(handle.clone(), options.config.clone(), MIN_SESSION_MS),
+            workload: WorkloadTasks::with_config(
+                handle.clone(),
+                options.config.clone(),
+                MIN_SESSION_MS,
+            ),
             options,
             is_read_only,
             observed: Mutex::new(observed),
@@ -160,7 +169,8 @@ impl AttachedCluster {
         };
 
         // The time that the first token takes does not count.
-        self.inner.wait_until(limit, |observed| is_known(observed) || observed.coverage.awaits_token);
+        self.inner
+            .wait_until(limit, |observed| is_known(observed) || observed.coverage.awaits_token);
         let remaining = limit.saturating_sub(started_at.elapsed());
         self.inner.wait_until(TOKEN_TIMEOUT, |observed| !observed.coverage.awaits_token);
         self.inner.wait_until(remaining, is_known);
@@ -172,7 +182,8 @@ impl AttachedCluster {
     pub(super) fn open_transport(&self) -> io::Result<TcpTransport> {
         let options = &self.inner.options;
         let config = self.inner.workload.connection_config(&options.config.client_id);
-        Ok(TcpTransport::from_config(config)?.with_changes_allowed(options.permission.covers_foreign_resources()))
+        Ok(TcpTransport::from_config(config)?
+            .with_changes_allowed(options.permission.covers_foreign_resources()))
     }
 }
 
@@ -190,7 +201,10 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
             if updated_at.is_none_or(|at| at.elapsed() >= UPDATE_INTERVAL) {
                 updated_at = Some(Instant::now());
                 inner.workload.set_cluster_time(inner.now_ms());
-                inner.workload.set_connection_config(with_responding_brokers(&inner.options.config, &driver.client));
+                inner.workload.set_connection_config(with_responding_brokers(
+                    &inner.options.config,
+                    &driver.client,
+                ));
                 let mut observed = inner.lock_state();
                 observed.coverage.awaits_token = driver.awaits_token();
                 observed.update(&mut driver.client, &inner.workload, inner.now_ms());
@@ -210,10 +224,11 @@ fn with_responding_brokers(config: &ConnectionConfig, poller: &ClusterPoller) ->
     const ADDED_MAX: usize = 3;
     let mut config = config.clone();
     if !poller.unresponsive.is_empty() {
-        let nodes = poller.responding.keys().filter_map(|id| poller.remote.nodes.get(id)).take(ADDED_MAX);
-        config
-            .addresses
-            .extend(nodes.filter_map(|node| format_host_port(&node.host, node.port).parse::<BrokerAddress>().ok()));
+        let nodes =
+            poller.responding.keys().filter_map(|id| poller.remote.nodes.get(id)).take(ADDED_MAX);
+        config.addresses.extend(nodes.filter_map(|node| {
+            format_host_port(&node.host, node.port).parse::<BrokerAddress>().ok()
+        }));
     }
     config
 }

@@ -96,7 +96,9 @@ impl FromStr for NodeCommand {
 
     fn from_str(text: &str) -> Result<NodeCommand, String> {
         match ["{verb}", "{id}"].into_iter().find(|part| !text.contains(part)) {
-            Some(missing) => Err(format!("it has no {missing}: write it as in 'ssh kafka-{{id}} node {{verb}}'")),
+            Some(missing) => {
+                Err(format!("it has no {missing}: write it as in 'ssh kafka-{{id}} node {{verb}}'"))
+            }
             None => Ok(NodeCommand(text.to_owned())),
         }
     }
@@ -110,7 +112,10 @@ impl NodeCommand {
 
     fn line(&self, action: NodeAction) -> String {
         let peer = action.peer().map(|peer| peer.to_string()).unwrap_or_default();
-        self.0.replace("{verb}", action.verb()).replace("{id}", &action.node().to_string()).replace("{peer}", &peer)
+        self.0
+            .replace("{verb}", action.verb())
+            .replace("{id}", &action.node().to_string())
+            .replace("{peer}", &peer)
     }
 
     /// Runs the command, and waits until it exits.
@@ -118,13 +123,24 @@ impl NodeCommand {
     /// With a `timeout` it runs in a process group of its own, so that it cannot read the keys of the console, and so that all its
     /// processes can be ended. Without one it can ask for a password at the terminal. A Ctrl-C that ends this program does not
     /// interrupt it halfway.
-    pub(super) fn run(&self, action: NodeAction, timeout: Option<Duration>) -> Result<(), NodeCommandError> {
-        assert!(action.peer().is_none() || self.cuts_links(), "a command only gets the verbs that it offers");
+    pub(super) fn run(
+        &self,
+        action: NodeAction,
+        timeout: Option<Duration>,
+    ) -> Result<(), NodeCommandError> {
+        assert!(
+            action.peer().is_none() || self.cuts_links(),
+            "a command only gets the verbs that it offers"
+        );
         let io_error = |error: io::Error| NodeCommandError::Failed(error.to_string());
 
         // Only the foreground process group can read the terminal, and that one also gets its Ctrl-C.
         let shares_terminal = timeout.is_none() && File::open("/dev/tty").is_ok();
-        let line = if shares_terminal { format!("trap '' INT\n{}", self.line(action)) } else { self.line(action) };
+        let line = if shares_terminal {
+            format!("trap '' INT\n{}", self.line(action))
+        } else {
+            self.line(action)
+        };
 
         let mut shell = Command::new("sh");
         shell.args(["-c", &line]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
@@ -134,7 +150,9 @@ impl NodeCommand {
         let mut child = shell.spawn().map_err(io_error)?;
         let output = read_end_of(child.stderr.take().expect("it is piped")).map_err(io_error)?;
 
-        let status = wait_for_exit(&mut child, timeout).map_err(io_error)?.ok_or(NodeCommandError::TimedOut)?;
+        let status = wait_for_exit(&mut child, timeout)
+            .map_err(io_error)?
+            .ok_or(NodeCommandError::TimedOut)?;
         if status.success() {
             return Ok(());
         }
@@ -198,14 +216,18 @@ mod tests {
         assert!(!command("node {verb} {id}").cuts_links());
 
         let with_links = command("node {verb} {id} {peer}");
-        assert_eq!(with_links.line(NodeAction::Cut { node: BrokerId(2), peer: BrokerId(101) }), "node cut 2 101");
+        assert_eq!(
+            with_links.line(NodeAction::Cut { node: BrokerId(2), peer: BrokerId(101) }),
+            "node cut 2 101"
+        );
         assert_eq!(with_links.line(NodeAction::Kill(BrokerId(2))), "node kill 2 ");
     }
 
     #[test]
     fn a_failure_has_the_last_line_of_the_error_output() {
-        let command =
-            command(r#"test "{verb} {id}" = "kill 2" || { printf 'first\nno: {verb} {id}\n\n' >&2; exit 3; }"#);
+        let command = command(
+            r#"test "{verb} {id}" = "kill 2" || { printf 'first\nno: {verb} {id}\n\n' >&2; exit 3; }"#,
+        );
         assert_eq!(command.run(NodeAction::Kill(BrokerId(2)), TIMEOUT), Ok(()));
         assert_eq!(
             command.run(NodeAction::Start(BrokerId(2)), None),
@@ -215,8 +237,8 @@ mod tests {
 
     #[test]
     fn a_command_that_hangs_is_ended() {
-        let result =
-            command("sleep 600 # {verb} {id}").run(NodeAction::Kill(BrokerId(1)), Some(Duration::from_millis(20)));
+        let result = command("sleep 600 # {verb} {id}")
+            .run(NodeAction::Kill(BrokerId(1)), Some(Duration::from_millis(20)));
         assert_eq!(result, Err(NodeCommandError::TimedOut));
     }
 }

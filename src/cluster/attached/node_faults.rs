@@ -46,7 +46,10 @@ pub(super) fn fault_of(action: NodeAction) -> Option<Fault> {
         NodeAction::Kill(node) => Some(Fault::Down(node, BrokerExit::Killed)),
         NodeAction::Stop(node) => Some(Fault::Down(node, BrokerExit::Stopped)),
         NodeAction::Suspend(node) => Some(Fault::Suspended(node)),
-        NodeAction::Resume(_) | NodeAction::Start(_) | NodeAction::Cut { .. } | NodeAction::Heal { .. } => None,
+        NodeAction::Resume(_)
+        | NodeAction::Start(_)
+        | NodeAction::Cut { .. }
+        | NodeAction::Heal { .. } => None,
     }
 }
 
@@ -70,12 +73,16 @@ impl NodeFaults {
 
     /// The nodes that were started or resumed, and do not answer yet.
     pub(super) fn recovering(&self) -> impl Iterator<Item = BrokerId> {
-        self.0.keys().copied().filter(|node| matches!(self.status(*node), Some(NodeStatus::Recovering(_))))
+        self.0
+            .keys()
+            .copied()
+            .filter(|node| matches!(self.status(*node), Some(NodeStatus::Recovering(_))))
     }
 
     /// The nodes that still answer after a command that should take them down has failed, each with the time of that failure.
     pub(super) fn unconfirmed(&self) -> impl Iterator<Item = (BrokerId, u64)> {
-        let unconfirmed = self.0.iter().filter(|(_, (status, _))| matches!(status, NodeStatus::Unconfirmed(_)));
+        let unconfirmed =
+            self.0.iter().filter(|(_, (status, _))| matches!(status, NodeStatus::Unconfirmed(_)));
         unconfirmed.map(|(node, (_, since_ms))| (*node, *since_ms))
     }
 
@@ -120,7 +127,11 @@ impl NodeFaults {
     }
 
     /// Applies what the cluster shows. `observe` returns `None` for a node whose command is running.
-    pub(super) fn update(&mut self, now_ms: u64, observe: impl Fn(BrokerId) -> Option<NodeObservation>) {
+    pub(super) fn update(
+        &mut self,
+        now_ms: u64,
+        observe: impl Fn(BrokerId) -> Option<NodeObservation>,
+    ) {
         self.0.retain(|node, (status, since_ms)| {
             let Some(observed) = observe(*node) else { return true };
             let is_overdue = now_ms >= *since_ms + NODE_STATE_TIMEOUT_MS;
@@ -128,11 +139,19 @@ impl NodeFaults {
             match status {
                 // It may be back without our help, for example by its service manager.
                 NodeStatus::Down(_) => return !observed.has_returned,
-                NodeStatus::Unconfirmed(fault) if !observed.is_responsive => *status = NodeStatus::Down(fault.clone()),
+                NodeStatus::Unconfirmed(fault) if !observed.is_responsive => {
+                    *status = NodeStatus::Down(fault.clone())
+                }
                 NodeStatus::Unconfirmed(_) => return !is_overdue,
-                NodeStatus::Recovering(_) | NodeStatus::NotRecovered(_) if observed.is_responsive => return false,
+                NodeStatus::Recovering(_) | NodeStatus::NotRecovered(_)
+                    if observed.is_responsive =>
+                {
+                    return false;
+                }
                 NodeStatus::Recovering(_) if observed.awaits_quorum => *since_ms = now_ms,
-                NodeStatus::Recovering(Some(fault)) if is_overdue => *status = NodeStatus::NotRecovered(fault.clone()),
+                NodeStatus::Recovering(Some(fault)) if is_overdue => {
+                    *status = NodeStatus::NotRecovered(fault.clone())
+                }
                 NodeStatus::Recovering(_) => return !is_overdue,
                 NodeStatus::NotRecovered(_) => {}
             }
@@ -147,12 +166,15 @@ mod tests {
 
     const NODE: BrokerId = BrokerId(2);
     const KILLED: Fault = Fault::Down(NODE, BrokerExit::Killed);
-    const SILENT: NodeObservation = NodeObservation { is_responsive: false, has_returned: false, awaits_quorum: false };
+    const SILENT: NodeObservation =
+        NodeObservation { is_responsive: false, has_returned: false, awaits_quorum: false };
     const ANSWERS: NodeObservation = NodeObservation { is_responsive: true, ..SILENT };
 
     #[test]
     fn a_node_that_goes_down_after_a_failed_command_is_listed_unless_that_was_long_ago() {
-        for (silent_from_ms, expected) in [(5_000, Some(&KILLED)), (NODE_STATE_TIMEOUT_MS + 1, None)] {
+        for (silent_from_ms, expected) in
+            [(5_000, Some(&KILLED)), (NODE_STATE_TIMEOUT_MS + 1, None)]
+        {
             let mut nodes = NodeFaults::default();
             nodes.set_unconfirmed(NODE, KILLED, 0);
             nodes.update(silent_from_ms - 1, |_| Some(ANSWERS));
@@ -168,8 +190,13 @@ mod tests {
         let mut nodes = NodeFaults::default();
         nodes.set_down(NODE, KILLED, 0);
         nodes.set_recovering(NODE, 0);
-        nodes.update(NODE_STATE_TIMEOUT_MS, |_| Some(NodeObservation { awaits_quorum: true, ..SILENT }));
-        assert_eq!((nodes.known_states().get(&NODE), nodes.fault(NODE)), (Some(&BrokerState::Starting), None));
+        nodes.update(NODE_STATE_TIMEOUT_MS, |_| {
+            Some(NodeObservation { awaits_quorum: true, ..SILENT })
+        });
+        assert_eq!(
+            (nodes.known_states().get(&NODE), nodes.fault(NODE)),
+            (Some(&BrokerState::Starting), None)
+        );
 
         nodes.update(2 * NODE_STATE_TIMEOUT_MS, |_| Some(SILENT));
         assert_eq!((nodes.known_states().get(&NODE), nodes.fault(NODE)), (None, Some(&KILLED)));

@@ -23,9 +23,9 @@ use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::GroupDetail;
 use kafkarium_view::Measured;
 use kafkarium_view::{
-    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities, PartitionName,
-    ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView,
-    ViewRequest,
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState,
+    HostCapabilities, PartitionName, ReplicaSyncStatus, ReplicaView, TimelineEventKind,
+    TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -139,8 +139,13 @@ pub(super) struct AttachedObserverState {
 }
 
 pub(super) fn build_observer_config(name: &str, bootstrap_servers: String) -> ObservedClusterInfo {
-    let capabilities =
-        HostCapabilities { pause: true, recall: true, refresh: true, sql: true, ..HostCapabilities::default() };
+    let capabilities = HostCapabilities {
+        pause: true,
+        recall: true,
+        refresh: true,
+        sql: true,
+        ..HostCapabilities::default()
+    };
     ObservedClusterInfo {
         name: name.to_owned(),
         bootstrap_servers,
@@ -154,13 +159,20 @@ pub(super) fn build_observer_config(name: &str, bootstrap_servers: String) -> Ob
 
 impl AttachedObserverState {
     /// The state before the first response from the cluster at `servers`.
-    pub(super) fn new(name: &str, servers: String, attached: AttachedClusterStatus) -> AttachedObserverState {
+    pub(super) fn new(
+        name: &str,
+        servers: String,
+        attached: AttachedClusterStatus,
+    ) -> AttachedObserverState {
         AttachedObserverState {
             observer: Observer::for_attached(build_observer_config(name, servers.clone())),
             servers,
             recorder: ClusterStateRecorder::default(),
             feed: PolledClusterEventEmitter::default(),
-            coverage: AttachedClusterPollStatus { attached, ..AttachedClusterPollStatus::default() },
+            coverage: AttachedClusterPollStatus {
+                attached,
+                ..AttachedClusterPollStatus::default()
+            },
             scope: AttachedClusterPollScope::default(),
             faults: InjectedFaults::default(),
             change_log: ChangeLog::default(),
@@ -175,7 +187,12 @@ impl AttachedObserverState {
     }
 
     /// Applies new responses, and the results of our own loads.
-    pub(super) fn update(&mut self, poller: &mut ClusterPoller, workload: &WorkloadTasks, now_ms: u64) {
+    pub(super) fn update(
+        &mut self,
+        poller: &mut ClusterPoller,
+        workload: &WorkloadTasks,
+        now_ms: u64,
+    ) {
         poller.remote.set_generations(&workload.group_generations());
         if self.faults.node_command.is_some() {
             self.refresh_faults(now_ms);
@@ -209,9 +226,13 @@ impl AttachedObserverState {
         let coverage = &mut self.coverage;
 
         // The view stays old until a broker that answers again has also returned the metadata.
-        let responses =
-            poller.responding.iter().filter(|(id, _)| !remote.returning_brokers.contains(id)).map(|(_, at_ms)| *at_ms);
-        coverage.last_response_ms = responses.chain(remote.metadata_ms).chain(coverage.last_response_ms).max();
+        let responses = poller
+            .responding
+            .iter()
+            .filter(|(id, _)| !remote.returning_brokers.contains(id))
+            .map(|(_, at_ms)| *at_ms);
+        coverage.last_response_ms =
+            responses.chain(remote.metadata_ms).chain(coverage.last_response_ms).max();
         coverage.request_count = poller.request_count;
         coverage.attached.is_loading = !poller.has_polled_scope(&scope);
         coverage.note_polled_partitions(&scope.partitions, &remote.image);
@@ -229,19 +250,25 @@ impl AttachedObserverState {
             .collect();
         coverage.attached.missing = remote.unavailable.values().cloned().collect();
         coverage.missing_rights.clone_from(&remote.missing_rights);
-        coverage.attached.silent_from_start = self.feed.unresponsive_from_start.iter().copied().collect();
-        let is_silent = coverage.last_response_ms.is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
-        let errors = if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
+        coverage.attached.silent_from_start =
+            self.feed.unresponsive_from_start.iter().copied().collect();
+        let is_silent = coverage
+            .last_response_ms
+            .is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
+        let errors =
+            if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
         coverage.attached.is_login_refused =
             errors.iter().any(|(_, error)| error.kind == ClientRequestErrorKind::Authentication);
         if !is_silent || !errors.is_empty() || remote.returning_brokers.is_empty() {
             coverage.attached.connection_errors =
                 errors.into_iter().map(|(address, error)| (address, error.message)).collect();
         }
-        let is_known = |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
+        let is_known =
+            |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
         let is_unavailable = |kind| remote.unavailable.contains_key(&kind);
-        coverage.knows_quorum =
-            remote.quorum.is_some() || remote.lacks_controller() || is_unavailable(AttachedClusterDataKind::Quorum);
+        coverage.knows_quorum = remote.quorum.is_some()
+            || remote.lacks_controller()
+            || is_unavailable(AttachedClusterDataKind::Quorum);
         coverage.has_compared_brokers = poller.has_compared_brokers();
 
         // Only a controller lists reassignments.
@@ -261,35 +288,53 @@ impl AttachedObserverState {
         coverage.unconfirmed_stall_ms = remote.oldest_unconfirmed_stall_ms();
         coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.settings.clone_from(&remote.settings);
-        let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
+        let groups =
+            remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
         coverage.described_groups = groups.clone().map(|(name, _)| Arc::clone(name)).collect();
-        let outdated = groups.filter(|(_, group)| group.described_ms.is_some_and(|at_ms| at_ms + STALE_MS < now_ms));
+        let outdated = groups
+            .filter(|(_, group)| group.described_ms.is_some_and(|at_ms| at_ms + STALE_MS < now_ms));
         coverage.outdated_groups = outdated.map(|(name, _)| Arc::clone(name)).collect();
         let groups = remote.groups.values().flatten();
-        let groups = groups.filter(|(_, group)| group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind));
+        let groups = groups.filter(|(_, group)| {
+            group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind)
+        });
         coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
         coverage.knows_groups = poller.has_listed_all_groups();
         coverage.knows_topics = remote.metadata_ms.is_some();
         coverage.runs_incident = remote.runs_incident;
         if self.polls_everything {
-            let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, format_host_port(&node.host, node.port));
+            let address = |(id, node): (&BrokerId, &PolledBroker)| {
+                (*id, format_host_port(&node.host, node.port))
+            };
             coverage.addresses = remote.nodes.iter().map(address).collect();
             coverage.knows_start_offsets = remote.knows_start_offsets();
         }
         let is_current = |id: PartitionId| {
-            let is_polled = scope.partitions.binary_search(&id).is_ok() && !coverage.outdated_partitions.contains(&id);
+            let is_polled = scope.partitions.binary_search(&id).is_ok()
+                && !coverage.outdated_partitions.contains(&id);
             is_polled && !poller.is_high_watermark_outdated(id, now_ms)
         };
-        let record_count = |name: &String| Some((name.clone(), remote.count_records(name, is_current)?));
+        let record_count =
+            |name: &String| Some((name.clone(), remote.count_records(name, is_current)?));
         coverage.record_counts = self.scope.topics.iter().filter_map(record_count).collect();
 
-        let offsets_times = remote.groups.values().flatten().filter(|(_, group)| poller.can_fetch_offsets(group.kind));
+        let offsets_times = remote
+            .groups
+            .values()
+            .flatten()
+            .filter(|(_, group)| poller.can_fetch_offsets(group.kind));
         let offsets_times = offsets_times.map(|(_, group)| group.offsets_ms);
         coverage.attached.unmeasured_groups = offsets_times.filter(Option::is_none).count();
         let lags = coverage.groups_with_offsets.iter().map(|name| self.observer.group_lag(name));
-        coverage.attached.stale_groups = lags.filter(|lag| matches!(lag, Measured::Old { .. })).count();
-        coverage.unsized_topics =
-            self.scope.topics.iter().filter(|name| !remote.knows_log_sizes(name)).cloned().collect();
+        coverage.attached.stale_groups =
+            lags.filter(|lag| matches!(lag, Measured::Old { .. })).count();
+        coverage.unsized_topics = self
+            .scope
+            .topics
+            .iter()
+            .filter(|name| !remote.knows_log_sizes(name))
+            .cloned()
+            .collect();
     }
 
     /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
@@ -325,12 +370,18 @@ impl AttachedObserverState {
             self.scope.transactions = true;
         }
         partitions.extend(
-            self.predicates.iter().filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),
+            self.predicates
+                .iter()
+                .filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),
         );
-        partitions.extend(self.faults.restart.iter().flat_map(|restart| &restart.measured_partitions));
-        // A lesson asks for the log ends of a broker that it has killed, also in a cluster that is too large to poll as a whole.
         partitions
-            .extend(self.change_log.created_partitions(self.observer.metadata_image()).take(LESSON_PARTITIONS_MAX));
+            .extend(self.faults.restart.iter().flat_map(|restart| &restart.measured_partitions));
+        // A lesson asks for the log ends of a broker that it has killed, also in a cluster that is too large to poll as a whole.
+        partitions.extend(
+            self.change_log
+                .created_partitions(self.observer.metadata_image())
+                .take(LESSON_PARTITIONS_MAX),
+        );
         partitions.extend(self.partitions_of_topics_in_view());
         partitions.sort();
         partitions.dedup();
@@ -342,9 +393,12 @@ impl AttachedObserverState {
                 groups.sort();
             }
         }
-        let offscreen = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
-        let offscreen_groups: Vec<Arc<str>> =
-            offscreen.into_iter().filter(|name| !groups.iter().flatten().any(|shown| shown == name)).collect();
+        let offscreen =
+            if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
+        let offscreen_groups: Vec<Arc<str>> = offscreen
+            .into_iter()
+            .filter(|name| !groups.iter().flatten().any(|shown| shown == name))
+            .collect();
         let ends = match offscreen_groups.is_empty() && !self.shows_topic_rates {
             true => self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[])),
             // The greatest lag and the rates of topics follow only from the ends of all logs.
@@ -365,7 +419,9 @@ impl AttachedObserverState {
         let image = self.observer.metadata_image();
         let mut ids = Vec::new();
         for name in &self.scope.topics {
-            let Some((id, topic)) = image.topic_ids.get(name).zip(image.topic_by_name(name)) else { continue };
+            let Some((id, topic)) = image.topic_ids.get(name).zip(image.topic_by_name(name)) else {
+                continue;
+            };
             if ids.len() + topic.partitions.len() <= COUNTED_PARTITIONS_MAX {
                 ids.extend(topic.partitions.keys().map(|number| PartitionId::new(*id, *number)));
             }
@@ -380,7 +436,9 @@ impl AttachedObserverState {
 
     /// The present, or the moment of the recording that is wanted.
     pub(super) fn build_view(&mut self, request: &ViewRequest, now_ms: u64) -> ClusterView {
-        let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.observer, request, at_ms));
+        let past = request
+            .at_ms
+            .and_then(|at_ms| self.recorder.view_at(&mut self.observer, request, at_ms));
         let is_present = past.is_none();
         let mut view = past.unwrap_or_else(|| {
             let recorded = self.recorder.range_until_now();
@@ -393,33 +451,54 @@ impl AttachedObserverState {
                 row.records = self.coverage.record_counts.get(&*row.name).copied();
             }
         }
-        let summaries = view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows).map(|group| &mut group.row);
+        let summaries = view
+            .group_summaries
+            .iter_mut()
+            .flat_map(|groups| &mut groups.rows)
+            .map(|group| &mut group.row);
         self.mask_unknown_group_values(
             view.groups.iter_mut().flat_map(|groups| &mut groups.rows).chain(summaries),
             is_present,
         );
-        if let Some(detail) = view.groups.as_mut().and_then(|groups| groups.detail.as_mut()).filter(|_| is_present) {
+        if let Some(detail) =
+            view.groups.as_mut().and_then(|groups| groups.detail.as_mut()).filter(|_| is_present)
+        {
             self.mask_outdated_commits(detail);
         }
         if !can_poll_all_ends(&view) {
-            view.rows.rows.iter_mut().filter(|row| row.summary.is_some()).for_each(|row| row.records_per_s = None);
+            view.rows
+                .rows
+                .iter_mut()
+                .filter(|row| row.summary.is_some())
+                .for_each(|row| row.records_per_s = None);
         }
         view.topics.iter_mut().for_each(|topics| self.mask_unknown_topic_values(topics));
         if let Some(xray) = &mut view.partition_detail {
             // If the cluster does not return `min.insync.replicas`, it counts as 0.
             let settings = self.coverage.settings.get(&*xray.name.topic);
-            let min_isr = settings.into_iter().flat_map(|settings| settings.iter()).find(|one| one.name == MIN_ISR);
-            let min_isr = min_isr.and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok()).unwrap_or(0);
+            let min_isr = settings
+                .into_iter()
+                .flat_map(|settings| settings.iter())
+                .find(|one| one.name == MIN_ISR);
+            let min_isr = min_isr
+                .and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok())
+                .unwrap_or(0);
             let limit = xray.replicas.len().max(xray.min_isr as usize);
             xray.min_isr = u32::try_from(min_isr.min(limit)).unwrap_or(0);
         }
-        let last_response_age_ms =
-            self.coverage.last_response_ms.map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
+        let last_response_age_ms = self
+            .coverage
+            .last_response_ms
+            .map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
         view.host.can.faults = self.faults.node_command.is_some();
         view.host.attached = Some(AttachedClusterStatus {
             last_response_age_ms,
             cuts_links: self.faults.node_command.as_ref().is_some_and(NodeCommand::cuts_links),
-            restart_progress: self.faults.restart.as_ref().and_then(|restart| restart.progress.clone()),
+            restart_progress: self
+                .faults
+                .restart
+                .as_ref()
+                .and_then(|restart| restart.progress.clone()),
             fault_prompt: self.faults.prompt().cloned(),
             ..self.coverage.attached.clone()
         });
@@ -430,13 +509,17 @@ impl AttachedObserverState {
     fn record_data_in_view(&mut self, request: &ViewRequest, view: &ClusterView) {
         let groups = view.groups.as_ref().map(|groups| {
             let detail = groups.detail.iter().map(|detail| Arc::clone(&detail.name));
-            let names: BTreeSet<Arc<str>> = detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();
+            let names: BTreeSet<Arc<str>> =
+                detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();
             // Sorted by name: a new order in the view is no reason to ask again.
             names.into_iter().collect()
         });
-        let groups = groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(usize::MAX)));
-        let worst =
-            view.group_summaries.as_ref().map(|groups| groups.rows.iter().map(|group| Arc::clone(&group.row.name)));
+        let groups =
+            groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(usize::MAX)));
+        let worst = view
+            .group_summaries
+            .as_ref()
+            .map(|groups| groups.rows.iter().map(|group| Arc::clone(&group.row.name)));
         let groups = match (groups, worst) {
             (None, None) => None,
             (shown, worst) => {
@@ -447,10 +530,12 @@ impl AttachedObserverState {
         };
 
         // An open transaction can be the cause of a lag, and is a finding of its own.
-        let transactions =
-            groups.is_some() || !view.health.lagging.is_empty() || view.health.long_transaction.is_some();
+        let transactions = groups.is_some()
+            || !view.health.lagging.is_empty()
+            || view.health.long_transaction.is_some();
         self.shows_topic_rates = request.group_summaries.is_some() && can_poll_all_ends(view);
-        self.sorts_by_lag = self.shows_topic_rates || request.groups.as_ref().is_some_and(|request| request.by_lag);
+        self.sorts_by_lag =
+            self.shows_topic_rates || request.groups.as_ref().is_some_and(|request| request.by_lag);
         let topics = view.topics.iter().flat_map(|topics| {
             let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());
             detail.chain(topics.rows.iter().map(|row| row.name.to_string()))
@@ -486,10 +571,12 @@ impl AttachedObserverState {
             image.topic_ids.get(&*name.topic).map(|topic| PartitionId::new(*topic, name.partition))
         };
         let lacks_high_watermark = |id: PartitionId| {
-            coverage.outdated_partitions.contains(&id) || coverage.outdated_high_watermarks.contains(&id)
+            coverage.outdated_partitions.contains(&id)
+                || coverage.outdated_high_watermarks.contains(&id)
         };
         let lacks_log_end = |id: PartitionId, broker: BrokerId| {
-            coverage.outdated_partitions.contains(&id) || coverage.refused_log_ends.contains(&(id, broker))
+            coverage.outdated_partitions.contains(&id)
+                || coverage.refused_log_ends.contains(&(id, broker))
         };
 
         for row in &mut view.rows.rows {
@@ -498,7 +585,9 @@ impl AttachedObserverState {
                 row.high_watermark = None;
                 row.records_per_s = None;
             }
-            for replica in row.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker)) {
+            for replica in
+                row.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker))
+            {
                 *replica = ReplicaView {
                     role: without_progress(replica.role),
                     log_end: None,
@@ -509,14 +598,20 @@ impl AttachedObserverState {
             }
         }
 
-        let of_scene = view.scene.iter_mut().flat_map(|scene| &mut scene.partitions).map(|(partition, _)| partition);
+        let of_scene = view
+            .scene
+            .iter_mut()
+            .flat_map(|scene| &mut scene.partitions)
+            .map(|(partition, _)| partition);
         for detail in view.partition_detail.as_deref_mut().into_iter().chain(of_scene) {
             let Some(id) = id_of(&detail.name) else { continue };
             if lacks_high_watermark(id) {
                 detail.high_watermark = None;
                 detail.records_per_s = None;
             }
-            for replica in detail.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker)) {
+            for replica in
+                detail.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker))
+            {
                 replica.role = without_progress(replica.role);
                 replica.log_end = None;
                 replica.behind = 0;
@@ -538,14 +633,24 @@ impl AttachedObserverState {
     }
 
     /// Removes unknown values of groups, which would show as zeros.
-    fn mask_unknown_group_values<'a>(&self, rows: impl Iterator<Item = &'a mut GroupRow>, is_present: bool) {
-        let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
-        let is_available = !is_denied(AttachedClusterDataKind::Groups) && !is_denied(AttachedClusterDataKind::Offsets);
+    fn mask_unknown_group_values<'a>(
+        &self,
+        rows: impl Iterator<Item = &'a mut GroupRow>,
+        is_present: bool,
+    ) {
+        let is_denied = |part| {
+            self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part)
+        };
+        let is_available = !is_denied(AttachedClusterDataKind::Groups)
+            && !is_denied(AttachedClusterDataKind::Offsets);
         for row in rows {
             // No response is to be expected without a coordinator, or without the right to it.
             let has_coordinator = row.state != GroupState::NoCoordinator;
-            let missing =
-                if is_present && is_available && has_coordinator { Measured::Awaited } else { Measured::Unknown };
+            let missing = if is_present && is_available && has_coordinator {
+                Measured::Awaited
+            } else {
+                Measured::Unknown
+            };
 
             if is_present {
                 row.lag = match self.observer.group_lag(&row.name) {
@@ -556,7 +661,8 @@ impl AttachedObserverState {
                 };
             }
 
-            let is_outdated = is_present && has_coordinator && self.coverage.outdated_groups.contains(&row.name);
+            let is_outdated =
+                is_present && has_coordinator && self.coverage.outdated_groups.contains(&row.name);
             if is_outdated || !self.coverage.described_groups.contains(&row.name) {
                 row.members = missing;
             }
@@ -606,13 +712,19 @@ fn can_poll_all_ends(view: &ClusterView) -> bool {
 }
 
 /// The brokers that do not answer, and why.
-fn unresponsive_brokers(poller: &ClusterPoller, servers: &str) -> Vec<(String, ClientRequestError)> {
-    let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::PolledBroker)| {
-        let silence = poller.unresponsive.get(id)?;
-        Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
-    };
+fn unresponsive_brokers(
+    poller: &ClusterPoller,
+    servers: &str,
+) -> Vec<(String, ClientRequestError)> {
+    let of_broker =
+        |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::PolledBroker)| {
+            let silence = poller.unresponsive.get(id)?;
+            Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
+        };
     let mut all: Vec<_> = poller.remote.nodes.iter().filter_map(of_broker).collect();
-    if let Some(reason) = poller.login_error.as_ref().or(poller.bootstrap_error.as_ref()).filter(|_| all.is_empty()) {
+    if let Some(reason) =
+        poller.login_error.as_ref().or(poller.bootstrap_error.as_ref()).filter(|_| all.is_empty())
+    {
         all.push((servers.to_owned(), reason.clone()));
     }
     all

@@ -23,7 +23,10 @@ impl AttachedCluster {
         }
         self.wait_for_responses();
         let observed = self.inner.lock_state().observer.pipeline_graph(0);
-        let read = &mut |request: &TopicTailRequest, max| self.inner.workload.read_existing_records(request, max);
-        pipelines::execute_pipelines(&observed, name, records_args, read).unwrap_or_else(Reply::from)
+        let read = &mut |request: &TopicTailRequest, max| {
+            self.inner.workload.read_existing_records(request, max)
+        };
+        pipelines::execute_pipelines(&observed, name, records_args, read)
+            .unwrap_or_else(Reply::from)
     }
 }

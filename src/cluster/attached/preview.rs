@@ -8,8 +8,9 @@ use super::observer_state::AttachedObserverState;
 use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_command::{
-    AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
-    ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
+    AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand,
+    PartitionArg, QuotaCommand, ScramUserCommand, TopicCommand, TransactionCommand,
+    UserLoginFaultCommand,
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_view::{AttachedClusterDataKind, DeleteCommandPreview};
@@ -23,8 +24,13 @@ fn join_partitions(partitions: &[PartitionArg]) -> String {
 
 /// Describes the leader of a partition.
 fn format_leader(partition: &PartitionArg, observer: &Observer) -> String {
-    let leader = kafkarium_command::predicate::ClusterPredicateValueSource::leader(observer, partition).flatten();
-    leader.map_or_else(|| format!("the leader of {partition}"), |leader| format!("its leader, broker {leader}"))
+    let leader =
+        kafkarium_command::predicate::ClusterPredicateValueSource::leader(observer, partition)
+            .flatten();
+    leader.map_or_else(
+        || format!("the leader of {partition}"),
+        |leader| format!("its leader, broker {leader}"),
+    )
 }
 
 /// The option that names a file of offsets, and what is in it.
@@ -41,30 +47,50 @@ fn format_coordinator(name: &str) -> String {
 
 /// The receiver of requests that only the controller executes.
 fn format_controller_route(observer: &Observer) -> String {
-    let controller = observer.active_controller().map_or(String::new(), |controller| format!(", {controller}"));
+    let controller =
+        observer.active_controller().map_or(String::new(), |controller| format!(", {controller}"));
     format!("any broker, which passes it on to the controller{controller}")
 }
 
 /// New settings that may make the cluster delete records.
-fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
+fn preview_config_change(
+    command: &Command,
+    observer: &Observer,
+    server: &str,
+) -> Option<DeleteCommandPreview> {
     let (entity, set, delete) = command.config_changes()?;
     let (name, kind, entity_name) = match &entity {
         ConfigResourceArg::Topic(name) => (name.clone(), "topics", format!("--entity-name {name}")),
         ConfigResourceArg::Group(name) => (name.clone(), "groups", format!("--entity-name {name}")),
-        ConfigResourceArg::ClientMetrics(name) => (name.clone(), "client-metrics", format!("--entity-name {name}")),
+        ConfigResourceArg::ClientMetrics(name) => {
+            (name.clone(), "client-metrics", format!("--entity-name {name}"))
+        }
         ConfigResourceArg::Broker(selector) => {
-            let id = observer.resolve_brokers(selector).map_or_else(|_| selector.clone(), BrokerSelector::Ids);
+            let id = observer
+                .resolve_brokers(selector)
+                .map_or_else(|_| selector.clone(), BrokerSelector::Ids);
             (format!("broker {id}"), "brokers", format!("--entity-name {id}"))
         }
-        ConfigResourceArg::Brokers => ("brokers".to_owned(), "brokers", "--entity-default".to_owned()),
+        ConfigResourceArg::Brokers => {
+            ("brokers".to_owned(), "brokers", "--entity-default".to_owned())
+        }
     };
-    let values = set.iter().map(|setting| format!("{}={}", setting.key, setting.value)).collect::<Vec<_>>().join(",");
+    let values = set
+        .iter()
+        .map(|setting| format!("{}={}", setting.key, setting.value))
+        .collect::<Vec<_>>()
+        .join(",");
     let deleted = delete.join(",");
+    let options = [("--add-config", &values), ("--delete-config", &deleted)]
+        .into_iter()
+        .filter(|(_, list)| !list.is_empty());
     let options =
-        [("--add-config", &values), ("--delete-config", &deleted)].into_iter().filter(|(_, list)| !list.is_empty());
-    let options = options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
-    let users =
-        if let ConfigResourceArg::Topic(name) = &entity { observer.describe_topic_usage(name) } else { Vec::new() };
+        options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
+    let users = if let ConfigResourceArg::Topic(name) = &entity {
+        observer.describe_topic_usage(name)
+    } else {
+        Vec::new()
+    };
     let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
     Some(DeleteCommandPreview {
@@ -88,28 +114,39 @@ fn preview_transaction_abort(
         TransactionCommand::Abort { name: Some(name), .. } => DeleteCommandPreview {
             name: name.clone(),
             users: Vec::new(),
-            request: format!("InitProducerId {name}: its open transaction is aborted, its producer fenced"),
+            request: format!(
+                "InitProducerId {name}: its open transaction is aborted, its producer fenced"
+            ),
             to: format_coordinator(name),
             same_as: String::new(),
         },
-        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => DeleteCommandPreview {
-            name: partition.to_string(),
-            users: Vec::new(),
-            request: format!("WriteTxnMarkers {partition}: ABORT of what begins at {}", start_offset.unwrap_or(0)),
-            to: format_leader(partition, observer),
-            same_as: format!(
-                "kafka-transactions.sh --bootstrap-server {server} abort --topic {} --partition {} --start-offset {}",
-                partition.topic,
-                partition.partition,
-                start_offset.unwrap_or(0)
-            ),
-        },
+        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => {
+            DeleteCommandPreview {
+                name: partition.to_string(),
+                users: Vec::new(),
+                request: format!(
+                    "WriteTxnMarkers {partition}: ABORT of what begins at {}",
+                    start_offset.unwrap_or(0)
+                ),
+                to: format_leader(partition, observer),
+                same_as: format!(
+                    "kafka-transactions.sh --bootstrap-server {server} abort --topic {} --partition {} --start-offset {}",
+                    partition.topic,
+                    partition.partition,
+                    start_offset.unwrap_or(0)
+                ),
+            }
+        }
         _ => return None,
     })
 }
 
 /// The preview of a command; `None`: it is not destructive.
-fn preview_destructive_command(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
+fn preview_destructive_command(
+    command: &Command,
+    observer: &Observer,
+    server: &str,
+) -> Option<DeleteCommandPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || format_controller_route(observer);
     if command.may_expire_records() {
@@ -131,7 +168,10 @@ fn preview_destructive_command(command: &Command, observer: &Observer, server: &
                 before.map_or("its high watermark".to_owned(), |before| before.to_string())
             ),
             to: format_leader(partition, observer),
-            same_as: tool("kafka-delete-records", format_offsets_file_flag(partition, before.unwrap_or(-1))),
+            same_as: tool(
+                "kafka-delete-records",
+                format_offsets_file_flag(partition, before.unwrap_or(-1)),
+            ),
         },
         Command::Elect(ElectCommand::Unclean { partitions }) => DeleteCommandPreview {
             name: join_partitions(partitions),
@@ -163,37 +203,53 @@ fn preview_destructive_command(command: &Command, observer: &Observer, server: &
                 to: format_coordinator(name),
                 same_as: tool(
                     "kafka-consumer-groups",
-                    format!("--reset-offsets --group {name} --topic {topic} {} --execute", format_reset_flag(to)),
+                    format!(
+                        "--reset-offsets --group {name} --topic {topic} {} --execute",
+                        format_reset_flag(to)
+                    ),
                 ),
             }
         }
-        Command::Transaction(transaction) => return preview_transaction_abort(transaction, observer, server),
+        Command::Transaction(transaction) => {
+            return preview_transaction_abort(transaction, observer, server);
+        }
         command => return preview_access_change(command, observer, server),
     })
 }
 
 /// The same for ACLs, users and quotas.
-fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
+fn preview_access_change(
+    command: &Command,
+    observer: &Observer,
+    server: &str,
+) -> Option<DeleteCommandPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || format_controller_route(observer);
     Some(match command {
         Command::Acl(AclCommand::Remove(change)) => DeleteCommandPreview {
             name: change.principal.clone(),
             users: Vec::new(),
-            request: format!("DeleteAcls {} {} on {}", change.principal, change.operations, change.resource),
+            request: format!(
+                "DeleteAcls {} {} on {}",
+                change.principal, change.operations, change.resource
+            ),
             to: controller(),
             same_as: tool("kafka-acls", change.format_kafka_acls_flags("remove")),
         },
-        Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name })) => DeleteCommandPreview {
-            name: name.clone(),
-            users: Vec::new(),
-            request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
-            to: controller(),
-            same_as: tool(
-                "kafka-configs",
-                format!("--alter --entity-type users --entity-name {name} --delete-config SCRAM-SHA-512"),
-            ),
-        },
+        Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name })) => {
+            DeleteCommandPreview {
+                name: name.clone(),
+                users: Vec::new(),
+                request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
+                to: controller(),
+                same_as: tool(
+                    "kafka-configs",
+                    format!(
+                        "--alter --entity-type users --entity-name {name} --delete-config SCRAM-SHA-512"
+                    ),
+                ),
+            }
+        }
         Command::Quota(QuotaCommand::Remove { whose, keys }) => DeleteCommandPreview {
             name: keys.join(","),
             users: Vec::new(),
@@ -201,7 +257,11 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
             to: controller(),
             same_as: tool(
                 "kafka-configs",
-                format!("--alter {} --delete-config {}", whose.format_kafka_configs_flags(), keys.join(",")),
+                format!(
+                    "--alter {} --delete-config {}",
+                    whose.format_kafka_configs_flags(),
+                    keys.join(",")
+                ),
             ),
         },
         _ => return None,
@@ -213,8 +273,9 @@ fn format_election_flags(partitions: &[PartitionArg]) -> String {
     if let [PartitionArg { topic, partition }] = partitions {
         return format!("--topic {topic} --partition {partition}");
     }
-    let one =
-        |PartitionArg { topic, partition }: &PartitionArg| format!(r#"{{"topic":"{topic}","partition":{partition}}}"#);
+    let one = |PartitionArg { topic, partition }: &PartitionArg| {
+        format!(r#"{{"topic":"{topic}","partition":{partition}}}"#)
+    };
     let all: Vec<String> = partitions.iter().map(one).collect();
     format!(r#"--path-to-json-file FILE, with {{"partitions":[{}]}}"#, all.join(","))
 }
@@ -230,9 +291,14 @@ fn format_reset_flag(to: &ResetPosition) -> String {
         ConsumeStartPosition::Latest => "--to-latest".to_owned(),
         ConsumeStartPosition::Offset(offset) => format!("--to-offset {offset}"),
         ConsumeStartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
-        ConsumeStartPosition::Time(TimeArg::Ago(span)) => format!("--by-duration PT{}S", span.as_secs()),
+        ConsumeStartPosition::Time(TimeArg::Ago(span)) => {
+            format!("--by-duration PT{}S", span.as_secs())
+        }
         ConsumeStartPosition::Time(time) => {
-            format!("--to-datetime {}", TimeArg::Timestamp(time.to_epoch_ms_in_utc(kafkarium_net::wall_ms())))
+            format!(
+                "--to-datetime {}",
+                TimeArg::Timestamp(time.to_epoch_ms_in_utc(kafkarium_net::wall_ms()))
+            )
         }
     }
 }
@@ -240,9 +306,13 @@ fn format_reset_flag(to: &ResetPosition) -> String {
 impl AttachedObserverState {
     /// Why a topic may have users that are not known.
     fn unknown_consumers_warning(&self, command: &Command) -> Option<String> {
-        let is_read =
-            matches!(command, Command::Topic(TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }));
-        let unavailable = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
+        let is_read = matches!(
+            command,
+            Command::Topic(TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. })
+        );
+        let unavailable = |part| {
+            self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part)
+        };
         let text = match () {
             () if !is_read => return None,
             () if unavailable(AttachedClusterDataKind::Groups) => {
@@ -255,7 +325,9 @@ impl AttachedObserverState {
                 "Other groups may read it: Describe on the cluster shows all"
             }
             () if !self.coverage.knows_groups => "Its consumer groups are not known yet",
-            () if self.coverage.attached.unmeasured_groups > 0 => "Not all consumer groups have been checked yet",
+            () if self.coverage.attached.unmeasured_groups > 0 => {
+                "Not all consumer groups have been checked yet"
+            }
             () => return None,
         };
         Some(text.to_owned())
@@ -291,7 +363,11 @@ mod tests {
     struct RecordingTransport(Vec<Request>);
 
     impl Transport for RecordingTransport {
-        fn send(&mut self, _: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+        fn send(
+            &mut self,
+            _: DestinationBroker,
+            request: Request,
+        ) -> Result<Response, ClientRequestError> {
             self.0.push(request);
             Err(ClientRequestError::connection_failed("recorded"))
         }
@@ -330,7 +406,10 @@ mod tests {
             let preview = preview_destructive_command(&command, &observer, "kafka:9092")
                 .unwrap_or_else(|| panic!("{line} has no preview"));
             assert_eq!(preview.name, name, "{line}");
-            assert!(preview.same_as.is_empty() || preview.same_as.contains("--bootstrap-server kafka:9092"));
+            assert!(
+                preview.same_as.is_empty()
+                    || preview.same_as.contains("--bootstrap-server kafka:9092")
+            );
         }
         let tool = |line: &str| {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
@@ -338,7 +417,10 @@ mod tests {
                 .unwrap_or_else(|| panic!("{line} has no preview"))
                 .same_as
         };
-        assert!(tool("elect unclean orders-3").ends_with("--election-type unclean --topic orders --partition 3"));
+        assert!(
+            tool("elect unclean orders-3")
+                .ends_with("--election-type unclean --topic orders --partition 3")
+        );
         assert!(tool("acl remove app Read,Write topic or --prefixed --host 10.0.0.7").ends_with(
             "--allow-host 10.0.0.7 --operation Read --operation Write --topic or --resource-pattern-type prefixed"
         ));
@@ -346,19 +428,24 @@ mod tests {
             tool("quota remove a --user '*' --client x")
                 .contains("--entity-type users --entity-default --entity-type clients")
         );
-        let many = r#"with {"partitions":[{"topic":"a","partition":0},{"topic":"b","partition":1}]}"#;
+        let many =
+            r#"with {"partitions":[{"topic":"a","partition":0},{"topic":"b","partition":1}]}"#;
         assert!(tool("elect unclean a-0 b-1").ends_with(many));
         let reset = tool("group reset billing orders --to 2026-01-31T12:00:00Z --execute");
         assert!(reset.ends_with("--to-datetime 2026-01-31T12:00:00.000Z --execute"), "{reset}");
         assert!(
-            tool("group reset billing orders-2 --to +1 --execute").ends_with("--topic orders:2 --shift-by 1 --execute")
+            tool("group reset billing orders-2 --to +1 --execute")
+                .ends_with("--topic orders:2 --shift-by 1 --execute")
         );
         let mut transport = RecordingTransport(Vec::new());
         let command = parse_line("topic delete payments").expect("a command");
         kafkarium_admin::run(&command, &mut transport).expect("for any cluster");
         let sent = transport.0[0].api().name();
         assert!(
-            preview_destructive_command(&command, &observer, "").expect("it destroys").request.starts_with(sent),
+            preview_destructive_command(&command, &observer, "")
+                .expect("it destroys")
+                .request
+                .starts_with(sent),
             "{sent}"
         );
     }

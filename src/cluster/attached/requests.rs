@@ -48,37 +48,54 @@ fn to_group_id(group: &str) -> m::GroupId {
     m::GroupId(str_bytes(group))
 }
 
-pub(super) fn build_list_offsets(partitions: PartitionsByTopic<'_>, replica: i32, timestamp: i64) -> Request {
+pub(super) fn build_list_offsets(
+    partitions: PartitionsByTopic<'_>,
+    replica: i32,
+    timestamp: i64,
+) -> Request {
     let topic = |(name, numbers): (&str, Vec<i32>)| {
-        let partition = |number| ListOffsetsPartition::default().with_partition_index(number).with_timestamp(timestamp);
+        let partition = |number| {
+            ListOffsetsPartition::default().with_partition_index(number).with_timestamp(timestamp)
+        };
         let partitions = numbers.into_iter().map(partition).collect();
         ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
     };
     let topics = partitions.into_iter().map(topic).collect();
-    Request::ListOffsets(m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(replica)).with_topics(topics))
+    Request::ListOffsets(
+        m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(replica)).with_topics(topics),
+    )
 }
 
 /// The sizes of these logs, or of all; with none of them, the disks alone.
 pub(super) fn build_describe_log_dirs(partitions: Option<PartitionsByTopic<'_>>) -> Request {
-    let topic =
-        |(name, numbers)| DescribableLogDirTopic::default().with_topic(to_topic_name(name)).with_partitions(numbers);
+    let topic = |(name, numbers)| {
+        DescribableLogDirTopic::default().with_topic(to_topic_name(name)).with_partitions(numbers)
+    };
     let topics = partitions.map(|partitions| partitions.into_iter().map(topic).collect());
     Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(topics))
 }
 
 pub(super) fn build_describe_quorum() -> Request {
     let partitions = vec![PartitionData::default().with_partition_index(0)];
-    let topic = TopicData::default().with_topic_name(to_topic_name(METADATA_TOPIC)).with_partitions(partitions);
+    let topic = TopicData::default()
+        .with_topic_name(to_topic_name(METADATA_TOPIC))
+        .with_partitions(partitions);
     Request::DescribeQuorum(m::DescribeQuorumRequest::default().with_topics(vec![topic]))
 }
 
 /// The eligible leader replicas of topics (KIP-966), from the partition at which the last response has ended.
-pub(super) fn build_describe_topic_partitions(topics: &[String], cursor: Option<Cursor>) -> Request {
+pub(super) fn build_describe_topic_partitions(
+    topics: &[String],
+    cursor: Option<Cursor>,
+) -> Request {
     // A cursor has to name one of the topics.
-    let cursor = cursor.filter(|cursor| topics.iter().any(|name| name == cursor.topic_name.0.as_str()));
-    let topics = topics.iter().map(|name| TopicRequest::default().with_name(to_topic_name(name))).collect();
+    let cursor =
+        cursor.filter(|cursor| topics.iter().any(|name| name == cursor.topic_name.0.as_str()));
+    let topics =
+        topics.iter().map(|name| TopicRequest::default().with_name(to_topic_name(name))).collect();
 
-    let request = m::DescribeTopicPartitionsRequest::default().with_topics(topics).with_cursor(cursor);
+    let request =
+        m::DescribeTopicPartitionsRequest::default().with_topics(topics).with_cursor(cursor);
     Request::DescribeTopicPartitions(request.with_response_partition_limit(PARTITIONS_MAX))
 }
 
@@ -88,7 +105,9 @@ pub(super) fn build_describe_cluster() -> Request {
 }
 
 pub(super) fn build_list_reassignments() -> Request {
-    let request = m::ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
+    let request = m::ListPartitionReassignmentsRequest::default()
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_topics(None);
     Request::ListPartitionReassignments(request)
 }
 
@@ -103,7 +122,9 @@ pub(super) fn build_describe_groups(names: &[Arc<str>]) -> Request {
 
 pub(super) fn build_consumer_group_describe(names: &[Arc<str>]) -> Request {
     let groups = names.iter().map(|name| to_group_id(name)).collect();
-    Request::ConsumerGroupDescribe(m::ConsumerGroupDescribeRequest::default().with_group_ids(groups))
+    Request::ConsumerGroupDescribe(
+        m::ConsumerGroupDescribeRequest::default().with_group_ids(groups),
+    )
 }
 
 pub(super) fn build_share_group_describe(names: &[Arc<str>]) -> Request {
@@ -113,27 +134,41 @@ pub(super) fn build_share_group_describe(names: &[Arc<str>]) -> Request {
 
 pub(super) fn build_streams_group_describe(names: &[Arc<str>]) -> Request {
     let group_ids = names.iter().map(|name| str_bytes(name)).collect();
-    Request::StreamsGroupDescribe(StreamsGroupDescribeRequest { group_ids, include_authorized_operations: false })
+    Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
+        group_ids,
+        include_authorized_operations: false,
+    })
 }
 
 pub(super) fn build_describe_share_offsets(names: &[Arc<str>]) -> Request {
     let group = |name: &Arc<str>| {
-        DescribeShareGroupOffsetsRequestGroup::default().with_group_id(to_group_id(name)).with_topics(None)
+        DescribeShareGroupOffsetsRequestGroup::default()
+            .with_group_id(to_group_id(name))
+            .with_topics(None)
     };
     let groups = names.iter().map(group).collect();
-    Request::DescribeShareGroupOffsets(m::DescribeShareGroupOffsetsRequest::default().with_groups(groups))
+    Request::DescribeShareGroupOffsets(
+        m::DescribeShareGroupOffsetsRequest::default().with_groups(groups),
+    )
 }
 
 pub(super) fn build_offset_fetch(names: &[Arc<str>]) -> Request {
     let group = |name: &Arc<str>| {
-        OffsetFetchRequestGroup::default().with_group_id(to_group_id(name)).with_member_epoch(-1).with_topics(None)
+        OffsetFetchRequestGroup::default()
+            .with_group_id(to_group_id(name))
+            .with_member_epoch(-1)
+            .with_topics(None)
     };
-    Request::OffsetFetch(m::OffsetFetchRequest::default().with_groups(names.iter().map(group).collect()))
+    Request::OffsetFetch(
+        m::OffsetFetchRequest::default().with_groups(names.iter().map(group).collect()),
+    )
 }
 
 /// The same of one group, as clusters before 3.0 understand it.
 pub(super) fn build_single_offset_fetch(name: &str) -> Request {
-    Request::OffsetFetch(m::OffsetFetchRequest::default().with_group_id(to_group_id(name)).with_topics(None))
+    Request::OffsetFetch(
+        m::OffsetFetchRequest::default().with_group_id(to_group_id(name)).with_topics(None),
+    )
 }
 
 pub(super) fn build_list_transactions() -> Request {
@@ -142,11 +177,15 @@ pub(super) fn build_list_transactions() -> Request {
 
 pub(super) fn build_describe_transactions(ids: &[Arc<str>]) -> Request {
     let ids = ids.iter().map(|id| m::TransactionalId(str_bytes(id))).collect();
-    Request::DescribeTransactions(m::DescribeTransactionsRequest::default().with_transactional_ids(ids))
+    Request::DescribeTransactions(
+        m::DescribeTransactionsRequest::default().with_transactional_ids(ids),
+    )
 }
 
 pub(super) fn build_describe_producers(topic: &str, partition: i32) -> Request {
-    let topic = ProducersOfTopic::default().with_name(to_topic_name(topic)).with_partition_indexes(vec![partition]);
+    let topic = ProducersOfTopic::default()
+        .with_name(to_topic_name(topic))
+        .with_partition_indexes(vec![partition]);
     Request::DescribeProducers(m::DescribeProducersRequest::default().with_topics(vec![topic]))
 }
 
@@ -155,7 +194,9 @@ fn build_describe_configs(kind: i8, names: impl Iterator<Item = String>) -> Requ
         let resource = DescribeConfigsResource::default().with_resource_type(kind);
         resource.with_resource_name(StrBytes::from_string(name)).with_configuration_keys(None)
     };
-    Request::DescribeConfigs(m::DescribeConfigsRequest::default().with_resources(names.map(resource).collect()))
+    Request::DescribeConfigs(
+        m::DescribeConfigsRequest::default().with_resources(names.map(resource).collect()),
+    )
 }
 
 pub(super) fn build_describe_topic_configs(topics: &[String]) -> Request {

@@ -55,7 +55,9 @@ impl Backlog {
             Backlog::NoController => format!("no controller confirms the ISRs of broker {broker}"),
             Backlog::OutOfSync { partitions, lag } => {
                 let isrs = format_counted_noun(partitions, "ISR");
-                let lag = lag.map(|lag| format!(", lag {}", format_thousands(lag.cast_signed()))).unwrap_or_default();
+                let lag = lag
+                    .map(|lag| format!(", lag {}", format_thousands(lag.cast_signed())))
+                    .unwrap_or_default();
                 format!("broker {broker} is missing from {isrs}{lag}")
             }
         }
@@ -92,7 +94,8 @@ impl ProgressTracker {
         }
 
         if let Backlog::OutOfSync { partitions, lag } = backlog {
-            let has_lower_lag = lag.zip(self.previous_lowest_lag).is_some_and(|(lag, previous)| lag < previous);
+            let has_lower_lag =
+                lag.zip(self.previous_lowest_lag).is_some_and(|(lag, previous)| lag < previous);
             if has_lower_lag || partitions < self.fewest_partitions {
                 self.last_progress_ms = now_ms;
             }
@@ -115,7 +118,8 @@ impl AttachedObserverState {
 
     /// Why a broker is not back; `None`: it is, whatever other replicas are missing.
     fn backlog(&self, broker: BrokerId) -> Option<Backlog> {
-        let is_fenced = self.observer.metadata_image().brokers.get(&broker).is_some_and(|known| known.fenced);
+        let is_fenced =
+            self.observer.metadata_image().brokers.get(&broker).is_some_and(|known| known.fenced);
         if !self.is_responsive(broker) || is_fenced {
             return Some(Backlog::NoResponse);
         }
@@ -125,7 +129,8 @@ impl AttachedObserverState {
 
         let partitions = self.partitions_out_of_sync(broker).count();
         let measured = self.partitions_out_of_sync(broker).take(MEASURED_PARTITIONS_MAX);
-        let lag = measured.filter_map(|id| self.replica_lag(id, broker)).reduce(u64::saturating_add);
+        let lag =
+            measured.filter_map(|id| self.replica_lag(id, broker)).reduce(u64::saturating_add);
         (partitions > 0).then_some(Backlog::OutOfSync { partitions, lag })
     }
 
@@ -133,7 +138,8 @@ impl AttachedObserverState {
     fn replica_lag(&self, id: PartitionId, broker: BrokerId) -> Option<u64> {
         let topic = self.observer.metadata_image().topics.get(&id.topic)?.name.clone();
         let partition = PartitionArg { topic, partition: id.partition };
-        let log_end = |on| self.observer.partition_metric(PartitionMetric::LogEndOffset, &partition, on);
+        let log_end =
+            |on| self.observer.partition_metric(PartitionMetric::LogEndOffset, &partition, on);
         Some(u64::try_from(log_end(None)? - log_end(Some(broker))?).unwrap_or(0))
     }
 
@@ -165,14 +171,19 @@ impl AttachedCluster {
         match (result, &waiting[..]) {
             (Ok(()), _) => Ok(done_on(&format!("{command} is done."), nodes)),
             (Err(reason), []) => Err(format!("{command} has ended early: {reason}")),
-            (Err(reason), waiting) => {
-                Err(format!("{command} has ended early, before broker {}: {reason}", join_ids(waiting)))
-            }
+            (Err(reason), waiting) => Err(format!(
+                "{command} has ended early, before broker {}: {reason}",
+                join_ids(waiting)
+            )),
         }
     }
 
     /// Starts the nodes that are `down`, and then restarts the `waiting` ones, each of which it removes when it begins to stop it.
-    fn restart_in_turn(&self, down: Vec<BrokerId>, waiting: &mut Vec<BrokerId>) -> Result<(), String> {
+    fn restart_in_turn(
+        &self,
+        down: Vec<BrokerId>,
+        waiting: &mut Vec<BrokerId>,
+    ) -> Result<(), String> {
         let starting = self.starting_nodes();
         let to_start = down.iter().filter(|node| !starting.contains(node));
         let actions: Vec<NodeAction> = to_start.map(|node| self.recovery_action(*node)).collect();
@@ -221,10 +232,12 @@ impl AttachedCluster {
             }
 
             let backlog = first_backlog(&observed);
-            let out_of_sync = backlog.iter().flat_map(|(broker, _)| observed.partitions_out_of_sync(*broker));
+            let out_of_sync =
+                backlog.iter().flat_map(|(broker, _)| observed.partitions_out_of_sync(*broker));
             let measured_partitions = out_of_sync.take(MEASURED_PARTITIONS_MAX).collect();
             let progress = backlog.map(|(broker, backlog)| backlog.describe(broker));
-            observed.faults.restart = Some(RollingRestart { progress, measured_partitions, is_cancelled: false });
+            observed.faults.restart =
+                Some(RollingRestart { progress, measured_partitions, is_cancelled: false });
             drop(observed);
 
             match backlog {
@@ -236,10 +249,15 @@ impl AttachedCluster {
                 }
                 Some((broker, backlog)) if tracker.is_stalled(self.inner.now_ms(), backlog) => {
                     let minutes = STALL_TIMEOUT_MS / 60_000;
-                    return Err(format!("after {minutes} minutes without progress, {}", backlog.describe(broker)));
+                    return Err(format!(
+                        "after {minutes} minutes without progress, {}",
+                        backlog.describe(broker)
+                    ));
                 }
                 Some(_) => {
-                    self.inner.wait_until(PROGRESS_INTERVAL, |observed| observed.restart_interruption().is_some());
+                    self.inner.wait_until(PROGRESS_INTERVAL, |observed| {
+                        observed.restart_interruption().is_some()
+                    });
                 }
             }
             is_confirming = backlog.is_none();
@@ -268,7 +286,9 @@ impl AttachedCluster {
 
         let started = self.change_process(NodeAction::Start(node));
         Some(started.map_or_else(Reply::failed, |()| {
-            Reply::success(format!("Broker {node} is started again, because the restart had stopped it."))
+            Reply::success(format!(
+                "Broker {node} is started again, because the restart had stopped it."
+            ))
         }))
     }
 }
@@ -280,7 +300,9 @@ mod tests {
     /// The minute in which a restart gives up, if it measures this backlog every second for an hour.
     fn minute_of_failure(backlog_at: impl Fn(u64) -> Backlog) -> Option<u64> {
         let mut tracker = ProgressTracker::new(0);
-        (0..3_600).find(|second| tracker.is_stalled(second * 1_000, backlog_at(*second))).map(|second| second / 60)
+        (0..3_600)
+            .find(|second| tracker.is_stalled(second * 1_000, backlog_at(*second)))
+            .map(|second| second / 60)
     }
 
     fn lagging(lag: u64) -> Backlog {
@@ -291,9 +313,15 @@ mod tests {
     fn a_restart_waits_for_as_long_as_the_broker_catches_up() {
         assert_eq!(minute_of_failure(|second| lagging(10_000 - second)), None);
         // The first measurement has the log end of the leader from before the restart.
-        assert_eq!(minute_of_failure(|second| lagging(if second == 0 { 0 } else { 10_000 - second })), None);
         assert_eq!(
-            minute_of_failure(|second| Backlog::OutOfSync { partitions: 99 - second as usize / 500, lag: None }),
+            minute_of_failure(|second| lagging(if second == 0 { 0 } else { 10_000 - second })),
+            None
+        );
+        assert_eq!(
+            minute_of_failure(|second| Backlog::OutOfSync {
+                partitions: 99 - second as usize / 500,
+                lag: None
+            }),
             None
         );
     }

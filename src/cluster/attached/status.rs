@@ -2,12 +2,15 @@
 
 use super::handle::AttachedCluster;
 use kafkarium_base::format::{format_bytes, format_counted_noun};
-use kafkarium_cluster::execute::{ClusterStatus, LAG_TREND, STALL_TREND_MS, StatusPartitionCounts, with_http_url};
+use kafkarium_cluster::execute::{
+    ClusterStatus, LAG_TREND, STALL_TREND_MS, StatusPartitionCounts, with_http_url,
+};
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_view::assessment::{Finding, Problem, assess};
 use kafkarium_view::{
-    AttachedClusterStatus, BrokerState, DiagnosisCause, PartitionHealthCounts, UnavailableClusterData, ViewRequest,
+    AttachedClusterStatus, BrokerState, DiagnosisCause, PartitionHealthCounts,
+    UnavailableClusterData, ViewRequest,
 };
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -56,7 +59,10 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     let findings = assess(&view);
     let health = match () {
         () if attached.last_response_age_ms.is_none() || is_silent => ClusterHealth::Unreachable,
-        () if findings.iter().any(|one| one.degrades_cluster() || one.problem == Problem::NoResponse) => {
+        () if findings
+            .iter()
+            .any(|one| one.degrades_cluster() || one.problem == Problem::NoResponse) =>
+        {
             ClusterHealth::Degraded
         }
 
@@ -72,9 +78,13 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         )
     };
     let headline = match (health, controller) {
-        (ClusterHealth::Unreachable, _) if attached.is_login_refused => format!("{name}: login refused"),
+        (ClusterHealth::Unreachable, _) if attached.is_login_refused => {
+            format!("{name}: login refused")
+        }
         (ClusterHealth::Unreachable, _) => format!("{name}: no broker answers"),
-        (_, Some(id)) => format!("{name}: {up} of {} brokers answer, {id} is the controller", view.brokers.len()),
+        (_, Some(id)) => {
+            format!("{name}: {up} of {} brokers answer, {id} is the controller", view.brokers.len())
+        }
         (_, None) => {
             format!(
                 "{name}: {up} of {} brokers answer, {}",
@@ -98,10 +108,15 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     // A controller would fence a broker that is down. If it does not, only this client may be cut off from it.
     let silent = view.brokers.iter().filter(|card| card.state.is_dead() && controller.is_none());
     let down: Vec<_> = silent.map(|card| card.id).collect();
-    let counts = counts.with_brokers_down(cluster.inner.lock_state().observer.metadata_image(), &down);
+    let counts =
+        counts.with_brokers_down(cluster.inner.lock_state().observer.metadata_image(), &down);
 
     let status = ClusterStatus {
-        brokers: view.brokers.iter().map(|card| (card.id, &card.state, card.rack.as_deref())).collect(),
+        brokers: view
+            .brokers
+            .iter()
+            .map(|card| (card.id, &card.state, card.rack.as_deref()))
+            .collect(),
         dedicated_controllers: view.controllers.iter().map(|card| (card.id, &card.state)).collect(),
         controller,
         full_disks,
@@ -109,7 +124,12 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     };
     let (mut lines, mut data) = status.describe(headline, describe_state);
     if view.brokers.is_empty() {
-        lines.extend(attached.connection_errors.iter().map(|(address, reason)| format!("{address}: {reason}")));
+        lines.extend(
+            attached
+                .connection_errors
+                .iter()
+                .map(|(address, reason)| format!("{address}: {reason}")),
+        );
     }
     let problems: Vec<String> = findings.iter().filter_map(describe_hidden_problem).collect();
     if !problems.is_empty() {
@@ -125,16 +145,26 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     }
     let (missing, unavailable) = describe_unavailable_data(cluster, &attached);
     lines.extend(missing);
-    let errors = attached.connection_errors.iter().map(|(address, cause)| json!({ "address": address, "why": cause }));
+    let errors = attached
+        .connection_errors
+        .iter()
+        .map(|(address, cause)| json!({ "address": address, "why": cause }));
     data["cluster"] = json!(name);
     data["health"] = json!(health.name());
     data["silence"] = errors.collect();
     data["not_seen"] = unavailable.into();
-    (health, with_http_url(Reply::success_with_data(lines.join("\n"), data), view.host.http.as_deref()))
+    (
+        health,
+        with_http_url(Reply::success_with_data(lines.join("\n"), data), view.host.http.as_deref()),
+    )
 }
 
-fn describe_missing_controller(findings: &[Finding], attached: &AttachedClusterStatus) -> &'static str {
-    let is_lost = findings.iter().any(|finding| matches!(finding.problem, Problem::NoController { .. }));
+fn describe_missing_controller(
+    findings: &[Finding],
+    attached: &AttachedClusterStatus,
+) -> &'static str {
+    let is_lost =
+        findings.iter().any(|finding| matches!(finding.problem, Problem::NoController { .. }));
     match (is_lost, attached.is_controller_silent) {
         (true, _) => "but no controller does",
         (false, true) => "and the quorum is unknown, because DescribeQuorum times out",
@@ -147,7 +177,10 @@ fn describe_hidden_problem(finding: &Finding) -> Option<String> {
     match &finding.problem {
         Problem::StaleLeader(_) => Some(format!("zombie: {}", finding.symptom())),
         Problem::Diagnosed(diagnosis)
-            if matches!(diagnosis.cause, DiagnosisCause::DiskFailed | DiagnosisCause::NotEnoughReplicas) =>
+            if matches!(
+                diagnosis.cause,
+                DiagnosisCause::DiskFailed | DiagnosisCause::NotEnoughReplicas
+            ) =>
         {
             Some(finding.symptom())
         }
@@ -162,18 +195,30 @@ fn format_reassignment_progress(totals: &PartitionHealthCounts) -> Option<String
     let total = totals.moving_bytes;
     let verb = if totals.moving == 1 { "moves" } else { "move" };
     // Sizes are known later than moves.
-    let far =
-        if total > 0 { format!(": {} of {} copied", format_bytes(copied), format_bytes(total)) } else { String::new() };
-    (totals.moving > 0).then(|| format!("{} {verb}{far}", format_counted_noun(totals.moving as usize, "partition")))
+    let far = if total > 0 {
+        format!(": {} of {} copied", format_bytes(copied), format_bytes(total))
+    } else {
+        String::new()
+    };
+    (totals.moving > 0).then(|| {
+        format!("{} {verb}{far}", format_counted_noun(totals.moving as usize, "partition"))
+    })
 }
 
 /// The parts that are missing, with the right that would show each: in lines, and as data.
-fn describe_unavailable_data(cluster: &AttachedCluster, attached: &AttachedClusterStatus) -> (Vec<String>, Vec<Value>) {
+fn describe_unavailable_data(
+    cluster: &AttachedCluster,
+    attached: &AttachedClusterStatus,
+) -> (Vec<String>, Vec<Value>) {
     let missing_rights = cluster.inner.lock_state().coverage.missing_rights.clone();
     let config = &cluster.inner.options.config;
     let line = |unseen: &UnavailableClusterData| match missing_rights.get(&unseen.kind) {
         Some(right) => {
-            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), config.acl_grant_command(right))
+            format!(
+                "not seen: {}, for want of {right}:\n  {}",
+                unseen.kind.label(),
+                config.acl_grant_command(right)
+            )
         }
         None => format!("not seen: {}, {}", unseen.kind.label(), unseen.reason),
     };
@@ -192,8 +237,9 @@ fn describe_unavailable_data(cluster: &AttachedCluster, attached: &AttachedClust
 impl AttachedCluster {
     /// The cluster's health, and a summary.
     pub fn status(&self) -> (ClusterHealth, Reply) {
-        self.inner
-            .wait_until(DISKS_TIMEOUT, |observed| observed.coverage.knows_disks || !observed.coverage.is_complete);
+        self.inner.wait_until(DISKS_TIMEOUT, |observed| {
+            observed.coverage.knows_disks || !observed.coverage.is_complete
+        });
         self.observe_high_watermarks();
         cluster_status(self)
     }
@@ -226,10 +272,11 @@ impl AttachedCluster {
         self.inner.lock_state().all_groups_until_ms =
             started_ms.saturating_add(limit_ms).saturating_add(STALL_TREND_MS);
         self.inner.wait_until(limit, |observed| {
-            let is_settled =
-                self.inner.now_ms() >= started_ms + STALL_TREND_MS && !observed.coverage.attached.is_loading;
+            let is_settled = self.inner.now_ms() >= started_ms + STALL_TREND_MS
+                && !observed.coverage.attached.is_loading;
             let is_unreachable = observed.coverage.last_response_ms.is_none();
-            is_unreachable || duration.is_none() && is_settled && !observed.observer.any_group_has_lag()
+            is_unreachable
+                || duration.is_none() && is_settled && !observed.observer.any_group_has_lag()
         });
         let (health, status) = cluster_status(self);
         if health == ClusterHealth::Unreachable {

@@ -5,7 +5,9 @@ use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::list_groups_response::ListedGroup;
-use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -16,7 +18,8 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker, OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
+    OutgoingClientRequest,
 };
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::timeouts::kafka_default_config;
@@ -27,8 +30,8 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::Measured;
 use kafkarium_view::{
-    AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity,
-    TimelineEventKind, ViewRequest,
+    AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow,
+    PartitionSeverity, TimelineEventKind, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -89,19 +92,25 @@ impl FakeCluster {
     }
 
     fn listed_groups(&self, broker: i32) -> Response {
-        let coordinated = (1..).zip(self.groups.keys()).filter(|(number, _)| number % self.brokers + 1 == broker);
+        let coordinated =
+            (1..).zip(self.groups.keys()).filter(|(number, _)| number % self.brokers + 1 == broker);
         let listed = |(_, name): (i32, &String)| {
             let id = m::GroupId(StrBytes::from_string(name.clone()));
-            ListedGroup::default().with_group_id(id).with_group_type(StrBytes::from_static_str("classic"))
+            ListedGroup::default()
+                .with_group_id(id)
+                .with_group_type(StrBytes::from_static_str("classic"))
         };
-        Response::ListGroups(m::ListGroupsResponse::default().with_groups(coordinated.map(listed).collect()))
+        Response::ListGroups(
+            m::ListGroupsResponse::default().with_groups(coordinated.map(listed).collect()),
+        )
     }
 
     fn committed(&self, request: &m::OffsetFetchRequest) -> Response {
         let group = |requested: &m::offset_fetch_request::OffsetFetchRequestGroup| {
             let (partition, offset) = self.groups[requested.group_id.0.as_str()];
-            let partition =
-                OffsetFetchResponsePartitions::default().with_partition_index(partition).with_committed_offset(offset);
+            let partition = OffsetFetchResponsePartitions::default()
+                .with_partition_index(partition)
+                .with_committed_offset(offset);
             let topic = OffsetFetchResponseTopics::default().with_name(to_topic_name("orders"));
             OffsetFetchResponseGroup::default()
                 .with_group_id(requested.group_id.clone())
@@ -112,7 +121,9 @@ impl FakeCluster {
     }
 
     fn quorum(&self, leader: i32) -> Response {
-        let voter = |id: i32| ReplicaState::default().with_replica_id(m::BrokerId(id)).with_log_end_offset(100);
+        let voter = |id: i32| {
+            ReplicaState::default().with_replica_id(m::BrokerId(id)).with_log_end_offset(100)
+        };
         let partition = PartitionData::default()
             .with_leader_id(m::BrokerId(leader))
             .with_leader_epoch(4)
@@ -129,8 +140,10 @@ impl FakeCluster {
     fn partition(&self, partition: i32) -> MetadataResponsePartition {
         let replicas = self.replicas(partition);
         let is_lost = self.has_failed_over && self.down.contains(&replicas[0]);
-        let isr: Vec<i32> =
-            replicas.into_iter().filter(|id| !(self.has_failed_over && self.down.contains(id))).collect();
+        let isr: Vec<i32> = replicas
+            .into_iter()
+            .filter(|id| !(self.has_failed_over && self.down.contains(id)))
+            .collect();
         let ids = |ids: &[i32]| ids.iter().map(|id| m::BrokerId(*id)).collect();
         let reported = MetadataResponsePartition::default()
             .with_partition_index(partition)
@@ -140,7 +153,9 @@ impl FakeCluster {
         match self.product {
             Product::Kafka => reported.with_replica_nodes(ids(&replicas)).with_isr_nodes(ids(&isr)),
             Product::EventHubs => reported,
-            Product::Redpanda => reported.with_replica_nodes(ids(&replicas)).with_isr_nodes(ids(&replicas)),
+            Product::Redpanda => {
+                reported.with_replica_nodes(ids(&replicas)).with_isr_nodes(ids(&replicas))
+            }
         }
     }
 
@@ -148,14 +163,20 @@ impl FakeCluster {
         let is_named = |id: &i32| !(self.has_failed_over && self.down.contains(id));
         let broker = |id: i32| {
             let host = StrBytes::from_static_str("kafka");
-            MetadataResponseBroker::default().with_node_id(m::BrokerId(id)).with_host(host).with_port(9_000 + id)
+            MetadataResponseBroker::default()
+                .with_node_id(m::BrokerId(id))
+                .with_host(host)
+                .with_port(9_000 + id)
         };
         let topic = MetadataResponseTopic::default()
             .with_name(Some(to_topic_name("orders")))
             .with_topic_id(uuid::Uuid::from_u128(7))
-            .with_partitions((0..self.partitions).map(|partition| self.partition(partition)).collect());
+            .with_partitions(
+                (0..self.partitions).map(|partition| self.partition(partition)).collect(),
+            );
         let brokers = (1..=self.brokers).filter(is_named).map(broker).collect();
-        let cluster_id = (self.product == Product::Redpanda).then(|| StrBytes::from_static_str("redpanda.5e1f"));
+        let cluster_id =
+            (self.product == Product::Redpanda).then(|| StrBytes::from_static_str("redpanda.5e1f"));
         let response = m::MetadataResponse::default().with_cluster_id(cluster_id);
         Response::Metadata(response.with_brokers(brokers).with_topics(vec![topic]))
     }
@@ -164,8 +185,11 @@ impl FakeCluster {
         let partition = |requested: &m::list_offsets_request::ListOffsetsPartition| {
             let number = requested.partition_index;
             let leads = self.partition(number).leader_id.0 == broker;
-            let error =
-                if leads || request.replica_id.0 == -2 { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower };
+            let error = if leads || request.replica_id.0 == -2 {
+                ErrorCode::None
+            } else {
+                ErrorCode::NotLeaderOrFollower
+            };
             // A follower is two records behind.
             let end = self.ends[&number] - if leads { 0 } else { 2 };
             ListOffsetsPartitionResponse::default()
@@ -175,15 +199,22 @@ impl FakeCluster {
         };
         let topic = |requested: &m::list_offsets_request::ListOffsetsTopic| {
             let partitions = requested.partitions.iter().map(partition).collect();
-            ListOffsetsTopicResponse::default().with_name(requested.name.clone()).with_partitions(partitions)
+            ListOffsetsTopicResponse::default()
+                .with_name(requested.name.clone())
+                .with_partitions(partitions)
         };
-        Response::ListOffsets(m::ListOffsetsResponse::default().with_topics(request.topics.iter().map(topic).collect()))
+        Response::ListOffsets(
+            m::ListOffsetsResponse::default()
+                .with_topics(request.topics.iter().map(topic).collect()),
+        )
     }
 
     fn respond(&mut self, now_ms: u64, call: &OutgoingClientRequest) -> ClientRequestResult {
         let broker = match call.to {
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => broker.0,
-            DestinationBroker::Any => (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1),
+            DestinationBroker::Any => {
+                (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1)
+            }
         };
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
@@ -198,15 +229,22 @@ impl FakeCluster {
             Request::ListOffsets(request) => self.offsets(broker, request),
             Request::ListGroups(_) if refused == 0 => self.listed_groups(broker),
             Request::OffsetFetch(request) => self.committed(request),
-            Request::ListGroups(_) => Response::ListGroups(m::ListGroupsResponse::default().with_error_code(refused)),
-            Request::DescribeQuorum(_) if refused != 0 => {
-                Response::DescribeQuorum(m::DescribeQuorumResponse::default().with_error_code(refused))
+            Request::ListGroups(_) => {
+                Response::ListGroups(m::ListGroupsResponse::default().with_error_code(refused))
             }
-            Request::DescribeQuorum(_) if self.controller.is_some() => self.quorum(self.controller.unwrap_or(-1)),
+            Request::DescribeQuorum(_) if refused != 0 => Response::DescribeQuorum(
+                m::DescribeQuorumResponse::default().with_error_code(refused),
+            ),
+            Request::DescribeQuorum(_) if self.controller.is_some() => {
+                self.quorum(self.controller.unwrap_or(-1))
+            }
             other => {
                 return ClientRequestResult::Failed(ClientRequestError::new(
                     ClientRequestErrorKind::UnsupportedApi,
-                    format!("the cluster does not serve {} in a version that we know", other.api().name()),
+                    format!(
+                        "the cluster does not serve {} in a version that we know",
+                        other.api().name()
+                    ),
                 ));
             }
         };
@@ -240,7 +278,15 @@ impl PollerHarness {
         let poller = ClusterPoller::new(budget);
         let feed = PolledClusterEventEmitter::default();
         let observer = Observer::for_attached(setup);
-        PollerHarness { poller, feed, observer, now_ms: 1_000, cluster, groups: None, predicates: Vec::new() }
+        PollerHarness {
+            poller,
+            feed,
+            observer,
+            now_ms: 1_000,
+            cluster,
+            groups: None,
+            predicates: Vec::new(),
+        }
     }
 
     /// Lets time pass, in steps of 50 ms. Every request is answered at once.
@@ -285,17 +331,27 @@ fn leaders_replicas_and_watermarks_match_the_responses() {
     let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
     harness.advance(3_000);
     let view = harness.view(None);
-    assert!(view.brokers.iter().all(|card| card.state == BrokerState::Running && card.bytes_in_per_s.is_none()));
+    assert!(
+        view.brokers
+            .iter()
+            .all(|card| card.state == BrokerState::Running && card.bytes_in_per_s.is_none())
+    );
     assert_eq!((view.totals.partitions, view.totals.all_in_sync), (3, 3));
     let row = &view.rows.rows[0];
     assert_eq!(
         (row.name.to_string().as_str(), row.leader, row.high_watermark),
         ("orders-0", Some(BrokerId(1)), Some(100))
     );
-    let copies: Vec<_> =
-        row.replicas.iter().map(|copy| (copy.broker.0, copy.log_start, copy.log_end, copy.behind)).collect();
+    let copies: Vec<_> = row
+        .replicas
+        .iter()
+        .map(|copy| (copy.broker.0, copy.log_start, copy.log_end, copy.behind))
+        .collect();
     assert_eq!(copies, [(1, 10, Some(100), 0), (2, 10, Some(98), 2)]);
-    assert_eq!(harness.poller.remote.unavailable.get(&AttachedClusterDataKind::FollowerOffsets), None);
+    assert_eq!(
+        harness.poller.remote.unavailable.get(&AttachedClusterDataKind::FollowerOffsets),
+        None
+    );
 }
 
 #[test]
@@ -320,18 +376,40 @@ fn a_dead_broker_is_reported_with_its_consequences() {
     harness.cluster.down.insert(2);
     harness.advance(2_500);
     let view = harness.view(None);
-    assert_eq!(view.brokers[1].state, BrokerState::Silent { reason: "connection refused".to_owned() });
-    assert_eq!(view.rows.rows[0].severity, PartitionSeverity::NoLeader, "its leader does not answer");
+    assert_eq!(
+        view.brokers[1].state,
+        BrokerState::Silent { reason: "connection refused".to_owned() }
+    );
+    assert_eq!(
+        view.rows.rows[0].severity,
+        PartitionSeverity::NoLeader,
+        "its leader does not answer"
+    );
     harness.cluster.has_failed_over = true;
     harness.advance(3_000);
     let view = harness.view(Some(ExplanationSubject::Broker(BrokerId(2))));
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (0, 2));
-    let kinds: Vec<TimelineEventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
-    assert_eq!(kinds, [TimelineEventKind::BrokerDied, TimelineEventKind::LeaderElected, TimelineEventKind::IsrShrunk]);
-    assert!(view.timeline.events.iter().all(|event| event.since_ms.is_some_and(|since_ms| since_ms < event.at_ms)));
-    let steps: Vec<String> = view.explanation.expect("a chain").steps.into_iter().map(|step| step.text).collect();
+    let kinds: Vec<TimelineEventKind> =
+        view.timeline.events.iter().map(|event| event.kind).collect();
+    assert_eq!(
+        kinds,
+        [
+            TimelineEventKind::BrokerDied,
+            TimelineEventKind::LeaderElected,
+            TimelineEventKind::IsrShrunk
+        ]
+    );
     assert!(
-        steps[0].starts_with("Broker 2 does not answer: connection refused (between 22:13:23 and :24)"),
+        view.timeline
+            .events
+            .iter()
+            .all(|event| event.since_ms.is_some_and(|since_ms| since_ms < event.at_ms))
+    );
+    let steps: Vec<String> =
+        view.explanation.expect("a chain").steps.into_iter().map(|step| step.text).collect();
+    assert!(
+        steps[0]
+            .starts_with("Broker 2 does not answer: connection refused (between 22:13:23 and :24)"),
         "{steps:?}"
     );
     assert!(steps.iter().any(|step| step.contains("led by 3, epoch 1")), "{steps:?}");
@@ -355,7 +433,11 @@ fn the_downtime_of_a_broker_is_known_only_if_it_ever_responded() {
     harness.cluster.down.insert(2);
     harness.advance(3_000);
     assert!(matches!(harness.view(None).brokers[1].state, BrokerState::Silent { .. }));
-    assert_eq!(harness.feed.unresponsive_from_start, BTreeSet::new(), "it died while it was observed");
+    assert_eq!(
+        harness.feed.unresponsive_from_start,
+        BTreeSet::new(),
+        "it died while it was observed"
+    );
 }
 
 #[test]
@@ -365,19 +447,31 @@ fn denied_data_is_marked_unavailable_and_the_rest_is_shown() {
     let mut harness = PollerHarness::new(cluster, 20);
     harness.advance(3_000);
     let unavailable = &harness.poller.remote.unavailable;
-    assert_eq!(unavailable[&AttachedClusterDataKind::Quorum].reason, "CLUSTER_AUTHORIZATION_FAILED");
-    assert_eq!(unavailable[&AttachedClusterDataKind::Quorum].remedy, "Describe on the cluster shows it");
-    assert!(unavailable[&AttachedClusterDataKind::Sizes].reason.contains("does not serve DescribeLogDirs"));
+    assert_eq!(
+        unavailable[&AttachedClusterDataKind::Quorum].reason,
+        "CLUSTER_AUTHORIZATION_FAILED"
+    );
+    assert_eq!(
+        unavailable[&AttachedClusterDataKind::Quorum].remedy,
+        "Describe on the cluster shows it"
+    );
+    assert!(
+        unavailable[&AttachedClusterDataKind::Sizes]
+            .reason
+            .contains("does not serve DescribeLogDirs")
+    );
     let view = harness.view(None);
     assert_eq!(view.rows.rows[0].high_watermark, Some(100));
     assert!(view.health.no_controller_since_ms.is_none(), "it is unknown whether there is one");
-    let requested = harness.cluster.requests.iter().filter(|(_, api)| *api == ApiKey::DescribeLogDirs).count();
+    let requested =
+        harness.cluster.requests.iter().filter(|(_, api)| *api == ApiKey::DescribeLogDirs).count();
     assert!(requested <= 3, "what a cluster does not have is not asked for again: {requested}");
 }
 
 #[test]
 fn a_quorum_that_cannot_be_described_has_no_controller() {
-    let mut harness = PollerHarness::new(FakeCluster { controller: Some(2), ..FakeCluster::new(3) }, 20);
+    let mut harness =
+        PollerHarness::new(FakeCluster { controller: Some(2), ..FakeCluster::new(3) }, 20);
     harness.advance(3_000);
     assert_eq!(harness.observer.active_controller(), Some(BrokerId(2)));
     harness.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
@@ -390,11 +484,15 @@ fn a_quorum_that_cannot_be_described_has_no_controller() {
 
 #[test]
 fn a_controller_is_missing_after_long_timeouts_and_until_an_election() {
-    let mut harness = PollerHarness::new(FakeCluster { controller: Some(3), ..FakeCluster::new(3) }, 20);
+    let mut harness =
+        PollerHarness::new(FakeCluster { controller: Some(3), ..FakeCluster::new(3) }, 20);
     harness.advance(3_000);
     harness.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
     harness.advance(25_000);
-    assert!(harness.view(None).health.no_controller_since_ms.is_none(), "a timeout alone proves nothing so soon");
+    assert!(
+        harness.view(None).health.no_controller_since_ms.is_none(),
+        "a timeout alone proves nothing so soon"
+    );
     harness.advance(20_000);
     assert!(harness.view(None).health.no_controller_since_ms.is_some());
     harness.cluster.down.insert(2);
@@ -409,18 +507,24 @@ fn a_controller_is_missing_after_long_timeouts_and_until_an_election() {
 
 #[test]
 fn leaders_without_replicas_are_no_problem() {
-    let mut harness = PollerHarness::new(FakeCluster { product: Product::EventHubs, ..FakeCluster::new(3) }, 20);
+    let mut harness =
+        PollerHarness::new(FakeCluster { product: Product::EventHubs, ..FakeCluster::new(3) }, 20);
     harness.advance(15_000);
 
     let view = harness.view(None);
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (0, 0));
-    assert!(view.rows.rows.iter().all(|row| row.severity == PartitionSeverity::Healthy), "{:?}", view.rows.rows);
+    assert!(
+        view.rows.rows.iter().all(|row| row.severity == PartitionSeverity::Healthy),
+        "{:?}",
+        view.rows.rows
+    );
     assert!(harness.poller.remote.unavailable.contains_key(&AttachedClusterDataKind::Replicas));
 }
 
 #[test]
 fn a_dead_broker_is_out_of_sync_also_if_the_isr_names_it() {
-    let mut harness = PollerHarness::new(FakeCluster { product: Product::Redpanda, ..FakeCluster::new(3) }, 20);
+    let mut harness =
+        PollerHarness::new(FakeCluster { product: Product::Redpanda, ..FakeCluster::new(3) }, 20);
     let mut under_replicated = |down: &[i32], has_failed_over: bool| {
         harness.cluster.down = down.iter().copied().collect();
         harness.cluster.has_failed_over = has_failed_over;
@@ -441,7 +545,9 @@ fn a_broker_without_replicas_is_forgotten_and_one_with_replicas_stays_down() {
     harness.advance(3_000);
     harness.cluster.down.extend([3, 4]);
     harness.cluster.has_failed_over = true;
-    let shown = |harness: &mut PollerHarness| Vec::from_iter(harness.view(None).brokers.iter().map(|card| card.id.0));
+    let shown = |harness: &mut PollerHarness| {
+        Vec::from_iter(harness.view(None).brokers.iter().map(|card| card.id.0))
+    };
 
     harness.advance(10_000);
     assert_eq!(shown(&mut harness), [1, 2, 3, 4], "it may only be restarting");
@@ -457,13 +563,20 @@ fn a_broker_without_replicas_is_forgotten_and_one_with_replicas_stays_down() {
 fn a_failure_keeps_its_cause_and_loses_the_address() {
     for (error, expected) in [
         ("kafka:9001: Connection refused (os error 111)", "connection refused"),
-        ("[::1]:9001: it speaks TLS there: security.protocol=SSL", "it speaks TLS there: security.protocol=SSL"),
+        (
+            "[::1]:9001: it speaks TLS there: security.protocol=SSL",
+            "it speaks TLS there: security.protocol=SSL",
+        ),
         ("TLS: it ends", "TLS: it ends"),
         ("no answer in time", "no answer in time"),
     ] {
         let mut poller = ClusterPoller::new(20);
         let call = poller.poll(0).requests.remove(0);
-        poller.on_result(10, call.id, ClientRequestResult::Failed(ClientRequestError::connection_failed(error)));
+        poller.on_result(
+            10,
+            call.id,
+            ClientRequestResult::Failed(ClientRequestError::connection_failed(error)),
+        );
         assert_eq!(poller.bootstrap_error, Some(ClientRequestError::connection_failed(expected)));
     }
 }
@@ -472,7 +585,8 @@ fn a_failure_keeps_its_cause_and_loses_the_address() {
 fn a_responding_broker_without_partitions_is_running() {
     let mut harness = PollerHarness::new(FakeCluster::with_partitions(3, 0), 20);
     harness.advance(3_000);
-    let states: Vec<BrokerState> = harness.view(None).brokers.into_iter().map(|card| card.state).collect();
+    let states: Vec<BrokerState> =
+        harness.view(None).brokers.into_iter().map(|card| card.state).collect();
     assert_eq!(states, [BrokerState::Running, BrokerState::Running, BrokerState::Running]);
 }
 
@@ -480,7 +594,8 @@ fn a_responding_broker_without_partitions_is_running() {
 fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
     harness.advance(5_000);
-    let predicate = |id, text: &str| AwaitedPredicate { id, predicate: text.parse().expect("a predicate") };
+    let predicate =
+        |id, text: &str| AwaitedPredicate { id, predicate: text.parse().expect("a predicate") };
     let start = |harness: &mut PollerHarness| harness.view(None).rows.rows[0].replicas[0].log_start;
     assert_eq!(start(&mut harness), 10);
     harness.cluster.start = 49;
@@ -488,7 +603,10 @@ fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     assert_eq!(start(&mut harness), 10, "no predicate needs it");
     harness.predicates = vec![predicate(1, "log-start orders-0 = 49")];
     harness.poller.set_scope(harness.scope());
-    assert!(!harness.poller.has_polled_scope(&harness.scope()), "the poller waits for the response");
+    assert!(
+        !harness.poller.has_polled_scope(&harness.scope()),
+        "the poller waits for the response"
+    );
     harness.advance(100);
     assert!(harness.poller.has_polled_scope(&harness.scope()));
     assert_eq!(start(&mut harness), 49);
@@ -506,9 +624,13 @@ fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     harness.poller.set_scope(harness.scope());
     let requested = harness.poller.poll(harness.now_ms).requests;
     let earliest = |call: &&OutgoingClientRequest| matches!(&call.request, Request::ListOffsets(request) if request.topics[0].partitions[0].timestamp == -2);
-    let mut of: Vec<DestinationBroker> = requested.iter().filter(earliest).map(|call| call.to).collect();
+    let mut of: Vec<DestinationBroker> =
+        requested.iter().filter(earliest).map(|call| call.to).collect();
     of.sort_unstable();
-    assert_eq!(of, [DestinationBroker::Broker(BrokerId(1)), DestinationBroker::Broker(BrokerId(2))]);
+    assert_eq!(
+        of,
+        [DestinationBroker::Broker(BrokerId(1)), DestinationBroker::Broker(BrokerId(2))]
+    );
 }
 
 #[test]
@@ -516,13 +638,21 @@ fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
 fn a_large_cluster_costs_no_more_than_the_budget() {
     let mut harness = PollerHarness::new(FakeCluster::new(100), 20);
     harness.advance(30_000);
-    let in_view = harness.view(None).rows.rows.iter().take(40).filter(|row| row.high_watermark.is_some()).count();
+    let in_view = harness
+        .view(None)
+        .rows
+        .rows
+        .iter()
+        .take(40)
+        .filter(|row| row.high_watermark.is_some())
+        .count();
     assert_eq!(in_view, 40, "what is in view is known");
     let requested = harness.cluster.requests.len();
     assert!((300..=660).contains(&requested), "{requested} requests in 30 s");
     for from_ms in (1_000..28_000).step_by(500) {
         let window = from_ms..from_ms + 3_000;
-        let requested = harness.cluster.requests.iter().filter(|(at_ms, _)| window.contains(at_ms)).count();
+        let requested =
+            harness.cluster.requests.iter().filter(|(at_ms, _)| window.contains(at_ms)).count();
         assert!(requested <= 120, "{requested} requests in 3 s from {from_ms} ms on");
     }
 }
@@ -537,9 +667,15 @@ fn a_large_cluster_opens_within_three_seconds() {
     let view = harness.observer.view(&request);
     assert!(view.brokers.iter().all(|card| card.state == BrokerState::Running));
     let is_known = |row: &PartitionRow| {
-        row.replicas.iter().all(|copy| copy.log_end == Some(if copy.behind == 0 { 100 } else { 98 }))
+        row.replicas
+            .iter()
+            .all(|copy| copy.log_end == Some(if copy.behind == 0 { 100 } else { 98 }))
     };
-    assert!(view.rows.rows.len() == 20 && view.rows.rows.iter().all(is_known), "{:?}", view.rows.rows);
+    assert!(
+        view.rows.rows.len() == 20 && view.rows.rows.iter().all(is_known),
+        "{:?}",
+        view.rows.rows
+    );
     // New data in view does not wait for repeated requests.
     harness.advance(30_000);
     let next = ViewRequest { first_row: 2_000, ..request };
@@ -552,19 +688,24 @@ fn a_large_cluster_opens_within_three_seconds() {
 #[test]
 fn group_lag_is_polled_when_groups_come_into_view() {
     let mut cluster = FakeCluster::with_partitions(10, 1_000);
-    cluster.groups = (0..200).map(|number| (format!("readers-{number:03}"), (number * 4, 30))).collect();
+    cluster.groups =
+        (0..200).map(|number| (format!("readers-{number:03}"), (number * 4, 30))).collect();
     let names: Vec<Arc<str>> = cluster.groups.keys().map(|name| Arc::from(name.as_str())).collect();
     let mut harness = PollerHarness::new(cluster, 20);
     harness.advance(5_000);
     for window in [&names[..20], &names[150..170]] {
         harness.groups = Some(window.to_vec());
         harness.advance(4_000);
-        let lags: Vec<Measured> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
+        let lags: Vec<Measured> =
+            window.iter().map(|name| harness.observer.group_lag(name)).collect();
         assert_eq!(lags, [Measured::Current(70); 20]);
     }
     harness.advance(12_000);
     let stale = harness.observer.group_lag(&names[0]);
-    assert!(matches!(stale, Measured::Old { value: 70, age_ms: Some(12_000..20_000) }), "{stale:?}");
+    assert!(
+        matches!(stale, Measured::Old { value: 70, age_ms: Some(12_000..20_000) }),
+        "{stale:?}"
+    );
     assert_eq!(harness.observer.group_lag(&names[100]), Measured::Awaited, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
     let last = &names[199];
@@ -572,11 +713,19 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     // The 200th group of ten brokers.
     let coordinator = BrokerId(1);
     let requested = m::OffsetFetchRequest::default().with_groups(vec![
-        OffsetFetchRequestGroup::default().with_group_id(m::GroupId(StrBytes::from_string(last.to_string()))),
+        OffsetFetchRequestGroup::default()
+            .with_group_id(m::GroupId(StrBytes::from_string(last.to_string()))),
     ]);
-    let Response::OffsetFetch(response) = harness.cluster.committed(&requested) else { unreachable!("it answers so") };
+    let Response::OffsetFetch(response) = harness.cluster.committed(&requested) else {
+        unreachable!("it answers so")
+    };
     harness.poller.remote.on_offset_fetch(now_ms, coordinator, &[], &response);
-    harness.feed.report_changes(&mut harness.poller, &mut harness.observer, now_ms, 1_700_000_000_000);
+    harness.feed.report_changes(
+        &mut harness.poller,
+        &mut harness.observer,
+        now_ms,
+        1_700_000_000_000,
+    );
     assert!(harness.observer.group_lag(last).is_pending());
 }
 

@@ -69,7 +69,9 @@ impl AckAuditPendingBatches {
             self.partitions.remove(partition);
         }
 
-        let EventKind::Appended { partition, first, last, crc, leader_epoch, .. } = event else { return };
+        let EventKind::Appended { partition, first, last, crc, leader_epoch, .. } = event else {
+            return;
+        };
         if self.partitions.len() > self.prune_above {
             self.partitions.retain(|id, _| image.partition(*id).is_some());
             self.prune_above = 2 * self.partitions.len();
@@ -111,7 +113,8 @@ impl AckAuditPendingBatches {
         for topic in &response.responses {
             // Newer versions of Produce name a topic by its id only.
             let by_id = Some(topic.topic_id).filter(|id| !id.is_nil()).map(TopicId);
-            let by_name = || broker.metadata_image().topic_by_name(topic.name.as_str()).map(|topic| topic.id);
+            let by_name =
+                || broker.metadata_image().topic_by_name(topic.name.as_str()).map(|topic| topic.id);
             let Some(topic_id) = by_id.or_else(by_name) else { continue };
 
             for partition in &topic.partition_responses {
@@ -171,7 +174,8 @@ impl PartitionAckAudit {
     /// Adds the counts and the lost ranges of this partition to the ledger of its topic.
     fn add_to_ledger(&self, ledger: &mut TopicLedger, partition: i32, has_leader_responded: bool) {
         ledger.acked += self.acked;
-        ledger.lost += count_records(&self.missing) + self.evicted_loss.map_or(0, |loss| loss.records);
+        ledger.lost +=
+            count_records(&self.missing) + self.evicted_loss.map_or(0, |loss| loss.records);
         ledger.unchecked += count_records(&self.unchecked);
         if !has_leader_responded {
             // It may have lost what an earlier check has found.
@@ -186,7 +190,11 @@ impl PartitionAckAudit {
         let runs = missing.chunk_by(|batch, next| batch.last_offset() + 1 >= next.base_offset);
         for run in runs.take(LOST_RANGES_MAX.saturating_sub(ledger.losses.len())) {
             let last_offset = run.iter().map(|batch| batch.last_offset()).max().unwrap_or(0);
-            ledger.losses.push(LostOffsetRange { partition, first_offset: run[0].base_offset, last_offset });
+            ledger.losses.push(LostOffsetRange {
+                partition,
+                first_offset: run[0].base_offset,
+                last_offset,
+            });
         }
     }
 
@@ -196,7 +204,8 @@ impl PartitionAckAudit {
             self.epoch = result.epoch;
             // Another leader may lack what the one before had, and have what that one lacked.
             self.missing_before.extend(&self.missing);
-            let again: Vec<BatchOffsetsAndChecksum> = self.missing.drain(..).chain(self.present.drain(..)).collect();
+            let again: Vec<BatchOffsetsAndChecksum> =
+                self.missing.drain(..).chain(self.present.drain(..)).collect();
             self.unchecked.extend(again);
         }
 
@@ -205,9 +214,13 @@ impl PartitionAckAudit {
             let was_missing = self.missing_before.remove(&fingerprint);
             match status {
                 AckedBatchStatus::Compacted if was_missing => self.missing.push(fingerprint),
-                AckedBatchStatus::Present | AckedBatchStatus::Compacted => self.present.push_back(fingerprint),
+                AckedBatchStatus::Present | AckedBatchStatus::Compacted => {
+                    self.present.push_back(fingerprint)
+                }
                 AckedBatchStatus::Missing => self.missing.push(fingerprint),
-                AckedBatchStatus::Expired => self.missing.extend(was_missing.then_some(fingerprint)),
+                AckedBatchStatus::Expired => {
+                    self.missing.extend(was_missing.then_some(fingerprint))
+                }
             }
         }
     }
@@ -273,8 +286,9 @@ pub struct AckAuditResponse(Vec<(PartitionId, LeaderAckAuditReply)>);
 impl AckAuditRequest {
     /// Looks for the batches in a broker's logs.
     pub fn check(&self, broker: &Broker, store: &dyn LogReader) -> AckAuditResponse {
-        let results =
-            self.0.iter().filter_map(|(id, batches)| Some((*id, audit_partition_log(broker, store, *id, batches)?)));
+        let results = self.0.iter().filter_map(|(id, batches)| {
+            Some((*id, audit_partition_log(broker, store, *id, batches)?))
+        });
         AckAuditResponse(results.collect())
     }
 }
@@ -294,7 +308,8 @@ impl AckAudit {
     fn was_batch_acked(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum) -> bool {
         let Some(audit) = self.partitions.get(&id) else { return false };
         // A repeated batch is among the last.
-        let mut tracked = audit.unchecked.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
+        let mut tracked =
+            audit.unchecked.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
         tracked.any(|known| *known == fingerprint)
     }
 
@@ -311,7 +326,10 @@ impl AckAudit {
             self.forget_deleted_partitions(image);
         }
 
-        let new = || PartitionAckAudit { metadata_offset: image.end_offset, ..PartitionAckAudit::default() };
+        let new = || PartitionAckAudit {
+            metadata_offset: image.end_offset,
+            ..PartitionAckAudit::default()
+        };
         let audit = self.partitions.entry(id).or_insert_with(new);
         audit.has_leader_acks |= acks == Acks::Leader;
         audit.acked += fingerprint.record_count();
@@ -342,21 +360,30 @@ impl AckAudit {
 
             let from_unchecked = (share - from_present).min(audit.unchecked.len());
             // A known loss stays for its check, because its eviction here would lower the count.
-            let lost: Vec<_> =
-                audit.unchecked.drain(..from_unchecked).filter(|batch| audit.missing_before.contains(batch)).collect();
+            let lost: Vec<_> = audit
+                .unchecked
+                .drain(..from_unchecked)
+                .filter(|batch| audit.missing_before.contains(batch))
+                .collect();
             audit.unchecked.extend(lost);
         }
     }
 
     /// Keeps only the count of the lost batches beyond half of the limit, so that new batches still get a check.
     fn evict_oldest_losses(&mut self) {
-        let lost: usize = self.partitions.values().map(|audit| audit.missing.len() + audit.missing_before.len()).sum();
+        let lost: usize = self
+            .partitions
+            .values()
+            .map(|audit| audit.missing.len() + audit.missing_before.len())
+            .sum();
         let mut excess = lost.saturating_sub(self.tracked_max / 2);
         for audit in self.partitions.values_mut() {
             let count = excess.min(audit.missing.len());
             excess -= count;
             for batch in audit.missing.drain(..count) {
-                let loss = audit.evicted_loss.get_or_insert(EvictedLoss { records: 0, first_batch: batch });
+                let loss = audit
+                    .evicted_loss
+                    .get_or_insert(EvictedLoss { records: 0, first_batch: batch });
                 loss.records += batch.record_count();
                 loss.first_batch = loss.first_batch.min(batch);
             }
@@ -371,7 +398,9 @@ impl AckAudit {
 
     fn forget_deleted_partitions(&mut self, image: &MetadataImage) {
         // Metadata that is older than the first acknowledgement may not have the partition yet.
-        self.partitions.retain(|id, audit| image.partition(*id).is_some() || image.end_offset < audit.metadata_offset);
+        self.partitions.retain(|id, audit| {
+            image.partition(*id).is_some() || image.end_offset < audit.metadata_offset
+        });
         self.prune_above = 2 * self.partitions.len();
     }
 
@@ -386,9 +415,12 @@ impl AckAudit {
         let mut requests: BTreeMap<BrokerId, AckAuditRequest> = BTreeMap::new();
         let mut batches_by_leader: BTreeMap<BrokerId, usize> = BTreeMap::new();
         for (id, audit) in &self.partitions {
-            let Some(leader) = image.partition(*id).and_then(|state| state.leader) else { continue };
+            let Some(leader) = image.partition(*id).and_then(|state| state.leader) else {
+                continue;
+            };
             let requested = batches_by_leader.entry(leader).or_default();
-            let batches: Vec<_> = audit.unchecked.iter().copied().take(CHECK_BATCHES_MAX - *requested).collect();
+            let batches: Vec<_> =
+                audit.unchecked.iter().copied().take(CHECK_BATCHES_MAX - *requested).collect();
 
             // A partition counts as silent from its request until the response.
             let needs_request = !batches.is_empty() || !pass.responded.contains(id);
@@ -401,7 +433,11 @@ impl AckAudit {
     }
 
     /// Applies the responses to the last requests. Returns whether the pass continues.
-    pub fn apply_responses(&mut self, pass: &mut AckAuditPass, responses: Vec<AckAuditResponse>) -> bool {
+    pub fn apply_responses(
+        &mut self,
+        pass: &mut AckAuditPass,
+        responses: Vec<AckAuditResponse>,
+    ) -> bool {
         let has_results = responses.iter().any(|response| !response.0.is_empty());
         for (id, result) in responses.into_iter().flat_map(|response| response.0) {
             pass.silent.remove(&id);
@@ -418,9 +454,10 @@ impl AckAudit {
         let mut topics: BTreeMap<String, TopicLedger> = BTreeMap::new();
         for (id, audit) in &self.partitions {
             let Some(topic) = image.topics.get(&id.topic) else { continue };
-            let ledger = topics
-                .entry(topic.name.clone())
-                .or_insert_with(|| TopicLedger { topic: topic.name.clone(), ..TopicLedger::default() });
+            let ledger = topics.entry(topic.name.clone()).or_insert_with(|| TopicLedger {
+                topic: topic.name.clone(),
+                ..TopicLedger::default()
+            });
             audit.add_to_ledger(ledger, id.partition, pass.responded.contains(id));
         }
         topics.into_values().collect()
@@ -437,10 +474,20 @@ impl AckAudit {
             let id = PartitionId::new(*image.topic_ids.get(&topic.topic)?, partition);
             let audit = self.partitions.get(&id)?;
             let acks = if audit.has_leader_acks { Acks::Leader } else { Acks::All };
-            let leader_epoch =
-                audit.missing.iter().find(|batch| batch.base_offset == first_offset).map(|batch| batch.leader_epoch);
+            let leader_epoch = audit
+                .missing
+                .iter()
+                .find(|batch| batch.base_offset == first_offset)
+                .map(|batch| batch.leader_epoch);
             let partition = TopicPartition::new(&topic.topic, partition);
-            Some(AckedRecordLoss { count, partition, first_offset, last_offset, acks, leader_epoch })
+            Some(AckedRecordLoss {
+                count,
+                partition,
+                first_offset,
+                last_offset,
+                acks,
+                leader_epoch,
+            })
         });
 
         let report = LedgerReport {
@@ -450,7 +497,8 @@ impl AckAudit {
         };
 
         // "Nothing is lost" needs the answers of all leaders, and a loss does not.
-        let is_complete = !topics.is_empty() && self.partitions.keys().all(|id| pass.responded.contains(id));
+        let is_complete =
+            !topics.is_empty() && self.partitions.keys().all(|id| pass.responded.contains(id));
         (is_complete || count > 0).then_some(report)
     }
 }
@@ -502,7 +550,8 @@ fn audit_partition_log(
 pub fn compacted_end(broker: &Broker, id: PartitionId) -> Option<i64> {
     let image = broker.metadata_image();
     let is_compacted =
-        topic_config(image, &broker.config().cluster, &image.topics.get(&id.topic)?.name).cleanup_compact;
+        topic_config(image, &broker.config().cluster, &image.topics.get(&id.topic)?.name)
+            .cleanup_compact;
     match is_compacted {
         true => Some(broker.replica_manager().partition_log(id)?.end_offset()),
         false => Some(broker.leader_log_cleanup_progress(id)?.clean_end),
@@ -519,28 +568,34 @@ fn find_batches(
 ) -> Option<Vec<AckedBatchStatus>> {
     // Batches below the log start offset are not searched. The others are, in the order of the log.
     let mut statuses = vec![AckedBatchStatus::Expired; fingerprints.len()];
-    let mut sought: Vec<usize> =
-        (0..fingerprints.len()).filter(|index| fingerprints[*index].base_offset >= compacted.start).collect();
+    let mut sought: Vec<usize> = (0..fingerprints.len())
+        .filter(|index| fingerprints[*index].base_offset >= compacted.start)
+        .collect();
     sought.sort_unstable_by_key(|index| fingerprints[*index].base_offset);
 
     // First the status that a batch has if no header decides it.
     for index in &sought {
         let batch = fingerprints[*index];
         // A replica that has fetched a compacted log can lack the start of an epoch, so an earlier epoch proves nothing.
-        let is_kept = compacted.contains(&batch.base_offset) && epoch_at(batch.base_offset) <= Some(batch.leader_epoch);
-        statuses[*index] = if is_kept { AckedBatchStatus::Compacted } else { AckedBatchStatus::Missing };
+        let is_kept = compacted.contains(&batch.base_offset)
+            && epoch_at(batch.base_offset) <= Some(batch.leader_epoch);
+        statuses[*index] =
+            if is_kept { AckedBatchStatus::Compacted } else { AckedBatchStatus::Missing };
     }
 
     // Then one scan, in which each header is compared with the batches that begin up to its end.
     let Some(first) = sought.first() else { return Some(statuses) };
     let mut rest = sought.iter().copied().peekable();
     let could_read = scan(fingerprints[*first].base_offset, &mut |header| {
-        while let Some(index) = rest.next_if(|index| fingerprints[*index].base_offset <= header.last_offset()) {
+        while let Some(index) =
+            rest.next_if(|index| fingerprints[*index].base_offset <= header.last_offset())
+        {
             let batch = fingerprints[index];
             let is_same = batch.base_offset == header.base_offset
                 && batch.last_offset() == header.last_offset()
                 && batch.crc == header.crc;
-            let is_overwritten = batch.base_offset >= header.base_offset && batch.leader_epoch != header.leader_epoch;
+            let is_overwritten = batch.base_offset >= header.base_offset
+                && batch.leader_epoch != header.leader_epoch;
             if is_same {
                 statuses[index] = AckedBatchStatus::Present;
             } else if is_overwritten {
@@ -577,13 +632,21 @@ mod tests {
 
     /// Metadata with a single partition.
     fn image_with(id: PartitionId, end_offset: i64) -> MetadataImage {
-        let partitions = [(id.partition, PartitionState::new(vec![BrokerId(1)], vec![BrokerId(1)]))].into();
+        let partitions =
+            [(id.partition, PartitionState::new(vec![BrokerId(1)], vec![BrokerId(1)]))].into();
         let topic = TopicImage { name: "orders".to_owned(), id: id.topic, partitions };
-        MetadataImage { topics: [(id.topic, topic.into())].into(), end_offset, ..MetadataImage::default() }
+        MetadataImage {
+            topics: [(id.topic, topic.into())].into(),
+            end_offset,
+            ..MetadataImage::default()
+        }
     }
 
     fn partition_of_topic(number: i64) -> PartitionId {
-        PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u64_pair(1, number.unsigned_abs())), 0)
+        PartitionId::new(
+            kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u64_pair(1, number.unsigned_abs())),
+            0,
+        )
     }
 
     fn appended(partition: PartitionId, first: i64) -> EventKind {
@@ -605,8 +668,10 @@ mod tests {
         let image = image_with(partition, 1);
         let mut pending = AckAuditPendingBatches::default();
         pending.on_event(&appended(partition, 0), &image);
-        pending
-            .on_event(&EventKind::BecameLeader { partition, leader_epoch: 2, log_end: 20, high_watermark: 0 }, &image);
+        pending.on_event(
+            &EventKind::BecameLeader { partition, leader_epoch: 2, log_end: 20, high_watermark: 0 },
+            &image,
+        );
         pending.on_event(&appended(partition, 20), &image);
 
         assert_eq!(pending.remove(partition, 0), None);
@@ -629,7 +694,8 @@ mod tests {
     fn a_batch_is_lost_if_its_offset_is_empty_or_has_another() {
         use AckedBatchStatus::{Expired, Missing, Present};
         let log = [batch_header(10, 1), batch_header(20, 2), batch_header(30, 9)];
-        let fingerprints = [fingerprint(20, 2), fingerprint(10, 1), fingerprint(30, 3), fingerprint(40, 4)];
+        let fingerprints =
+            [fingerprint(20, 2), fingerprint(10, 1), fingerprint(30, 3), fingerprint(40, 4)];
         assert_eq!(statuses_of(&fingerprints, 0, &log), [Present, Present, Missing, Missing]);
         assert_eq!(statuses_of(&fingerprints, 20, &log), [Present, Expired, Missing, Missing]);
         assert_eq!(statuses_of(&fingerprints, 50, &log), [Expired; 4]);
@@ -638,7 +704,11 @@ mod tests {
             [Missing, Present],
             "two were promised one place"
         );
-        assert_eq!(find_batches(&fingerprints, 0..0, |_| None, |_, _| false), None, "a failed read gives no result");
+        assert_eq!(
+            find_batches(&fingerprints, 0..0, |_| None, |_, _| false),
+            None,
+            "a failed read gives no result"
+        );
     }
 
     #[test]
@@ -664,24 +734,32 @@ mod tests {
     #[test]
     fn an_audit_that_never_runs_evicts_the_oldest_batches() {
         let mut audit = AckAudit::new(TRACKED_MAX);
-        let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
+        let partition =
+            PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         let image = image_with(partition, 1);
         for first in 0..2 * TRACKED_MAX as i64 + 10 {
             audit.track_batch(partition, fingerprint(first * 10, 1), Acks::All, &image);
         }
         let partitions = &audit.partitions;
         assert!(partitions[&partition].len() <= 2 * TRACKED_MAX);
-        assert_eq!(partitions[&partition].unchecked.back(), Some(&fingerprint((2 * TRACKED_MAX as i64 + 9) * 10, 1)));
+        assert_eq!(
+            partitions[&partition].unchecked.back(),
+            Some(&fingerprint((2 * TRACKED_MAX as i64 + 9) * 10, 1))
+        );
     }
 
     #[test]
     fn only_acknowledged_batches_are_tracked() {
         let mut written = AckAuditPendingBatches::default();
-        let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
+        let partition =
+            PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in [0, 10, 20] {
             written.on_event(&appended(partition, first), &image_with(partition, 1));
         }
-        assert_eq!((written.remove(partition, 10), written.remove(partition, 10)), (Some(fingerprint(10, 7)), None));
+        assert_eq!(
+            (written.remove(partition, 10), written.remove(partition, 10)),
+            (Some(fingerprint(10, 7)), None)
+        );
         assert_eq!(written.remove(partition, 0), Some(fingerprint(0, 7)));
     }
 
@@ -694,7 +772,10 @@ mod tests {
             assert!(audit.partitions.len() <= 3);
         }
         audit.prune(&image_with(partition_of_topic(99), 99));
-        assert!(audit.partitions.contains_key(&partition_of_topic(100)), "older metadata deletes nothing");
+        assert!(
+            audit.partitions.contains_key(&partition_of_topic(100)),
+            "older metadata deletes nothing"
+        );
         audit.prune(&image_with(partition_of_topic(101), 101));
         assert!(audit.partitions.is_empty());
     }
@@ -712,12 +793,13 @@ mod tests {
     #[test]
     fn in_a_compacted_log_only_another_epoch_or_the_log_end_proves_a_loss() {
         use AckedBatchStatus::{Compacted, Missing};
-        let of_epoch_1 =
-            [0, 10, 20, 30, 40].map(|offset| BatchOffsetsAndChecksum { leader_epoch: 1, ..fingerprint(offset, 1) });
+        let of_epoch_1 = [0, 10, 20, 30, 40]
+            .map(|offset| BatchOffsetsAndChecksum { leader_epoch: 1, ..fingerprint(offset, 1) });
         let log = [batch_header(0, 2), BatchHeader { leader_epoch: 1, ..batch_header(20, 2) }];
         let epoch_at = |offset| [0, 0, 1, 2, 2].get(offset as usize / 10).copied();
-        let statuses =
-            find_batches(&of_epoch_1, 0..40, epoch_at, |_, visit| log.iter().try_for_each(visit).is_continue());
+        let statuses = find_batches(&of_epoch_1, 0..40, epoch_at, |_, visit| {
+            log.iter().try_for_each(visit).is_continue()
+        });
         assert_eq!(statuses, Some(vec![Missing, Compacted, Compacted, Missing, Missing]));
     }
 
@@ -732,7 +814,8 @@ mod tests {
             // A new leader is checked for the earlier batches in the second round.
             for _ in 0..2 {
                 audit.prune(&image);
-                let statuses = vec![AckedBatchStatus::Missing; audit.partitions[&id].unchecked.len()];
+                let statuses =
+                    vec![AckedBatchStatus::Missing; audit.partitions[&id].unchecked.len()];
                 let reply = LeaderAckAuditReply { epoch: number / 100, statuses };
                 audit.apply_responses(&mut pass, vec![AckAuditResponse(vec![(id, reply)])]);
             }

@@ -53,9 +53,9 @@ pub struct ControlSocketRequest {
 
 fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi) -> Reply {
     if request.facts {
-        return api
-            .recent_events()
-            .map_or_else(Reply::failed, |events| Reply::success_with_data("", Value::Array(events)));
+        return api.recent_events().map_or_else(Reply::failed, |events| {
+            Reply::success_with_data("", Value::Array(events))
+        });
     }
     if request.recording {
         return match api.recording_file_bytes() {
@@ -93,8 +93,10 @@ impl ControlSocketServer {
     /// Listens at `path`. Fails with `AddrInUse` if another process does.
     pub fn bind(path: &Path, api: Arc<dyn ClusterApi>) -> io::Result<ControlSocketServer> {
         if path.as_os_str().len() >= MAX_PATH_BYTES {
-            let reason =
-                format!("the path of a socket can have {} bytes: name a shorter one with --socket", MAX_PATH_BYTES - 1);
+            let reason = format!(
+                "the path of a socket can have {} bytes: name a shorter one with --socket",
+                MAX_PATH_BYTES - 1
+            );
             return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
         }
 
@@ -109,9 +111,16 @@ impl ControlSocketServer {
         });
         let accepting = {
             let shared = Arc::clone(&shared);
-            thread::Builder::new().name("control".to_owned()).spawn(move || accept_loop(&listener, &shared))?
+            thread::Builder::new()
+                .name("control".to_owned())
+                .spawn(move || accept_loop(&listener, &shared))?
         };
-        Ok(ControlSocketServer { path: path.to_owned(), inode, shared, accept_thread: Some(accepting) })
+        Ok(ControlSocketServer {
+            path: path.to_owned(),
+            inode,
+            shared,
+            accept_thread: Some(accepting),
+        })
     }
 
     /// Where it listens.
@@ -146,7 +155,9 @@ impl Drop for ControlSocketServer {
 fn bind_private(path: &Path) -> io::Result<UnixListener> {
     // A killed process may have left its folder, and in a container every start has the same process id.
     let mut names = (std::process::id()..).map(|number| path.with_file_name(format!(".k{number}")));
-    let private_dir = names.find(|name| name.symlink_metadata().is_err()).expect("a folder has fewer files than that");
+    let private_dir = names
+        .find(|name| name.symlink_metadata().is_err())
+        .expect("a folder has fewer files than that");
     DirBuilder::new().mode(0o700).create(&private_dir)?;
 
     let temporary = private_dir.join("s");
@@ -172,15 +183,18 @@ fn remove_stale_socket(path: &Path) -> io::Result<()> {
     match std::fs::symlink_metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
-        Ok(file) if !file.file_type().is_socket() => {
-            Err(io::Error::new(io::ErrorKind::AlreadyExists, format!("{} exists and is not a socket", path.display())))
-        }
+        Ok(file) if !file.file_type().is_socket() => Err(io::Error::new(
+            io::ErrorKind::AlreadyExists,
+            format!("{} exists and is not a socket", path.display()),
+        )),
         Ok(_) => match UnixStream::connect(path) {
             Ok(_) => {
                 let reason = format!("another kafkarium listens at {}", path.display());
                 Err(io::Error::new(io::ErrorKind::AddrInUse, reason))
             }
-            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => std::fs::remove_file(path),
+            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                std::fs::remove_file(path)
+            }
             Err(error) => Err(error),
         },
     }
@@ -195,7 +209,8 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
 
         // An error here is that of one connection (it was aborted), or there are too many open files. Then the connection is still to be accepted, and retrying
         // without a pause would use a full core.
-        let Ok((stream, clone)) = stream.and_then(|stream| Ok((stream.try_clone()?, stream))) else {
+        let Ok((stream, clone)) = stream.and_then(|stream| Ok((stream.try_clone()?, stream)))
+        else {
             thread::sleep(ACCEPT_BACKOFF);
             continue;
         };
@@ -235,7 +250,9 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
         let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlSocketRequest>(&line) {
             Ok(request) => handle_request(&request, api),
-            Err(error) => Reply::failed_with_exit_code(Reply::USAGE, format!("no request: {error}")),
+            Err(error) => {
+                Reply::failed_with_exit_code(Reply::USAGE, format!("no request: {error}"))
+            }
         };
         write_line(&mut responses, &CommandReplyJson::from(reply))?;
         if !is_complete {
@@ -267,12 +284,19 @@ impl ControlSocketClient {
 
     /// Executes one line there and waits for its response, however long it takes.
     pub fn execute(&mut self, line: &str) -> io::Result<CommandReplyJson> {
-        self.send(&ControlSocketRequest { line: line.to_owned(), ..ControlSocketRequest::default() })
+        self.send(&ControlSocketRequest {
+            line: line.to_owned(),
+            ..ControlSocketRequest::default()
+        })
     }
 
     /// Requests the recording that a line names. `Err`: the error response.
     pub fn fetch_recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, CommandReplyJson>> {
-        let response = self.send(&ControlSocketRequest { line: line.to_owned(), recording: true, facts: false })?;
+        let response = self.send(&ControlSocketRequest {
+            line: line.to_owned(),
+            recording: true,
+            facts: false,
+        })?;
         match response.data.as_str().filter(|_| response.ok) {
             Some(file) => BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other),
             None => Ok(Err(response)),
@@ -281,7 +305,8 @@ impl ControlSocketClient {
 
     /// Requests its recent events. `Err`: the error message.
     pub fn fetch_events(&mut self) -> io::Result<Result<Vec<Value>, String>> {
-        let response = self.send(&ControlSocketRequest { facts: true, ..ControlSocketRequest::default() })?;
+        let response =
+            self.send(&ControlSocketRequest { facts: true, ..ControlSocketRequest::default() })?;
         match response.data {
             Value::Array(events) if response.ok => Ok(Ok(events)),
             // An older version takes the request for an empty line.
@@ -296,7 +321,10 @@ impl ControlSocketClient {
         write_line(&mut self.requests, request)?;
         let mut response = String::new();
         if self.responses.read_line(&mut response)? == 0 {
-            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "kafkarium ended before it answered"));
+            return Err(io::Error::new(
+                io::ErrorKind::UnexpectedEof,
+                "kafkarium ended before it answered",
+            ));
         }
         serde_json::from_str(&response).map_err(io::Error::from)
     }
@@ -338,8 +366,11 @@ mod tests {
     }
 
     fn server(folder: &tempfile::TempDir) -> ControlSocketServer {
-        ControlSocketServer::bind(&folder.path().join("control.sock"), Arc::new(EchoExecutor(Ok(Vec::new()))))
-            .expect("bound")
+        ControlSocketServer::bind(
+            &folder.path().join("control.sock"),
+            Arc::new(EchoExecutor(Ok(Vec::new()))),
+        )
+        .expect("bound")
     }
 
     #[test]
@@ -357,10 +388,17 @@ mod tests {
             ("kill 9", Reply::FAILED, "there is no broker 9"),
             ("kil 9", Reply::USAGE, "no such command `kil`: did you mean `kill`?"),
             ("", Reply::USAGE, "no command"),
-            ("theme dark", Reply::UNAVAILABLE, "`theme dark` works only in the console: type it at its `:` prompt"),
+            (
+                "theme dark",
+                Reply::UNAVAILABLE,
+                "`theme dark` works only in the console: type it at its `:` prompt",
+            ),
         ] {
             let failed = client.execute(line).expect("answered");
-            assert_eq!((failed.ok, failed.exit_code, failed.text.as_str()), (false, exit_code, text));
+            assert_eq!(
+                (failed.ok, failed.exit_code, failed.text.as_str()),
+                (false, exit_code, text)
+            );
         }
         assert!(client.execute("kill --help").expect("answered").text.contains("Usage: kill"));
     }
@@ -370,7 +408,8 @@ mod tests {
         for recorded in [Ok(vec![0, 255, 10, 13]), Err("nothing is recorded".to_owned())] {
             let folder = tempfile::tempdir().expect("a temporary folder");
             let path = folder.path().join("control.sock");
-            let server = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(recorded.clone()))).expect("bound");
+            let server = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(recorded.clone())))
+                .expect("bound");
             let mut client = ControlSocketClient::connect(server.path()).expect("connected");
             let result = client.fetch_recording("keep crash.krec").expect("answered");
             assert_eq!(result.map_err(|response| response.text), recorded);
@@ -394,16 +433,19 @@ mod tests {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path().join("control.sock");
         drop(UnixListener::bind(&path).expect("bound, and left behind"));
-        std::fs::create_dir(folder.path().join(format!(".k{}", std::process::id()))).expect("left behind too");
-        let living =
-            ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))).expect("the dead one is replaced");
-        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))) else {
+        std::fs::create_dir(folder.path().join(format!(".k{}", std::process::id())))
+            .expect("left behind too");
+        let living = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new()))))
+            .expect("the dead one is replaced");
+        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new()))))
+        else {
             panic!("two at one path")
         };
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
         drop(living);
         std::fs::write(&path, "a letter").expect("written");
-        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))) else {
+        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new()))))
+        else {
             panic!("a file was replaced")
         };
         assert_eq!(error.kind(), io::ErrorKind::AlreadyExists);
@@ -431,7 +473,8 @@ mod tests {
     #[test]
     fn a_path_that_is_too_long_is_rejected() {
         let path = PathBuf::from(format!("/tmp/{}", "x".repeat(120)));
-        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))) else {
+        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new()))))
+        else {
             panic!("bound")
         };
         assert!(error.to_string().contains("--socket"), "{error}");

@@ -3,15 +3,21 @@
 //! Invariant: names and fields keep their meanings; new ones can be added.
 
 use kafkarium_engine::log::CleanerStats;
-use kafkarium_engine::observe::EventKind::{AuthenticationFailed, AuthorizationFailed, ClientThrottled};
+use kafkarium_engine::observe::EventKind::{
+    AuthenticationFailed, AuthorizationFailed, ClientThrottled,
+};
 use kafkarium_engine::observe::{
-    EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole, TransactionEvent, TruncationReason,
+    EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole, TransactionEvent,
+    TruncationReason,
 };
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use serde_json::{Value, json};
 
 /// `orders-0`. A topic that is gone has its id only.
-fn partition_name<'n>(topic_name: &dyn Fn(TopicId) -> Option<&'n str>, partition: &PartitionId) -> String {
+fn partition_name<'n>(
+    topic_name: &dyn Fn(TopicId) -> Option<&'n str>,
+    partition: &PartitionId,
+) -> String {
     let known = match partition.topic {
         TopicId::METADATA => Some("__cluster_metadata"),
         topic => topic_name(topic),
@@ -23,7 +29,10 @@ fn partition_name<'n>(topic_name: &dyn Fn(TopicId) -> Option<&'n str>, partition
 }
 
 /// An event's name and fields.
-pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Option<&'n str>) -> (&'static str, Value) {
+pub fn name_and_fields<'n>(
+    kind: &EventKind,
+    topic_name: &dyn Fn(TopicId) -> Option<&'n str>,
+) -> (&'static str, Value) {
     use EventKind::*;
     let name = |partition: &PartitionId| partition_name(topic_name, partition);
     match kind {
@@ -51,12 +60,17 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
                 "reason": election_reason_name(*reason),
             }),
         ),
-        IsrChanged { partition, isr, elr, shrunk } => {
-            ("isr_changed", json!({"partition": name(partition), "isr": isr, "elr": elr, "shrunk": shrunk}))
+        IsrChanged { partition, isr, elr, shrunk } => (
+            "isr_changed",
+            json!({"partition": name(partition), "isr": isr, "elr": elr, "shrunk": shrunk}),
+        ),
+        TopicCreated { topic, partitions, .. } => {
+            ("topic_created", json!({"topic": topic, "partitions": partitions}))
         }
-        TopicCreated { topic, partitions, .. } => ("topic_created", json!({"topic": topic, "partitions": partitions})),
         TopicDeleted { topic } => ("topic_deleted", json!({"topic": topic})),
-        KafkaDiffers { partition, difference } => kafka_difference_json(&name(partition), difference.name()),
+        KafkaDiffers { partition, difference } => {
+            kafka_difference_json(&name(partition), difference.name())
+        }
         ReassignmentDone { partition, replicas } => {
             ("reassignment_done", json!({"partition": name(partition), "replicas": replicas}))
         }
@@ -64,9 +78,10 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
             "became_leader",
             json!({"partition": name(partition), "leader_epoch": epoch, "log_end": log_end, "high_watermark": hw}),
         ),
-        BecameFollower { partition, leader_epoch, leader } => {
-            ("became_follower", json!({"partition": name(partition), "leader_epoch": leader_epoch, "leader": leader}))
-        }
+        BecameFollower { partition, leader_epoch, leader } => (
+            "became_follower",
+            json!({"partition": name(partition), "leader_epoch": leader_epoch, "leader": leader}),
+        ),
         Truncated { partition, from, to, reason } => (
             "truncated",
             json!({"partition": name(partition), "from": from, "to": to, "reason": truncation_reason_name(*reason)}),
@@ -74,16 +89,21 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
         LogDirChanged { partition, from, to } => {
             ("log_dir_changed", json!({"partition": name(partition), "from": from, "to": to}))
         }
-        LogStartMoved { partition, to } => ("log_start_moved", json!({"partition": name(partition), "to": to})),
+        LogStartMoved { partition, to } => {
+            ("log_start_moved", json!({"partition": name(partition), "to": to}))
+        }
         LogCleaned { partition, end, stats } => log_cleaned_json(&name(partition), *end, stats),
-        NotEnoughReplicas { partition } => ("not_enough_replicas", json!({"partition": name(partition)})),
+        NotEnoughReplicas { partition } => {
+            ("not_enough_replicas", json!({"partition": name(partition)}))
+        }
         Appended { partition, leader_epoch, first, last, .. } => (
             "appended",
             json!({"partition": name(partition), "leader_epoch": leader_epoch, "first": first, "last": last}),
         ),
-        HighWatermark { partition, leader_epoch, offset } => {
-            ("high_watermark", json!({"partition": name(partition), "leader_epoch": leader_epoch, "offset": offset}))
-        }
+        HighWatermark { partition, leader_epoch, offset } => (
+            "high_watermark",
+            json!({"partition": name(partition), "leader_epoch": leader_epoch, "offset": offset}),
+        ),
         Group(event) => group_event_json(event, name),
         Transaction(event) => txn_event_json(event, name),
         ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => {
@@ -125,7 +145,10 @@ fn client_restriction_json(kind: &EventKind) -> (&'static str, Value) {
 }
 
 /// An event about data that a store has lost or repaired.
-fn damage_event_json(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+fn damage_event_json(
+    kind: &EventKind,
+    name: impl Fn(&PartitionId) -> String,
+) -> (&'static str, Value) {
     match kind {
         EventKind::StoreDamaged { everything, reason } => {
             ("store_damaged", json!({"everything": everything, "reason": reason}))
@@ -136,7 +159,9 @@ fn damage_event_json(kind: &EventKind, name: impl Fn(&PartitionId) -> String) ->
                 "partition": name(partition), "from": from, "until": until, "is_certain": is_certain, "reason": reason,
             }),
         ),
-        EventKind::LogRepaired { partition } => ("log_whole", json!({"partition": name(partition)})),
+        EventKind::LogRepaired { partition } => {
+            ("log_whole", json!({"partition": name(partition)}))
+        }
         EventKind::LeadsWithLoss { partition, from, until, is_certain } => (
             "leads_with_loss",
             json!({"partition": name(partition), "from": from, "until": until, "is_certain": is_certain}),
@@ -157,17 +182,22 @@ fn log_cleaned_json(partition: &str, end: i64, stats: &CleanerStats) -> (&'stati
     ("log_cleaned", fields)
 }
 
-fn txn_event_json(event: &TransactionEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+fn txn_event_json(
+    event: &TransactionEvent,
+    name: impl Fn(&PartitionId) -> String,
+) -> (&'static str, Value) {
     match event {
-        TransactionEvent::CoordinatorLoaded { partition, transactions } => {
-            ("transaction_coordinator_loaded", json!({"partition": name(partition), "transactions": transactions}))
-        }
+        TransactionEvent::CoordinatorLoaded { partition, transactions } => (
+            "transaction_coordinator_loaded",
+            json!({"partition": name(partition), "transactions": transactions}),
+        ),
         TransactionEvent::CoordinatorUnloaded { partition } => {
             ("transaction_coordinator_unloaded", json!({"partition": name(partition)}))
         }
-        TransactionEvent::Ending { transactional_id, commits } => {
-            ("transaction_ending", json!({"transactional_id": transactional_id, "commits": commits}))
-        }
+        TransactionEvent::Ending { transactional_id, commits } => (
+            "transaction_ending",
+            json!({"transactional_id": transactional_id, "commits": commits}),
+        ),
         TransactionEvent::Ended { transactional_id, commits } => {
             ("transaction_ended", json!({"transactional_id": transactional_id, "commits": commits}))
         }
@@ -177,7 +207,10 @@ fn txn_event_json(event: &TransactionEvent, name: impl Fn(&PartitionId) -> Strin
     }
 }
 
-fn group_event_json(event: &GroupCoordinatorEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+fn group_event_json(
+    event: &GroupCoordinatorEvent,
+    name: impl Fn(&PartitionId) -> String,
+) -> (&'static str, Value) {
     match event {
         GroupCoordinatorEvent::CoordinatorLoaded { partition, groups } => {
             ("group_coordinator_loaded", json!({"partition": name(partition), "groups": groups}))

@@ -6,7 +6,9 @@
 //! This is no security boundary: the page includes the solution, and any client can request it.
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
+};
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafkarium_admin::str_bytes;
 use kafkarium_command::{BrokerCommand, Command};
@@ -17,7 +19,8 @@ use std::collections::BTreeMap;
 /// The start of the id of a cluster that runs an incident.
 pub const CLUSTER_ID_PREFIX: &str = "kafkarium-incident-";
 /// The queries that need the brokers' machines.
-pub const MEASUREMENTS: [Command; 2] = [Command::Broker(BrokerCommand::Metrics), Command::Broker(BrokerCommand::List)];
+pub const MEASUREMENTS: [Command; 2] =
+    [Command::Broker(BrokerCommand::Metrics), Command::Broker(BrokerCommand::List)];
 
 const RESOURCE_NAME: &str = "__kafkarium_incident";
 /// Kafka's `ConfigResource.Type.GROUP`.

@@ -6,14 +6,16 @@
 //! Not here: the file format (`observation::file`), and going back in time (`tui`).
 
 use kafkarium_command::{
-    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, command_docs, complete,
+    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, command_docs,
+    complete,
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, HostCapabilities, PredictedCommandEffect, SubmittedCommandId,
-    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, HostCapabilities, PredictedCommandEffect,
+    SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
+    ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 
@@ -34,10 +36,19 @@ impl PlaybackBackend {
     /// Shows a recording; `name` says where it is from.
     pub fn open(recording: ClusterStateRecording, name: &str) -> PlaybackBackend {
         let (recorder, mut present) = recording.into_parts();
-        present.adapt_for_replay(name, HostCapabilities { recall: true, ..HostCapabilities::default() });
+        present.adapt_for_replay(
+            name,
+            HostCapabilities { recall: true, ..HostCapabilities::default() },
+        );
         // Commands of the console itself need no cluster.
         let commands = command_docs().into_iter().filter(|doc| Command::is_console_verb(&doc.name));
-        PlaybackBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
+        PlaybackBackend {
+            recorder,
+            present,
+            commands: commands.collect(),
+            last_id: 0,
+            replies: Vec::new(),
+        }
     }
 
     fn reject_command(&mut self, line: &str) -> SubmittedCommandId {
@@ -52,10 +63,16 @@ impl PlaybackBackend {
 
 impl ConsoleBackend for PlaybackBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
-        let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.present, request, at_ms));
+        let past = request
+            .at_ms
+            .and_then(|at_ms| self.recorder.view_at(&mut self.present, request, at_ms));
         let mut view = past.unwrap_or_else(|| {
             let recorded = self.recorder.range_until_now();
-            ClusterView { recorded, clock: ViewTimeMode::Paused { stale_ms: None }, ..self.present.view(request) }
+            ClusterView {
+                recorded,
+                clock: ViewTimeMode::Paused { stale_ms: None },
+                ..self.present.view(request)
+            }
         });
 
         // An earlier view has the name and the capabilities of the recorded host, which do not apply to a playback.

@@ -5,7 +5,9 @@
 use crate::images::Node;
 use crate::service::{PortMapping, Service};
 use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, dedicated_controller_ids};
-use kafkarium_config::server_config::{BrokerSettings, ClusterNodes, DeclaredListener, PublishedListener};
+use kafkarium_config::server_config::{
+    BrokerSettings, ClusterNodes, DeclaredListener, PublishedListener,
+};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -44,9 +46,11 @@ impl<'a> Cluster<'a> {
         let mut groups: Vec<Vec<Node>> = Vec::new();
         for node in nodes {
             let accepts = |group: &&mut Vec<Node>| {
-                let shares_quorum = |other: &Node| other.quorum.iter().any(|host| node.quorum.contains(host));
+                let shares_quorum =
+                    |other: &Node| other.quorum.iter().any(|host| node.quorum.contains(host));
                 // Services with the same id are alternatives, as in two profiles.
-                group.iter().any(shares_quorum) && group.iter().all(|other| node.id.is_none() || other.id != node.id)
+                group.iter().any(shares_quorum)
+                    && group.iter().all(|other| node.id.is_none() || other.id != node.id)
             };
             match groups.iter_mut().find(accepts) {
                 Some(group) => group.push(node),
@@ -55,17 +59,27 @@ impl<'a> Cluster<'a> {
         }
         let mut clusters: Vec<Cluster> = groups.into_iter().filter_map(Cluster::new).collect();
         let default_index = clusters.iter().position(Cluster::has_host_ports).unwrap_or(0);
-        let names = || clusters.iter().flat_map(|cluster| &cluster.brokers).map(|node| node.service.name.as_str());
+        let names = || {
+            clusters
+                .iter()
+                .flat_map(|cluster| &cluster.brokers)
+                .map(|node| node.service.name.as_str())
+        };
         let index = match service {
             _ if clusters.is_empty() => {
                 return Err(
                     "no service is a Kafka broker: name the file that has one, or start without --compose".to_owned()
                 );
             }
-            Some(name) => (clusters.iter().position(|cluster| cluster.services().any(|service| service.name == name)))
-                .ok_or_else(|| {
-                    format!("{name} is no broker: write one of {}", names().collect::<Vec<_>>().join(", "))
-                })?,
+            Some(name) => (clusters
+                .iter()
+                .position(|cluster| cluster.services().any(|service| service.name == name)))
+            .ok_or_else(|| {
+                format!(
+                    "{name} is no broker: write one of {}",
+                    names().collect::<Vec<_>>().join(", ")
+                )
+            })?,
             None => default_index,
         };
         clusters[default_index].is_default = true;
@@ -74,7 +88,8 @@ impl<'a> Cluster<'a> {
 
     fn new(nodes: Vec<Node<'a>>) -> Option<Cluster<'a>> {
         let mut taken: BTreeSet<i32> = nodes.iter().filter_map(|node| node.id).collect();
-        let (mut brokers, mut controllers): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|node| node.is_broker);
+        let (mut brokers, mut controllers): (Vec<_>, Vec<_>) =
+            nodes.into_iter().partition(|node| node.is_broker);
         for node in brokers.iter_mut().filter(|node| node.id.is_none()) {
             node.id = (node.first_generated_id()..).find(|id| taken.insert(*id));
         }
@@ -92,7 +107,8 @@ impl<'a> Cluster<'a> {
                 .filter(|service| Some(&*service.name) == named)
                 .flat_map(|service| service.profiles.clone()),
         );
-        let has_active = |profiles: &[String]| self.brokers.iter().any(|node| node.service.is_active(profiles));
+        let has_active =
+            |profiles: &[String]| self.brokers.iter().any(|node| node.service.is_active(profiles));
         if !has_active(profiles) {
             profiles.extend(self.brokers[0].service.profiles.clone());
         }
@@ -104,44 +120,59 @@ impl<'a> Cluster<'a> {
 
     /// Adds the racks and topics of all brokers to the settings of the first. Returns a remark for each node whose other settings differ.
     pub(crate) fn merge_settings(&self, settings: &mut BrokerSettings) -> Vec<String> {
-        let all = Vec::from_iter(self.brokers.iter().chain(&self.controllers).map(Node::own_settings));
+        let all =
+            Vec::from_iter(self.brokers.iter().chain(&self.controllers).map(Node::own_settings));
         for (key, separator) in [("broker.rack", ","), ("create.topics", " ")] {
             let values =
-                Vec::from_iter(all[..self.brokers.len()].iter().filter_map(|own| own.value(key))).join(separator);
+                Vec::from_iter(all[..self.brokers.len()].iter().filter_map(|own| own.value(key)))
+                    .join(separator);
             if !values.is_empty() && settings.value(key) != Some(&values) {
                 settings.add_value(key, &values, key);
             }
         }
-        let differences = self.services().zip(&all).enumerate().filter_map(|(index, (service, own))| {
-            let keys = own.differing_keys(&all[0], index < self.brokers.len()).join(", ");
-            (!keys.is_empty()).then(|| {
-                format!(
-                    "{} gets these settings from {}, and not its own: {keys}",
-                    service.name, self.brokers[0].service.name
-                )
-            })
-        });
+        let differences =
+            self.services().zip(&all).enumerate().filter_map(|(index, (service, own))| {
+                let keys = own.differing_keys(&all[0], index < self.brokers.len()).join(", ");
+                (!keys.is_empty()).then(|| {
+                    format!(
+                        "{} gets these settings from {}, and not its own: {keys}",
+                        service.name, self.brokers[0].service.name
+                    )
+                })
+            });
         differences.collect()
     }
 
     /// What the containers of other services need to reach these brokers, if any of them names one.
-    pub(crate) fn describe_container_access(&self, others: &[&Service], nodes: &ClusterNodes) -> Option<String> {
+    pub(crate) fn describe_container_access(
+        &self,
+        others: &[&Service],
+        nodes: &ClusterNodes,
+    ) -> Option<String> {
         let names_broker = |text: &String| {
-            let addresses = text.split(|letter: char| !letter.is_alphanumeric() && !"-_.:".contains(letter));
-            addresses
-                .filter_map(|address| address.split_once(':'))
-                .any(|(host, _)| self.services().any(|service| service.has_host(host)) || HOST_ALIASES.contains(&host))
+            let addresses =
+                text.split(|letter: char| !letter.is_alphanumeric() && !"-_.:".contains(letter));
+            addresses.filter_map(|address| address.split_once(':')).any(|(host, _)| {
+                self.services().any(|service| service.has_host(host))
+                    || HOST_ALIASES.contains(&host)
+            })
         };
-        let clients = others
-            .iter()
-            .filter(|service| service.variables().values().chain(&service.command_line()).any(names_broker));
+        let clients = others.iter().filter(|service| {
+            service.variables().values().chain(&service.command_line()).any(names_broker)
+        });
         let clients = Some(Vec::from_iter(clients.map(|service| service.name.as_str())).join(", "))
             .filter(|names| !names.is_empty())?;
-        let declared = nodes.listeners.iter().find(|listener| HOST_ALIASES.contains(&&*listener.host));
-        let free_port = nodes.listeners.iter().flat_map(|listener| &listener.ports).max()?.saturating_add(100);
-        let (host, port) =
-            declared.map_or((HOST_ALIASES[0], free_port), |listener| (&listener.host, listener.ports[0]));
-        let option = if declared.is_some() { String::new() } else { format!(" --also-advertise {host}:{port}") };
+        let declared =
+            nodes.listeners.iter().find(|listener| HOST_ALIASES.contains(&&*listener.host));
+        let free_port =
+            nodes.listeners.iter().flat_map(|listener| &listener.ports).max()?.saturating_add(100);
+        let (host, port) = declared
+            .map_or((HOST_ALIASES[0], free_port), |listener| (&listener.host, listener.ports[0]));
+        let option = if declared.is_some() {
+            String::new()
+        } else {
+            format!(" --also-advertise {host}:{port}")
+        };
         Some(format!(
             "the containers of {clients} need --listen 0.0.0.0{option}, the bootstrap server {host}:{port}, \
              and on Linux extra_hosts: [\"{host}:host-gateway\"]"
@@ -153,19 +184,27 @@ impl<'a> Cluster<'a> {
     }
 
     fn has_host_ports(&self) -> bool {
-        self.brokers.iter().any(|node| node.listeners.iter().any(|listener| host_port(node, listener).is_some()))
+        self.brokers
+            .iter()
+            .any(|node| node.listeners.iter().any(|listener| host_port(node, listener).is_some()))
     }
 
     /// The voters, in rising order. A dedicated controller stands in for each server of ZooKeeper.
     fn controller_ids(&self) -> Vec<BrokerId> {
         let nodes = || self.brokers.iter().chain(&self.controllers);
-        let mut ids: BTreeSet<BrokerId> =
-            nodes().filter(|node| node.is_controller).filter_map(|node| node.id.map(BrokerId)).collect();
+        let mut ids: BTreeSet<BrokerId> = nodes()
+            .filter(|node| node.is_controller)
+            .filter_map(|node| node.id.map(BrokerId))
+            .collect();
         if ids.is_empty() {
-            let servers: BTreeSet<&String> =
-                nodes().filter(|node| node.uses_zookeeper()).flat_map(|node| &node.quorum).collect();
+            let servers: BTreeSet<&String> = nodes()
+                .filter(|node| node.uses_zookeeper())
+                .flat_map(|node| &node.quorum)
+                .collect();
             ids.extend(
-                dedicated_controller_ids().filter(|id| nodes().all(|node| node.id != Some(id.0))).take(servers.len()),
+                dedicated_controller_ids()
+                    .filter(|id| nodes().all(|node| node.id != Some(id.0)))
+                    .take(servers.len()),
             );
         }
         ids.into_iter().take(DEDICATED_CONTROLLERS_MAX.into()).collect()
@@ -173,8 +212,12 @@ impl<'a> Cluster<'a> {
 
     /// The sentence on its dedicated controllers, if it has any.
     pub(crate) fn describe_controllers(&self, nodes: &ClusterNodes) -> Option<String> {
-        let ids: Vec<String> =
-            nodes.controllers.iter().filter(|id| !nodes.ids.contains(id)).map(BrokerId::to_string).collect();
+        let ids: Vec<String> = nodes
+            .controllers
+            .iter()
+            .filter(|id| !nodes.ids.contains(id))
+            .map(BrokerId::to_string)
+            .collect();
         let names = crate::enumerate("the dedicated controller", ids.iter().cloned());
         Some(match ids.len() {
             0 => return None,
@@ -188,12 +231,17 @@ impl<'a> Cluster<'a> {
     pub(crate) fn layout(&self) -> (ClusterNodes, Vec<String>) {
         let first = &self.brokers[0];
         let mut remarks = Vec::new();
-        let is_published = |index: &usize| self.brokers.iter().any(|node| self.host_port(node, *index).is_some());
+        let is_published =
+            |index: &usize| self.brokers.iter().any(|node| self.host_port(node, *index).is_some());
         let mut chosen: Vec<usize> = (0..first.listeners.len()).filter(is_published).collect();
         if chosen.is_empty() {
-            let for_host = first.listeners.iter().position(|listener| is_loopback(&listener.advertised_host));
+            let for_host =
+                first.listeners.iter().position(|listener| is_loopback(&listener.advertised_host));
             chosen.extend(for_host.or((!first.listeners.is_empty()).then_some(0)));
-            remarks.push("no broker has a port on the host, so a listener takes its advertised port".to_owned());
+            remarks.push(
+                "no broker has a port on the host, so a listener takes its advertised port"
+                    .to_owned(),
+            );
         }
         // The console shows the first listener without TLS and login.
         chosen.sort_by_key(|index| !is_loopback(&first.listeners[*index].advertised_host));
@@ -209,25 +257,41 @@ impl<'a> Cluster<'a> {
         }
         let mut listeners = Vec::new();
         for (index, ports) in chosen.iter().zip(ports) {
-            let DeclaredListener { name, advertised_host, advertised_port, .. } = &first.listeners[*index];
+            let DeclaredListener { name, advertised_host, advertised_port, .. } =
+                &first.listeners[*index];
             let mut next_free = |node: &Node| {
-                let from = self.listener(node, *index).map_or(*advertised_port, |listener| listener.advertised_port);
+                let from = self
+                    .listener(node, *index)
+                    .map_or(*advertised_port, |listener| listener.advertised_port);
                 (from.max(1)..=u16::MAX).find(|port| taken.insert(*port)).unwrap_or(0)
             };
-            let ports =
-                self.brokers.iter().zip(ports).map(|(node, port)| port.unwrap_or_else(|| next_free(node))).collect();
+            let ports = self
+                .brokers
+                .iter()
+                .zip(ports)
+                .map(|(node, port)| port.unwrap_or_else(|| next_free(node)))
+                .collect();
             // Beside a listener for this machine, such a name is meant for containers.
             let is_for_containers = HOST_ALIASES.contains(&advertised_host.as_str())
                 && is_loopback(&first.listeners[chosen[0]].advertised_host);
-            let host = if advertised_host == "127.0.0.1" || is_for_containers { advertised_host } else { "localhost" };
+            let host = if advertised_host == "127.0.0.1" || is_for_containers {
+                advertised_host
+            } else {
+                "localhost"
+            };
             listeners.push(PublishedListener { name: name.clone(), host: host.to_owned(), ports });
         }
         let internal = (0..).zip(&first.listeners).filter(|(index, _)| !chosen.contains(index));
         let internal: Vec<String> = internal
-            .map(|(_, one)| format!("{}://{}:{}", one.name, one.advertised_host, one.advertised_port))
+            .map(|(_, one)| {
+                format!("{}://{}:{}", one.name, one.advertised_host, one.advertised_port)
+            })
             .collect();
         if !internal.is_empty() {
-            remarks.push(format!("only for containers: {}", crate::enumerate("the listener", internal.into_iter())));
+            remarks.push(format!(
+                "only for containers: {}",
+                crate::enumerate("the listener", internal.into_iter())
+            ));
         }
 
         let ids = self.brokers.iter().filter_map(|node| node.id.map(BrokerId)).collect();
@@ -235,9 +299,14 @@ impl<'a> Cluster<'a> {
     }
 
     /// Names every port that a node publishes on the host, unless a listener or the schema registry has it.
-    pub(crate) fn describe_closed_ports(&self, nodes: &ClusterNodes, registry_port: Option<u16>) -> ClosedPorts {
+    pub(crate) fn describe_closed_ports(
+        &self,
+        nodes: &ClusterNodes,
+        registry_port: Option<u16>,
+    ) -> ClosedPorts {
         let is_open = |port: u16| {
-            registry_port == Some(port) || nodes.listeners.iter().any(|listener| listener.ports.contains(&port))
+            registry_port == Some(port)
+                || nodes.listeners.iter().any(|listener| listener.ports.contains(&port))
         };
         let first = &self.brokers[0];
         let mut closed = ClosedPorts::default();
@@ -246,27 +315,41 @@ impl<'a> Cluster<'a> {
             let service = &node.service.name;
             let mut mappings = node.service.ports.clone();
             if node.service.uses_host_network {
-                mappings =
-                    node.listeners.iter().map(|own| PortMapping { host: own.port, container: own.port }).collect();
+                mappings = node
+                    .listeners
+                    .iter()
+                    .map(|own| PortMapping { host: own.port, container: own.port })
+                    .collect();
             }
 
-            for PortMapping { host, container } in mappings.into_iter().filter(|mapping| !is_open(mapping.host)) {
-                let Some(listener) = node.listeners.iter().find(|own| node.is_broker && own.port == container) else {
+            for PortMapping { host, container } in
+                mappings.into_iter().filter(|mapping| !is_open(mapping.host))
+            {
+                let Some(listener) =
+                    node.listeners.iter().find(|own| node.is_broker && own.port == container)
+                else {
                     unused.push(format!("{host} ({service})"));
                     continue;
                 };
                 let name = &listener.name;
                 let reason = match host_port(node, listener).filter(|port| is_open(*port)) {
                     Some(port) => format!("{name} has one port here, so use {port}"),
-                    None => format!("all brokers get the listeners of {}, so add {name} there", first.service.name),
+                    None => format!(
+                        "all brokers get the listeners of {}, so add {name} there",
+                        first.service.name
+                    ),
                 };
-                closed.for_clients.push(format!("the port {host} of {service} is not opened: {reason}"));
+                closed
+                    .for_clients
+                    .push(format!("the port {host} of {service} is not opened: {reason}"));
             }
         }
 
         if !unused.is_empty() {
             let ports = crate::enumerate("the port", unused.into_iter());
-            closed.others.push(format!("not opened, because no listener for clients is behind it: {ports}"));
+            closed
+                .others
+                .push(format!("not opened, because no listener for clients is behind it: {ports}"));
         }
         closed
     }
@@ -285,7 +368,10 @@ impl<'a> Cluster<'a> {
 
 /// The port of the host that leads to a listener. Of several, it is the advertised one.
 fn host_port(node: &Node, listener: &DeclaredListener) -> Option<u16> {
-    node.service.host_ports(listener.port).into_iter().min_by_key(|port| *port != listener.advertised_port)
+    node.service
+        .host_ports(listener.port)
+        .into_iter()
+        .min_by_key(|port| *port != listener.advertised_port)
 }
 
 fn is_loopback(host: &str) -> bool {

@@ -14,13 +14,22 @@ use kafkarium_net::client_config::SecurityProtocol;
 use std::path::PathBuf;
 
 /// Parts of the commands that start a broker.
-const START_COMMANDS: [&str; 5] =
-    ["kafka-server-start", "/docker/run", "/docker/launch", "/scripts/kafka/run.sh", "start-kafka.sh"];
+const START_COMMANDS: [&str; 5] = [
+    "kafka-server-start",
+    "/docker/run",
+    "/docker/launch",
+    "/scripts/kafka/run.sh",
+    "start-kafka.sh",
+];
 /// The endings of variables that only a broker has.
-const BROKER_VARIABLES: [&str; 4] = ["ADVERTISED_LISTENERS", "ADVERTISED_HOST_NAME", "PROCESS_ROLES", "QUORUM_VOTERS"];
+const BROKER_VARIABLES: [&str; 4] =
+    ["ADVERTISED_LISTENERS", "ADVERTISED_HOST_NAME", "PROCESS_ROLES", "QUORUM_VOTERS"];
 /// The settings that are 1 in Kafka's sample `server.properties`, from which some images start.
-const SAMPLE_FILE_KEYS: [&str; 3] =
-    ["offsets.topic.replication.factor", "transaction.state.log.min.isr", "transaction.state.log.replication.factor"];
+const SAMPLE_FILE_KEYS: [&str; 3] = [
+    "offsets.topic.replication.factor",
+    "transaction.state.log.min.isr",
+    "transaction.state.log.replication.factor",
+];
 const REGISTRY_PORT: u16 = 8081;
 /// Redpanda's properties that Kafka has too.
 const REDPANDA_PROPERTIES: [(&str, &str); 4] = [
@@ -47,7 +56,9 @@ impl Image {
             (_, "confluent-local") => Image::ConfluentLocal,
             ("debezium", "kafka") => Image::Debezium,
             (_, "redpanda" | "redpanda-unstable") => Image::Redpanda,
-            (_, "kafka" | "kafka-native" | "cp-kafka" | "cp-server" | "cp-enterprise-kafka") => Image::Kafka,
+            (_, "kafka" | "kafka-native" | "cp-kafka" | "cp-server" | "cp-enterprise-kafka") => {
+                Image::Kafka
+            }
             _ => return None,
         })
     }
@@ -74,8 +85,10 @@ impl<'a> Node<'a> {
     pub(crate) fn detect(service: &'a Service, overrides: &Variables) -> Option<Node<'a>> {
         let image = Image::of(service);
         let variables = service.variables();
-        let is_of_broker =
-            |name: &String| name.starts_with("KAFKA_") && BROKER_VARIABLES.iter().any(|ending| name.ends_with(ending));
+        let is_of_broker = |name: &String| {
+            name.starts_with("KAFKA_")
+                && BROKER_VARIABLES.iter().any(|ending| name.ends_with(ending))
+        };
         let has_variables = variables.keys().any(is_of_broker);
         let arguments = start_arguments(service, image);
         let is_node = match image {
@@ -86,11 +99,13 @@ impl<'a> Node<'a> {
             None => has_variables && arguments.is_some(),
             // A script of the project starts the broker.
             Some(_) => {
-                arguments.is_some() || has_variables && !service.command_line().concat().contains("kafka-topics")
+                arguments.is_some()
+                    || has_variables && !service.command_line().concat().contains("kafka-topics")
             }
         };
         // Applications that share an `env_file` with the broker have its variables too.
-        let may_be_kafka = image.is_some() || ["kafka", "broker"].iter().any(|word| service.name.contains(word));
+        let may_be_kafka =
+            image.is_some() || ["kafka", "broker"].iter().any(|word| service.name.contains(word));
         if !is_node || !may_be_kafka || is_zookeeper(service) {
             return None;
         }
@@ -119,17 +134,28 @@ impl<'a> Node<'a> {
         };
         match self.image {
             Image::ConfluentLocal => {
-                add_default("KAFKA_LISTENERS", "PLAINTEXT://localhost:29092,PLAINTEXT_HOST://0.0.0.0:9092");
-                add_default("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT");
+                add_default(
+                    "KAFKA_LISTENERS",
+                    "PLAINTEXT://localhost:29092,PLAINTEXT_HOST://0.0.0.0:9092",
+                );
+                add_default(
+                    "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP",
+                    "PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT",
+                );
             }
             Image::Debezium => {
                 add_default("NODE_ID", "1");
                 if let Some(id) = variables.remove("BROKER_ID") {
                     variables.insert("NODE_ID".into(), id);
                 }
-                let role = variables.remove("NODE_ROLE").map(|role| role.replace("combined", "broker,controller"));
-                let renamed = [("KAFKA_PROCESS_ROLES", role), ("KAFKA_PORT", variables.remove("PORT"))];
-                variables.extend(renamed.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
+                let role = variables
+                    .remove("NODE_ROLE")
+                    .map(|role| role.replace("combined", "broker,controller"));
+                let renamed =
+                    [("KAFKA_PROCESS_ROLES", role), ("KAFKA_PORT", variables.remove("PORT"))];
+                variables.extend(
+                    renamed.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))),
+                );
             }
             Image::Redpanda => variables.retain(|name, _| name.starts_with("KAFKA_")),
             Image::Bitnami | Image::Kafka => {}
@@ -147,23 +173,31 @@ impl<'a> Node<'a> {
         let roles = settings.value("process.roles");
         self.is_broker = roles.is_none_or(|roles| roles.contains("broker"));
         self.is_controller = roles.is_some_and(|roles| roles.contains("controller"));
-        let id = settings.value("node.id").or(settings.value("broker.id")).and_then(|id| id.parse().ok());
+        let id = settings
+            .value("node.id")
+            .or(settings.value("broker.id"))
+            .and_then(|id| id.parse().ok());
         let zookeeper = settings.value("zookeeper.connect");
         self.id = id.filter(|id| *id >= 0);
         let own = [&self.service.name];
         // In the host's network, all containers mean the same machine by `localhost`.
         let hosts_of = |list: &str| -> Vec<String> {
-            let local =
-                list.split(',').filter(|entry| self.service.uses_host_network && hosts_of(entry).next().is_none());
+            let local = list
+                .split(',')
+                .filter(|entry| self.service.uses_host_network && hosts_of(entry).next().is_none());
             hosts_of(list)
-                .chain(local.filter_map(|entry| Some(format!("localhost:{}", entry.rsplit_once(':')?.1.trim()))))
+                .chain(local.filter_map(|entry| {
+                    Some(format!("localhost:{}", entry.rsplit_once(':')?.1.trim()))
+                }))
                 .collect()
         };
-        let voters =
-            settings.value("controller.quorum.voters").or(settings.value("controller.quorum.bootstrap.servers"));
+        let voters = settings
+            .value("controller.quorum.voters")
+            .or(settings.value("controller.quorum.bootstrap.servers"));
         self.quorum = match (self.image, zookeeper) {
             (Image::Redpanda, _) => {
-                let hosts = self.option("--seeds").into_iter().chain(self.option("--advertise-rpc-addr"));
+                let hosts =
+                    self.option("--seeds").into_iter().chain(self.option("--advertise-rpc-addr"));
                 hosts.flat_map(hosts_of).chain(own.map(String::clone)).collect()
             }
             (_, Some(list)) if roles.is_none() && voters.is_none() => {
@@ -197,10 +231,12 @@ impl<'a> Node<'a> {
     /// Whether an `--override` is left out. A data folder from a version that read neither `working_dir` nor `configs` would lose records by
     /// a retention in such a script.
     fn is_left_out(&self, setting: &str) -> bool {
-        let has_new_source = !self.service.working_dir.is_empty() || !self.service.inline_files.is_empty();
+        let has_new_source =
+            !self.service.working_dir.is_empty() || !self.service.inline_files.is_empty();
         let key = setting.split('=').next().unwrap_or_default();
         let deletes = key.contains("retention") || key.contains("cleanup");
-        setting.contains(UNKNOWN) || deletes && has_new_source && !self.service.command_line().concat().contains(key)
+        setting.contains(UNKNOWN)
+            || deletes && has_new_source && !self.service.command_line().concat().contains(key)
     }
 
     pub(crate) fn uses_zookeeper(&self) -> bool {
@@ -219,9 +255,11 @@ impl<'a> Node<'a> {
 
     /// The values of an option of the command that starts it.
     fn options(&self, name: &str) -> impl Iterator<Item = &str> {
-        self.arguments.iter().enumerate().filter_map(move |(index, word)| match word.strip_prefix(name)? {
-            "" => self.arguments.get(index + 1).map(String::as_str),
-            rest => rest.strip_prefix('='),
+        self.arguments.iter().enumerate().filter_map(move |(index, word)| {
+            match word.strip_prefix(name)? {
+                "" => self.arguments.get(index + 1).map(String::as_str),
+                rest => rest.strip_prefix('='),
+            }
         })
     }
 
@@ -232,8 +270,11 @@ impl<'a> Node<'a> {
     /// The `server.properties` that a volume provides.
     fn properties_file(&self) -> Option<PathBuf> {
         let files = self.service.files();
-        let named =
-            self.arguments.iter().find(|word| word.ends_with(".properties")).and_then(|path| files.resolve(path));
+        let named = self
+            .arguments
+            .iter()
+            .find(|word| word.ends_with(".properties"))
+            .and_then(|path| files.resolve(path));
         named.filter(|path| path.is_file()).or_else(|| files.mounted_properties())
     }
 
@@ -253,23 +294,36 @@ impl<'a> Node<'a> {
 
     fn add_redpanda_options(&self, settings: &mut BrokerSettings) {
         let list = |option| {
-            let addresses = self.options(option).flat_map(|list| list.split(',')).filter(|address| !address.is_empty());
-            let named =
-                addresses.map(|one| if one.contains("://") { one.to_owned() } else { format!("PLAINTEXT://{one}") });
+            let addresses = self
+                .options(option)
+                .flat_map(|list| list.split(','))
+                .filter(|address| !address.is_empty());
+            let named = addresses.map(|one| {
+                if one.contains("://") { one.to_owned() } else { format!("PLAINTEXT://{one}") }
+            });
             named.collect::<Vec<_>>()
         };
-        for (option, key) in [("--kafka-addr", "listeners"), ("--advertise-kafka-addr", "advertised.listeners")] {
+        for (option, key) in
+            [("--kafka-addr", "listeners"), ("--advertise-kafka-addr", "advertised.listeners")]
+        {
             if !list(option).is_empty() {
                 settings.add_value(key, &list(option).join(","), option);
             }
         }
-        let names =
-            list("--kafka-addr").into_iter().filter_map(|one| Some(format!("{}:PLAINTEXT", one.split_once("://")?.0)));
-        settings.add_default("listener.security.protocol.map", &names.collect::<Vec<_>>().join(","));
-        self.option("--node-id").iter().for_each(|id| settings.add_value("node.id", id, "--node-id"));
+        let names = list("--kafka-addr")
+            .into_iter()
+            .filter_map(|one| Some(format!("{}:PLAINTEXT", one.split_once("://")?.0)));
+        settings
+            .add_default("listener.security.protocol.map", &names.collect::<Vec<_>>().join(","));
+        self.option("--node-id")
+            .iter()
+            .for_each(|id| settings.add_value("node.id", id, "--node-id"));
         for (name, value) in self.options("--set").filter_map(|setting| setting.split_once('=')) {
             let name = name.trim_start_matches("redpanda.");
-            let key = REDPANDA_PROPERTIES.iter().find(|(own, _)| *own == name).map_or(name, |(_, key)| key);
+            let key = REDPANDA_PROPERTIES
+                .iter()
+                .find(|(own, _)| *own == name)
+                .map_or(name, |(_, key)| key);
             settings.add_value(key, value, &format!("--set {name}"));
         }
     }
@@ -279,16 +333,23 @@ impl<'a> Node<'a> {
     /// # Errors
     /// If its `server.properties` cannot be read.
     pub(crate) fn settings(&self, nodes: ClusterNodes) -> Result<BrokerSettings, String> {
-        let is_published = |listener: &&DeclaredListener| nodes.listeners.iter().any(|one| one.name == listener.name);
-        let protocols = || self.listeners.iter().filter(is_published).filter_map(|listener| listener.protocol);
+        let is_published = |listener: &&DeclaredListener| {
+            nodes.listeners.iter().any(|one| one.name == listener.name)
+        };
+        let protocols =
+            || self.listeners.iter().filter(is_published).filter_map(|listener| listener.protocol);
         let uses_tls = protocols().any(SecurityProtocol::uses_tls);
         let uses_sasl = protocols().any(SecurityProtocol::uses_sasl);
         // Files and classes that only the listeners between containers need are no reason to refuse the start.
         let mut variables = self.variables.clone();
-        variables.retain(|name, _| uses_tls || !name.contains("_SSL_KEY") && !name.contains("_SSL_TRUST"));
+        variables.retain(|name, _| {
+            uses_tls || !name.contains("_SSL_KEY") && !name.contains("_SSL_TRUST")
+        });
         variables.retain(|name, _| uses_sasl || !name.contains("SASL_") && name != "KAFKA_OPTS");
         if self.image == Image::Bitnami && uses_sasl {
-            for (name, value) in [("KAFKA_CLIENT_USERS", "user"), ("KAFKA_CLIENT_PASSWORDS", "bitnami")] {
+            for (name, value) in
+                [("KAFKA_CLIENT_USERS", "user"), ("KAFKA_CLIENT_PASSWORDS", "bitnami")]
+            {
                 variables.entry(name.to_owned()).or_insert_with(|| value.to_owned());
             }
         }
@@ -296,13 +357,16 @@ impl<'a> Node<'a> {
         if self.image == Image::Bitnami {
             settings.add_default("ssl.client.auth", "required");
         }
-        let has_sample_file = matches!(self.image, Image::Bitnami | Image::ConfluentLocal | Image::Debezium)
-            || self.service.image_name().0 == "wurstmeister";
+        let has_sample_file =
+            matches!(self.image, Image::Bitnami | Image::ConfluentLocal | Image::Debezium)
+                || self.service.image_name().0 == "wurstmeister";
         if has_sample_file && self.properties_file().is_none() {
             SAMPLE_FILE_KEYS.iter().for_each(|key| settings.add_default(key, "1"));
         }
         // Our defaults depend on the number of brokers.
-        ["default.replication.factor", "min.insync.replicas"].iter().for_each(|key| settings.add_default(key, "1"));
+        ["default.replication.factor", "min.insync.replicas"]
+            .iter()
+            .for_each(|key| settings.add_default(key, "1"));
         settings.set_nodes(nodes);
         Ok(settings)
     }
@@ -312,14 +376,21 @@ impl<'a> Node<'a> {
         let mut remarks = self.service.remarks.clone();
         let files = self.service.files();
         let own = ["/etc/redpanda/.bootstrap.yaml", "/etc/redpanda/redpanda.yaml"];
-        let mounted = own.iter().filter_map(|path| files.resolve(path)).filter(|path| path.is_file());
-        remarks.extend(mounted.map(|path| format!("{} is not read: use --set for its settings", path.display())));
+        let mounted =
+            own.iter().filter_map(|path| files.resolve(path)).filter(|path| path.is_file());
+        remarks.extend(
+            mounted
+                .map(|path| format!("{} is not read: use --set for its settings", path.display())),
+        );
         let read = self.properties_file();
         let mounts = self.service.mounts.iter().flat_map(|(target, _)| {
-            ["", "server.properties", "kraft/server.properties", "kafka.properties"].map(|name| target.join(name))
+            ["", "server.properties", "kraft/server.properties", "kafka.properties"]
+                .map(|name| target.join(name))
         });
         let unread = mounts.filter(|target| {
-            files.resolve(target).is_some_and(|source| source.is_file() && Some(&source) != read.as_ref())
+            files
+                .resolve(target)
+                .is_some_and(|source| source.is_file() && Some(&source) != read.as_ref())
         });
         for target in unread.chain(self.service.inline_files.keys().cloned()) {
             let name = target.file_name().unwrap_or_default().to_string_lossy();
@@ -330,9 +401,13 @@ impl<'a> Node<'a> {
             }
         }
         for (target, _) in &self.service.mounts {
-            let is_for_settings = target.ends_with("config") || target.extension().is_some_and(|it| it == "properties");
+            let is_for_settings = target.ends_with("config")
+                || target.extension().is_some_and(|it| it == "properties");
             if is_for_settings && !files.resolve(target).is_some_and(|source| source.exists()) {
-                remarks.push(format!("the source of {} does not exist, so its settings are missing", target.display()));
+                remarks.push(format!(
+                    "the source of {} does not exist, so its settings are missing",
+                    target.display()
+                ));
             }
         }
         let overrides = self.options("--override").filter(|setting| self.is_left_out(setting));
@@ -341,20 +416,22 @@ impl<'a> Node<'a> {
                 .filter_map(|setting| setting.split(['=', UNKNOWN]).next())
                 .map(|key| format!("--override {key} is not applied: use --set")),
         );
-        remarks.extend(
-            self.service
-                .replicas
-                .filter(|count| *count > 1)
-                .map(|count| format!("it has {count} replicas, and one starts: `kafkarium broker add` adds a broker")),
-        );
+        remarks.extend(self.service.replicas.filter(|count| *count > 1).map(|count| {
+            format!("it has {count} replicas, and one starts: `kafkarium broker add` adds a broker")
+        }));
         remarks.into_iter().map(|remark| format!("{}: {remark}", self.service.name)).collect()
     }
 }
 
 /// The hosts in a list of `HOST:PORT` or `ID@HOST:PORT`, except for this container itself.
 fn hosts_of(list: &str) -> impl Iterator<Item = String> {
-    let hosts = list.split(',').filter_map(|entry| entry.rsplit('@').next()?.split(':').next()).map(str::trim);
-    hosts.filter(|host| !["", "localhost", "127.0.0.1", "0.0.0.0"].contains(host)).map(str::to_owned)
+    let hosts = list
+        .split(',')
+        .filter_map(|entry| entry.rsplit('@').next()?.split(':').next())
+        .map(str::trim);
+    hosts
+        .filter(|host| !["", "localhost", "127.0.0.1", "0.0.0.0"].contains(host))
+        .map(str::to_owned)
 }
 
 /// Whether a service has the image of a broker, and so Kafka's tools.
@@ -382,7 +459,9 @@ pub(crate) fn command_line(service: &Service) -> Vec<String> {
 pub(crate) fn starts_broker(service: &Service, words: &[String]) -> bool {
     match Image::of(service) {
         Some(Image::Redpanda) => {
-            Vec::from_iter(words.iter().flat_map(|word| word.split_whitespace())).join(" ").contains("redpanda start")
+            Vec::from_iter(words.iter().flat_map(|word| word.split_whitespace()))
+                .join(" ")
+                .contains("redpanda start")
         }
         Some(Image::Debezium) if words == ["start"] => true,
         _ => words.iter().any(|word| START_COMMANDS.iter().any(|command| word.contains(command))),
@@ -408,7 +487,8 @@ fn start_arguments(service: &Service, image: Option<Image>) -> Option<Vec<String
 
 /// Whether a service is ZooKeeper, which the metadata quorum replaces.
 pub(crate) fn is_zookeeper(service: &Service) -> bool {
-    service.image_name().1.ends_with("zookeeper") || service.command_line().concat().contains("zookeeper-server-start")
+    service.image_name().1.ends_with("zookeeper")
+        || service.command_line().concat().contains("zookeeper-server-start")
 }
 
 /// The service with the cluster's schema registry, and the registry if it has a port on the host.
@@ -427,17 +507,29 @@ pub(crate) fn find_registry<'a>(
     let own_services = services.iter().filter_map(|service| {
         let name = service.image_name().1;
         let variables = service.variables();
-        let value =
-            |ending: &str| variables.iter().find(|(name, _)| name.ends_with(ending)).map(|(_, value)| value.clone());
-        let brokers = value("BOOTSTRAP_SERVERS").or_else(|| value("KAFKA_BROKERS")).unwrap_or_default();
-        let is_other = hosts_of(brokers.rsplit("://").next().unwrap_or_default()).any(|host| is_elsewhere(&host));
+        let value = |ending: &str| {
+            variables
+                .iter()
+                .find(|(name, _)| name.ends_with(ending))
+                .map(|(_, value)| value.clone())
+        };
+        let brokers =
+            value("BOOTSTRAP_SERVERS").or_else(|| value("KAFKA_BROKERS")).unwrap_or_default();
+        let is_other = hosts_of(brokers.rsplit("://").next().unwrap_or_default())
+            .any(|host| is_elsewhere(&host));
         let listeners = value("REGISTRY_LISTENERS").unwrap_or_default();
         let registry = publish(service, &listeners, value("_COMPATIBILITY_LEVEL"));
         (name.ends_with("schema-registry") && !is_other).then_some((service, registry))
     });
-    let of_redpanda = cluster.brokers.iter().filter(|node| node.image == Image::Redpanda).filter_map(|node| {
-        let registry = publish(node.service, node.option("--schema-registry-addr").unwrap_or_default(), None);
-        (registry.is_some() || node.option("--schema-registry-addr").is_some()).then_some((node.service, registry))
-    });
+    let of_redpanda =
+        cluster.brokers.iter().filter(|node| node.image == Image::Redpanda).filter_map(|node| {
+            let registry = publish(
+                node.service,
+                node.option("--schema-registry-addr").unwrap_or_default(),
+                None,
+            );
+            (registry.is_some() || node.option("--schema-registry-addr").is_some())
+                .then_some((node.service, registry))
+        });
     own_services.chain(of_redpanda).min_by_key(|(_, registry)| registry.is_none())
 }

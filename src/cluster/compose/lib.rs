@@ -91,32 +91,43 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         project::read_services(request.paths, &request.environment)?;
     let invalid = |reason: String| ComposeError::Invalid(format!("{name}: {reason}"));
     let (mut cluster, others) =
-        Cluster::choose(detect_nodes(&services, &request.overrides), request.service).map_err(invalid)?;
+        Cluster::choose(detect_nodes(&services, &request.overrides), request.service)
+            .map_err(invalid)?;
     let other_service = (!cluster.is_default).then(|| cluster.brokers[0].service.name.clone());
     cluster.retain_active(&mut profiles, request.service);
     if cluster.brokers.len() > usize::from(ClusterOptions::MAX_BROKERS) {
         let count = cluster.brokers.len();
         let most = ClusterOptions::MAX_BROKERS;
-        return Err(invalid(format!("it has {count} brokers, and a cluster has at most {most}: remove some")));
+        return Err(invalid(format!(
+            "it has {count} brokers, and a cluster has at most {most}: remove some"
+        )));
     }
     if let Some(service) = cluster.services().find(|service| !service.errors.is_empty()) {
         return Err(invalid(format!("{}: {}", service.name, service.errors.join("; "))));
     }
     left_out.extend(cluster.brokers.iter().flat_map(Node::remarks));
     let (nodes, port_remarks) = cluster.layout();
-    let ids = cluster.brokers.iter().zip(&nodes.ids).map(|(node, id)| format!("{id} ({})", node.service.name));
+    let ids = cluster
+        .brokers
+        .iter()
+        .zip(&nodes.ids)
+        .map(|(node, id)| format!("{id} ({})", node.service.name));
     let mut taken = vec![format!("{name} has {}", enumerate("the broker", ids))];
     taken.extend(port_remarks);
     let controllers = cluster.describe_controllers(&nodes);
     let mut settings = cluster.brokers[0].settings(nodes.clone()).map_err(invalid)?;
     left_out.extend(cluster.merge_settings(&mut settings));
-    let is_elsewhere = |host: &str| others.iter().flat_map(Cluster::services).any(|service| service.has_host(host));
+    let is_elsewhere = |host: &str| {
+        others.iter().flat_map(Cluster::services).any(|service| service.has_host(host))
+    };
     let active = Vec::from_iter(services.iter().filter(|service| service.is_active(&profiles)));
-    let found =
-        topics::find_topics(&active, &is_elsewhere, &|service| cluster.services().any(|own| own.name == service.name));
+    let found = topics::find_topics(&active, &is_elsewhere, &|service| {
+        cluster.services().any(|own| own.name == service.name)
+    });
     left_out.extend(found.remarks);
     let registry = images::find_registry(&services, &cluster, &is_elsewhere);
-    let mut used: Vec<&str> = cluster.services().map(|service| service.name.as_str()).chain(found.services).collect();
+    let mut used: Vec<&str> =
+        cluster.services().map(|service| service.name.as_str()).chain(found.services).collect();
     match &registry {
         Some((service, Some(registry))) => {
             taken.push(format!("{} is a schema registry on port {}", service.name, registry.port));
@@ -134,25 +145,45 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
     taken.extend(closed.others);
     for other in &others {
         let first = &other.brokers[0].service.name;
-        taken.push(format!("{first} is a broker of another cluster: --compose-service {first} starts that one"));
+        taken.push(format!(
+            "{first} is a broker of another cluster: --compose-service {first} starts that one"
+        ));
         used.extend(other.services().map(|service| service.name.as_str()));
     }
-    let is_unused = |service: &&Service| !used.contains(&service.name.as_str()) && !images::is_zookeeper(service);
+    let is_unused = |service: &&Service| {
+        !used.contains(&service.name.as_str()) && !images::is_zookeeper(service)
+    };
     let (unused, inactive): (Vec<_>, Vec<_>) =
         services.iter().filter(is_unused).partition(|service| service.is_active(&profiles));
-    for (services, reason) in [(&inactive, " without COMPOSE_PROFILES or replicas"), (&unused, "")] {
+    for (services, reason) in [(&inactive, " without COMPOSE_PROFILES or replicas"), (&unused, "")]
+    {
         let names = enumerate("the service", services.iter().map(|service| service.name.clone()));
         taken.extend((!services.is_empty()).then(|| format!("not started{reason}: {names}")));
     }
     left_out.extend(cluster.describe_container_access(&unused, &nodes));
     let registry = registry.and_then(|(_, registry)| registry);
-    Ok(ComposeCluster { settings, topics: found.topics, registry, taken, controllers, left_out, other_service })
+    Ok(ComposeCluster {
+        settings,
+        topics: found.topics,
+        registry,
+        taken,
+        controllers,
+        left_out,
+        other_service,
+    })
 }
 
 fn detect_nodes<'a>(services: &'a [Service], overrides: &Variables) -> Vec<Node<'a>> {
-    let nodes = Vec::from_iter(services.iter().filter_map(|service| Node::detect(service, overrides)));
-    let are_copies = Vec::from_iter(nodes.iter().map(|node| nodes.iter().any(|other| node.copies_variables_of(other))));
-    nodes.into_iter().zip(are_copies).filter_map(|(node, is_copy)| (!is_copy).then_some(node)).collect()
+    let nodes =
+        Vec::from_iter(services.iter().filter_map(|service| Node::detect(service, overrides)));
+    let are_copies = Vec::from_iter(
+        nodes.iter().map(|node| nodes.iter().any(|other| node.copies_variables_of(other))),
+    );
+    nodes
+        .into_iter()
+        .zip(are_copies)
+        .filter_map(|(node, is_copy)| (!is_copy).then_some(node))
+        .collect()
 }
 
 /// `the topic a`, `the topics a, b`.

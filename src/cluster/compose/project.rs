@@ -11,10 +11,15 @@ use std::rc::Rc;
 use yaml_serde::Value;
 
 /// The names under which Compose looks for the file of a folder, in its order of preference.
-const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+const DEFAULT_NAMES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 /// The same for the file that it merges into that one.
-const OVERRIDE_NAMES: [&str; 4] =
-    ["compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"];
+const OVERRIDE_NAMES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+];
 /// The most files that `include` and `extends` read, and the most services that one extends. Both can form a cycle.
 const REFERENCES_MAX: usize = 200;
 
@@ -36,9 +41,12 @@ impl ComposeFile {
     /// The services. A file of Compose 1 has them at its top.
     fn services(&self) -> impl Iterator<Item = (&str, &Value)> {
         let is_old = self.root.get("services").is_none();
-        let section = self.root.get("services").unwrap_or(&self.root).as_mapping().into_iter().flatten();
+        let section =
+            self.root.get("services").unwrap_or(&self.root).as_mapping().into_iter().flatten();
         let named = section.filter_map(|(name, service)| Some((name.as_str()?, service)));
-        named.filter(move |(name, service)| !is_old || !name.starts_with("x-") && service.get("image").is_some())
+        named.filter(move |(name, service)| {
+            !is_old || !name.starts_with("x-") && service.get("image").is_some()
+        })
     }
 
     fn path(&self, value: &Value) -> Option<PathBuf> {
@@ -67,11 +75,19 @@ pub(crate) struct Project {
 }
 
 /// Reads files, each of which is merged into the previous ones.
-pub(crate) fn read_services(paths: &[PathBuf], environment: &Variables) -> Result<Project, ComposeError> {
+pub(crate) fn read_services(
+    paths: &[PathBuf],
+    environment: &Variables,
+) -> Result<Project, ComposeError> {
     let mut remarks = Vec::new();
-    let files = paths.iter().map(|path| expand_folder(path, &mut remarks)).collect::<Result<Vec<_>, _>>()?.concat();
+    let files = paths
+        .iter()
+        .map(|path| expand_folder(path, &mut remarks))
+        .collect::<Result<Vec<_>, _>>()?
+        .concat();
     let name = files.first().map(|path| path.display().to_string()).unwrap_or_default();
-    let mut reader = ProjectReader { references_left: REFERENCES_MAX, services: Vec::new(), remarks };
+    let mut reader =
+        ProjectReader { references_left: REFERENCES_MAX, services: Vec::new(), remarks };
     let variables = reader.read_project(&files, environment)?;
     let ProjectReader { mut services, mut remarks, .. } = reader;
     let profiles = Vec::from_iter(
@@ -87,7 +103,9 @@ pub(crate) fn read_services(paths: &[PathBuf], environment: &Variables) -> Resul
         ("COMPOSE_ENV_FILES", "export their variables"),
         ("COMPOSE_DISABLE_ENV_FILE", "remove .env"),
     ] {
-        remarks.extend(variables.contains_key(variable).then(|| format!("{variable} is not read: {remedy}")));
+        remarks.extend(
+            variables.contains_key(variable).then(|| format!("{variable} is not read: {remedy}")),
+        );
     }
     Ok(Project { name, services, profiles, remarks })
 }
@@ -101,8 +119,13 @@ pub fn project_file(path: &Path) -> std::io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     let (folder, name) = match path.parent().filter(|_| !path.is_dir()) {
         // The name of a pipe does not identify a project.
-        Some(folder) if ["/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(&folder) => (Path::new("."), None),
-        Some(folder) => (folder, path.file_name().filter(|name| !DEFAULT_NAMES.iter().any(|default| name == default))),
+        Some(folder) if ["/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(&folder) => {
+            (Path::new("."), None)
+        }
+        Some(folder) => (
+            folder,
+            path.file_name().filter(|name| !DEFAULT_NAMES.iter().any(|default| name == default)),
+        ),
         None => (path.as_path(), None),
     };
     let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
@@ -133,7 +156,8 @@ fn expand_folder(path: &Path, remarks: &mut Vec<String>) -> Result<Vec<PathBuf>,
         }
         Some(path.join(chosen))
     };
-    let missing = || ComposeError::Invalid(format!("{} has no compose.yaml: name the file", path.display()));
+    let missing =
+        || ComposeError::Invalid(format!("{} has no compose.yaml: name the file", path.display()));
     let main = choose(DEFAULT_NAMES).ok_or_else(missing)?;
     Ok([main].into_iter().chain(choose(OVERRIDE_NAMES)).collect())
 }
@@ -146,7 +170,11 @@ struct ProjectReader {
 
 impl ProjectReader {
     /// Adds the services of files that are merged, and returns the variables of their substitutions.
-    fn read_project(&mut self, paths: &[PathBuf], outer: &Variables) -> Result<Rc<Variables>, ComposeError> {
+    fn read_project(
+        &mut self,
+        paths: &[PathBuf],
+        outer: &Variables,
+    ) -> Result<Rc<Variables>, ComposeError> {
         let folder = paths.first().and_then(|path| path.parent()).unwrap_or(Path::new(""));
         let env_path = folder.join(".env");
         // `.env` is also a usual name of Python's virtual environments.
@@ -158,25 +186,36 @@ impl ProjectReader {
         for path in paths {
             documents.extend(read_yaml(path)?.into_iter().map(|root| (path, root)));
         }
-        let name = documents.iter().rev().find_map(|(_, root)| interpolate(root["name"].as_str()?, &variables).ok());
+        let name = documents
+            .iter()
+            .rev()
+            .find_map(|(_, root)| interpolate(root["name"].as_str()?, &variables).ok());
         variables
             .entry("COMPOSE_PROJECT_NAME".to_owned())
             .or_insert_with(|| name.unwrap_or_else(|| default_project_name(folder)));
         let variables = Rc::new(variables);
         for (path, root) in documents {
-            let file = ComposeFile { root, folder: folder.to_owned(), variables: Rc::clone(&variables) };
+            let file =
+                ComposeFile { root, folder: folder.to_owned(), variables: Rc::clone(&variables) };
             for entry in as_list(file.root.get("include")) {
-                let unread = ["env_file", "project_directory"].into_iter().filter(|key| entry.get(key).is_some());
-                self.remarks
-                    .extend(unread.map(|key| format!("the {key} of an include in {} is not read", path.display())));
-                let included = as_list(entry.get("path").or(Some(entry))).iter().filter_map(|path| file.path(path));
-                self.count_reference()
-                    .map_err(|reason| ComposeError::Invalid(format!("{}: {reason}", path.display())))?;
+                let unread = ["env_file", "project_directory"]
+                    .into_iter()
+                    .filter(|key| entry.get(key).is_some());
+                self.remarks.extend(unread.map(|key| {
+                    format!("the {key} of an include in {} is not read", path.display())
+                }));
+                let included = as_list(entry.get("path").or(Some(entry)))
+                    .iter()
+                    .filter_map(|path| file.path(path));
+                self.count_reference().map_err(|reason| {
+                    ComposeError::Invalid(format!("{}: {reason}", path.display()))
+                })?;
                 self.read_project(&included.collect::<Vec<_>>(), &variables)?;
             }
             for (name, definition) in file.services() {
                 let known = self.services.iter().position(|service| service.name == name);
-                let mut service = known.map_or_else(|| Service::new(name), |index| self.services.remove(index));
+                let mut service =
+                    known.map_or_else(|| Service::new(name), |index| self.services.remove(index));
                 match definition {
                     Value::Tagged(tagged) if tagged.tag == "reset" => continue,
                     Value::Tagged(_) => service = Service::new(name),
@@ -190,8 +229,11 @@ impl ProjectReader {
     }
 
     fn count_reference(&mut self) -> Result<(), String> {
-        let reason =
-            || format!("`include` and `extends` are used more than {REFERENCES_MAX} times: remove their cycle");
+        let reason = || {
+            format!(
+                "`include` and `extends` are used more than {REFERENCES_MAX} times: remove their cycle"
+            )
+        };
         self.references_left = self.references_left.checked_sub(1).ok_or_else(reason)?;
         Ok(())
     }
@@ -206,7 +248,12 @@ impl ProjectReader {
         ServiceLayer { service, file }.apply(definition);
     }
 
-    fn apply_base(&mut self, service: &mut Service, file: &ComposeFile, extends: &Value) -> Result<(), String> {
+    fn apply_base(
+        &mut self,
+        service: &mut Service,
+        file: &ComposeFile,
+        extends: &Value,
+    ) -> Result<(), String> {
         self.count_reference()?;
         let other = extends.get("file").and_then(|path| file.path(path)).map(|path| {
             let folder = path.parent().unwrap_or(Path::new("")).to_owned();
@@ -221,7 +268,11 @@ impl ProjectReader {
         let name = extends.get("service").unwrap_or(extends).as_str();
         let name = interpolate(name.unwrap_or_default(), &file.variables)?;
         let base = file.services().find(|(other, _)| *other == name);
-        self.apply_with_bases(service, file, base.ok_or_else(|| format!("it extends {name}, which does not exist"))?.1);
+        self.apply_with_bases(
+            service,
+            file,
+            base.ok_or_else(|| format!("it extends {name}, which does not exist"))?.1,
+        );
         Ok(())
     }
 }
@@ -241,7 +292,9 @@ fn read_text(path: &Path) -> Result<String, ComposeError> {
 
 /// The documents of a file; at least one.
 fn read_yaml(path: &Path) -> Result<Vec<Value>, ComposeError> {
-    let invalid = |reason: String| ComposeError::Invalid(format!("{} is not a compose file: {reason}", path.display()));
+    let invalid = |reason: String| {
+        ComposeError::Invalid(format!("{} is not a compose file: {reason}", path.display()))
+    };
     let documents = crate::yaml::parse_documents(&read_text(path)?).map_err(invalid)?;
     if documents.is_empty() || !documents.iter().all(Value::is_mapping) {
         return Err(invalid("it has no `services`".to_owned()));

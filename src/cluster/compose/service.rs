@@ -21,7 +21,8 @@ const RANGE_MAX: usize = 100;
 /// The keys of a service that change nothing of what clients get from a broker, and the prefixes of more.
 const IRRELEVANT_KEYS: &str = "annotations attach depends_on develop domainname expose extends external_links extra_hosts group_add init ipc labels \
     links logging networks pid platform privileged pull_policy read_only restart security_opt shm_size stdin_open sysctls tmpfs tty ulimits user";
-const IRRELEVANT_PREFIXES: [&str; 8] = ["cap_", "cpu", "dns", "mem", "oom_", "pids_", "stop_", "x-"];
+const IRRELEVANT_PREFIXES: [&str; 8] =
+    ["cap_", "cpu", "dns", "mem", "oom_", "pids_", "stop_", "x-"];
 
 /// A port of a container on the host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,7 +91,8 @@ impl Service {
                 normal.push(part)
             }
         });
-        let mounted = || read_text_file(&self.files().resolve(&normal).filter(|path| path.is_file())?).ok();
+        let mounted =
+            || read_text_file(&self.files().resolve(&normal).filter(|path| path.is_file())?).ok();
         self.inline_files.get(&normal).cloned().or_else(mounted)
     }
 
@@ -111,7 +113,11 @@ impl Service {
         if self.uses_host_network {
             return vec![container];
         }
-        self.ports.iter().filter(|mapping| mapping.container == container).map(|mapping| mapping.host).collect()
+        self.ports
+            .iter()
+            .filter(|mapping| mapping.container == container)
+            .map(|mapping| mapping.host)
+            .collect()
     }
 
     /// The last part of its image's name, and the part before it: `("confluentinc", "cp-kafka")`.
@@ -158,20 +164,29 @@ impl ServiceLayer<'_> {
                 let alias = self.text(value);
                 self.service.aliases.extend(alias);
             }
-            "network_mode" => self.service.uses_host_network = self.text(value).as_deref() == Some("host"),
-            "profiles" => self.service.profiles = items.iter().filter_map(|item| self.text(item)).collect(),
+            "network_mode" => {
+                self.service.uses_host_network = self.text(value).as_deref() == Some("host")
+            }
+            "profiles" => {
+                self.service.profiles = items.iter().filter_map(|item| self.text(item)).collect()
+            }
             "entrypoint" => self.service.entrypoint = self.words(value),
             "command" => self.service.command = self.words(value),
-            "post_start" => self.service.hooks = items.iter().map(|hook| self.words(&hook["command"])).collect(),
+            "post_start" => {
+                self.service.hooks = items.iter().map(|hook| self.words(&hook["command"])).collect()
+            }
             "environment" => self.add_environment(value),
             "env_file" => items.iter().for_each(|item| self.add_env_file(item)),
             "ports" => items.iter().for_each(|item| self.add_ports(item)),
             "volumes" => items.iter().for_each(|item| self.add_volume(item)),
             "secrets" | "configs" => items.iter().for_each(|item| self.add_file_of(key, item)),
-            "working_dir" => self.service.working_dir = self.optional_text(value).unwrap_or_default(),
+            "working_dir" => {
+                self.service.working_dir = self.optional_text(value).unwrap_or_default()
+            }
             "deploy" | "scale" => {
-                let count =
-                    self.optional_text(value.get("replicas").unwrap_or(value)).and_then(|count| count.parse().ok());
+                let count = self
+                    .optional_text(value.get("replicas").unwrap_or(value))
+                    .and_then(|count| count.parse().ok());
                 self.service.replicas = count.or(self.service.replicas);
             }
             "healthcheck" => self.service.health_check = self.health_check(&value["test"]),
@@ -189,11 +204,15 @@ impl ServiceLayer<'_> {
                 for remark in unset_names(text, &self.file.variables)
                     .map(|name| format!("${name} is not set, and counts as empty"))
                 {
-                    if self.service.remarks.len() < REMARKS_MAX && !self.service.remarks.contains(&remark) {
+                    if self.service.remarks.len() < REMARKS_MAX
+                        && !self.service.remarks.contains(&remark)
+                    {
                         self.service.remarks.push(remark);
                     }
                 }
-                interpolate(text, &self.file.variables).map_err(|reason| self.service.errors.push(reason)).ok()
+                interpolate(text, &self.file.variables)
+                    .map_err(|reason| self.service.errors.push(reason))
+                    .ok()
             }
             Value::Number(number) => Some(number.to_string()),
             Value::Bool(flag) => Some(flag.to_string()),
@@ -212,7 +231,8 @@ impl ServiceLayer<'_> {
     }
 
     fn health_check(&mut self, test: &Value) -> Vec<String> {
-        let words = Vec::from_iter(as_list(Some(test)).iter().filter_map(|word| self.optional_text(word)));
+        let words =
+            Vec::from_iter(as_list(Some(test)).iter().filter_map(|word| self.optional_text(word)));
         match &words[..] {
             [kind, words @ ..] if kind == "CMD" => words.to_vec(),
             [.., script] => vec!["sh".to_owned(), "-c".to_owned(), script.clone()],
@@ -253,7 +273,9 @@ impl ServiceLayer<'_> {
     }
 
     fn add_env_file(&mut self, item: &Value) {
-        let Some(path) = self.text(item.get("path").unwrap_or(item)).map(|path| self.file.folder.join(path)) else {
+        let Some(path) =
+            self.text(item.get("path").unwrap_or(item)).map(|path| self.file.folder.join(path))
+        else {
             return;
         };
         match read_text_file(&path).map(|text| parse_env_file(&text, &self.file.variables)) {
@@ -263,31 +285,46 @@ impl ServiceLayer<'_> {
                 self.service.errors.push(format!("{}: {error}", path.display()));
             }
             Err(_) if item["required"] == false => {}
-            Err(_) => self.service.remarks.push(format!("its env_file {} does not exist", path.display())),
+            Err(_) => {
+                self.service.remarks.push(format!("its env_file {} does not exist", path.display()))
+            }
         }
     }
 
     fn add_ports(&mut self, item: &Value) {
         let short = match item.is_mapping() {
-            true => {
-                self.text(&item["published"]).zip(self.text(&item["target"])).map(|(host, own)| format!("{host}:{own}"))
-            }
+            true => self
+                .text(&item["published"])
+                .zip(self.text(&item["target"]))
+                .map(|(host, own)| format!("{host}:{own}")),
             false => self.text(item),
         };
-        let Some(short) = short.filter(|short| !short.ends_with("/udp") && item["protocol"] != "udp") else { return };
+        let Some(short) =
+            short.filter(|short| !short.ends_with("/udp") && item["protocol"] != "udp")
+        else {
+            return;
+        };
         let mut ranges = short.trim_end_matches("/tcp").rsplit(':').map(|range| {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
             Some(first.trim().parse::<u16>().ok()?..=last.trim().parse().ok()?)
         });
         // Without a port of the host, Docker takes a random one.
-        let (Some(Some(containers)), Some(Some(hosts))) = (ranges.next(), ranges.next()) else { return };
-        let mappings = hosts.zip(containers).take(RANGE_MAX).map(|(host, container)| PortMapping { host, container });
+        let (Some(Some(containers)), Some(Some(hosts))) = (ranges.next(), ranges.next()) else {
+            return;
+        };
+        let mappings = hosts
+            .zip(containers)
+            .take(RANGE_MAX)
+            .map(|(host, container)| PortMapping { host, container });
         self.service.ports.extend(mappings.filter(|mapping| mapping.host != 0));
     }
 
     fn add_volume(&mut self, item: &Value) {
         let mount = match item.is_mapping() {
-            true => self.text(&item["source"]).filter(|_| item["type"] == "bind").zip(self.text(&item["target"])),
+            true => self
+                .text(&item["source"])
+                .filter(|_| item["type"] == "bind")
+                .zip(self.text(&item["target"])),
             false => self.text(item).and_then(|short| {
                 let mut parts = short.split(':').map(str::to_owned);
                 // Any other source is the name of a volume.
@@ -302,10 +339,15 @@ impl ServiceLayer<'_> {
     /// Mounts an entry of `secrets` or `configs`.
     fn add_file_of(&mut self, section: &str, item: &Value) {
         let Some(name) = self.text(item.get("source").unwrap_or(item)) else { return };
-        let source = self.file.definition(section, &name).and_then(|definition| self.text(&definition["file"]));
+        let source = self
+            .file
+            .definition(section, &name)
+            .and_then(|definition| self.text(&definition["file"]));
         let folder = PathBuf::from(if section == "secrets" { "/run/secrets" } else { "/" });
-        let content =
-            self.file.definition(section, &name).and_then(|definition| self.optional_text(&definition["content"]));
+        let content = self
+            .file
+            .definition(section, &name)
+            .and_then(|definition| self.optional_text(&definition["content"]));
         let target = folder.join(self.text(&item["target"]).unwrap_or(name));
         self.service.inline_files.extend(content.map(|content| (target.clone(), content)));
         source.iter().for_each(|source| self.mount(target.clone(), source));

@@ -20,13 +20,22 @@ impl Imported {
     }
 
     fn setting(&self, key: &str) -> Option<&str> {
-        self.options.settings.iter().find(|setting| setting.key == key).map(|setting| setting.value.as_str())
+        self.options
+            .settings
+            .iter()
+            .find(|setting| setting.key == key)
+            .map(|setting| setting.value.as_str())
     }
 
     fn topics(&self) -> Vec<String> {
         let describe = |topic: &InitialTopic| {
             let config: String = topic.config.iter().map(|setting| format!(" {setting}")).collect();
-            format!("{} {}x{}{config}", topic.name, topic.partitions.unwrap_or(0), topic.replicas.unwrap_or(0))
+            format!(
+                "{} {}x{}{config}",
+                topic.name,
+                topic.partitions.unwrap_or(0),
+                topic.replicas.unwrap_or(0)
+            )
         };
         self.options.topics.iter().map(describe).collect()
     }
@@ -44,15 +53,19 @@ fn import_with(files: &[(&str, &str)], request: ComposeRequest<'_>) -> Result<Im
     let cluster = read_cluster(&ComposeRequest { paths: &[folder.path().to_owned()], ..request });
     let ComposeCluster { settings, topics, registry, taken, left_out, .. } =
         cluster.map_err(|error| error.to_string())?;
-    let options =
-        ClusterOptions { brokers: implied_broker_count(&settings).expect("known"), topics, ..Default::default() };
+    let options = ClusterOptions {
+        brokers: implied_broker_count(&settings).expect("known"),
+        topics,
+        ..Default::default()
+    };
     let options = apply_settings(options, settings).map_err(|error| error.to_string())?;
     options.validate()?;
     Ok(Imported { options, registry, taken: taken.join("\n"), left_out: left_out.join("\n") })
 }
 
 fn import(text: &str) -> Imported {
-    import_with(&[("compose.yaml", text)], ComposeRequest::default()).unwrap_or_else(|reason| panic!("{reason}"))
+    import_with(&[("compose.yaml", text)], ComposeRequest::default())
+        .unwrap_or_else(|reason| panic!("{reason}"))
 }
 
 #[test]
@@ -75,8 +88,15 @@ fn each_image_has_its_defaults() {
         ),
     ] {
         let imported = import(&format!("services:\n  kafka: {service}"));
-        assert_eq!((imported.brokers().as_str(), imported.options.advertised_host().as_str()), (expected, "localhost"));
-        assert_eq!((imported.options.warnings, imported.left_out), (Vec::new(), String::new()), "{service}");
+        assert_eq!(
+            (imported.brokers().as_str(), imported.options.advertised_host().as_str()),
+            (expected, "localhost")
+        );
+        assert_eq!(
+            (imported.options.warnings, imported.left_out),
+            (Vec::new(), String::new()),
+            "{service}"
+        );
     }
 }
 
@@ -133,14 +153,28 @@ services:
 
 #[test]
 fn three_brokers_get_their_ids_and_the_ports_of_the_host() {
-    let files = [("docker-compose.yml", THREE_BROKERS), (".env", "THIRD=49092"), ("a.env", "KAFKA_NUM_PARTITIONS=4")];
+    let files = [
+        ("docker-compose.yml", THREE_BROKERS),
+        (".env", "THIRD=49092"),
+        ("a.env", "KAFKA_NUM_PARTITIONS=4"),
+    ];
     let imported = import_with(&files, ComposeRequest::default()).expect("valid");
     assert_eq!(imported.brokers(), "0:29092 1:39092 2:49092");
-    assert_eq!((imported.options.voter_count(), imported.options.dedicated_controllers), (0, Some(1)));
-    assert_eq!((imported.options.advertised_host().as_str(), imported.options.listeners.len()), ("127.0.0.1", 0));
-    let keys = ["num.partitions", "min.insync.replicas", "transaction.state.log.replication.factor"];
+    assert_eq!(
+        (imported.options.voter_count(), imported.options.dedicated_controllers),
+        (0, Some(1))
+    );
+    assert_eq!(
+        (imported.options.advertised_host().as_str(), imported.options.listeners.len()),
+        ("127.0.0.1", 0)
+    );
+    let keys =
+        ["num.partitions", "min.insync.replicas", "transaction.state.log.replication.factor"];
     assert_eq!(keys.map(|key| imported.setting(key)), [Some("4"), Some("1"), Some("3")]);
-    assert_eq!(imported.registry, Some(ImportedRegistry { port: 18_081, compatibility: Some("full".to_owned()) }));
+    assert_eq!(
+        imported.registry,
+        Some(ImportedRegistry { port: 18_081, compatibility: Some("full".to_owned()) })
+    );
     assert_eq!(imported.topics(), ["orders 6x3"]);
     assert_eq!(
         imported.left_out,
@@ -149,15 +183,20 @@ fn three_brokers_get_their_ids_and_the_ports_of_the_host() {
          not taken from init: kafka-console-producer (its command, line 4); --init runs such commands\n\
          the port 1234 of a is not opened: HOST has one port here, so use 29092"
     );
-    for named in
-        ["the listener INSIDE://a:19092", "behind it: the port 9999 (a)\n", "not started: the service database"]
-    {
+    for named in [
+        "the listener INSIDE://a:19092",
+        "behind it: the port 9999 (a)\n",
+        "not started: the service database",
+    ] {
         assert!(imported.taken.contains(named), "{named}: {}", imported.taken);
     }
-    let variables = |name: &str, value: &str| Variables::from([(name.to_owned(), value.to_owned())]);
+    let variables =
+        |name: &str, value: &str| Variables::from([(name.to_owned(), value.to_owned())]);
     let environment = variables("THIRD", "5");
     let overrides = variables("KAFKA_NUM_PARTITIONS", "");
-    let changed = import_with(&files, ComposeRequest { environment, overrides, ..Default::default() }).expect("valid");
+    let changed =
+        import_with(&files, ComposeRequest { environment, overrides, ..Default::default() })
+            .expect("valid");
     assert_eq!((changed.options.ports[2], changed.setting("num.partitions")), (5, None));
 }
 
@@ -185,7 +224,10 @@ services:
     entrypoint: bash -c 'rpk topic create a b -p 2 -c cleanup.policy=compact -X brokers=first:9092 > /dev/null'
 "#,
     );
-    assert_eq!((imported.brokers().as_str(), imported.setting("num.partitions")), ("0:19092 1:29092", Some("3")));
+    assert_eq!(
+        (imported.brokers().as_str(), imported.setting("num.partitions")),
+        ("0:19092 1:29092", Some("3"))
+    );
     assert_eq!(imported.registry.as_ref().map(|registry| registry.port), Some(18_081));
     assert_eq!(imported.topics(), ["a 2x0 cleanup.policy=compact", "b 2x0 cleanup.policy=compact"]);
 }
@@ -207,8 +249,7 @@ services:
 secrets:
   passwords: {file: passwords.txt}
 "#;
-    let script =
-        "for t in a b; do\r\n  kafka-topics.sh --create --topic $t\r\ndone\r\nkafka-topics.sh --create --topic $(date)";
+    let script = "for t in a b; do\r\n  kafka-topics.sh --create --topic $t\r\ndone\r\nkafka-topics.sh --create --topic $(date)";
     let files = [
         ("compose.yaml", "\u{feff}include: [kafka/kafka.yaml]\r\n"),
         ("compose.override.yaml", "services: {kafka: {ports: ['9094:9092']}}"),
@@ -239,17 +280,27 @@ services:
     let east = import(text);
     assert_eq!((east.brokers().as_str(), east.topics()), ("1:9092", vec!["e 0x0".to_owned()]));
     assert!(east.taken.contains("--compose-service west"), "{}", east.taken);
-    let choose =
-        |name| import_with(&[("compose.yml", text)], ComposeRequest { service: Some(name), ..Default::default() });
-    assert_eq!(choose("west").map(|west| (west.brokers(), west.topics())), Ok(("1:9093".into(), vec!["w 0x0".into()])));
-    assert!(choose("init").is_err_and(|reason| reason.ends_with("write one of hidden, east, west")));
+    let choose = |name| {
+        import_with(
+            &[("compose.yml", text)],
+            ComposeRequest { service: Some(name), ..Default::default() },
+        )
+    };
+    assert_eq!(
+        choose("west").map(|west| (west.brokers(), west.topics())),
+        Ok(("1:9093".into(), vec!["w 0x0".into()]))
+    );
+    assert!(
+        choose("init").is_err_and(|reason| reason.ends_with("write one of hidden, east, west"))
+    );
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_file_that_cannot_work_is_refused_with_its_cause() {
-    let bomb: String =
-        (0..30).map(|level| format!("x{}: &a{} [*a{level}, *a{level}]\n", level + 1, level + 1)).collect();
+    let bomb: String = (0..30)
+        .map(|level| format!("x{}: &a{} [*a{level}, *a{level}]\n", level + 1, level + 1))
+        .collect();
     for (text, expected) in [
         ("services:\n  a: [", "is not a compose file"),
         ("services: {a: {image: x, image: y}}", "Docker Compose refuses it too: correct that line"),
@@ -260,12 +311,17 @@ fn a_file_that_cannot_work_is_refused_with_its_cause() {
             "k: the variable SECRET is required",
         ),
         ("services: {k: {image: apache/kafka, extends: k}}", "remove their cycle"),
-        (&format!("a: &a [{}]\nb: [{}]", "x,".repeat(10_000), "*a,".repeat(10_000)), "more than 32 MiB"),
+        (
+            &format!("a: &a [{}]\nb: [{}]", "x,".repeat(10_000), "*a,".repeat(10_000)),
+            "more than 32 MiB",
+        ),
         (&"[".repeat(50_000), "brackets"),
         ("include: [compose.yaml]", "remove their cycle"),
         (&format!("x0: &a0 [1, 1]\n{bomb}"), "is not a compose file"),
     ] {
-        let refused = import_with(&[("compose.yaml", text)], ComposeRequest::default()).map(drop).expect_err(text);
+        let refused = import_with(&[("compose.yaml", text)], ComposeRequest::default())
+            .map(drop)
+            .expect_err(text);
         assert!(refused.contains(expected), "{text}: {refused}");
     }
 }
@@ -296,20 +352,30 @@ fn each_broker_has_its_rack_and_topics_and_the_rest_is_named() {
             "",
         ),
     ];
-    let imported =
-        import_with(&[("compose.yaml", &text.concat()), ("s", "log.retention.ms=1")], ComposeRequest::default())
-            .expect("valid");
-    assert_eq!((imported.brokers(), imported.topics()), ("1:1 2:2".into(), vec!["shop 2x1".into()]));
+    let imported = import_with(
+        &[("compose.yaml", &text.concat()), ("s", "log.retention.ms=1")],
+        ComposeRequest::default(),
+    )
+    .expect("valid");
+    assert_eq!(
+        (imported.brokers(), imported.topics()),
+        ("1:1 2:2".into(), vec!["shop 2x1".into()])
+    );
     assert_eq!(imported.options.racks, "a,b".parse().ok());
     assert_eq!(
         ["offsets.topic.replication.factor", "log.retention.ms"].map(|key| imported.setting(key)),
         [Some("1"), None]
     );
-    for named in ["2 replicas", "volumes_from", "server.properties is not read", "own: num.partitions"] {
+    for named in
+        ["2 replicas", "volumes_from", "server.properties is not read", "own: num.partitions"]
+    {
         assert!(imported.left_out.contains(named), "{named}: {}", imported.left_out);
     }
     assert!(imported.taken.contains("replicas: the service k3"), "{}", imported.taken);
-    assert_eq!(import(&format!("services:\n{}", broker(3, "", "profiles: [large],"))).brokers(), "3:3");
+    assert_eq!(
+        import(&format!("services:\n{}", broker(3, "", "profiles: [large],"))).brokers(),
+        "3:3"
+    );
 }
 
 #[test]
@@ -324,7 +390,9 @@ fn a_listener_for_containers_keeps_its_name_and_their_needs_are_printed() {
     assert_eq!(listener.host.as_deref(), Some("host.docker.internal"));
     assert!(listener.listen.is_some_and(|address| address.is_loopback()));
     assert!(
-        imported.left_out.contains("ui need --listen 0.0.0.0, the bootstrap server host.docker.internal:11"),
+        imported
+            .left_out
+            .contains("ui need --listen 0.0.0.0, the bootstrap server host.docker.internal:11"),
         "{}",
         imported.left_out
     );
@@ -348,7 +416,10 @@ configs:
       done
 "#,
     );
-    assert_eq!((imported.topics(), imported.left_out), (vec!["a 3x0".into(), "b 1x0".into()], String::new()));
+    assert_eq!(
+        (imported.topics(), imported.left_out),
+        (vec!["a 3x0".into(), "b 1x0".into()], String::new())
+    );
 }
 
 #[test]
@@ -360,22 +431,30 @@ fn an_unset_variable_a_missing_mount_and_an_unknown_wrapper_are_named() {
     );
     let topics = "  init: {image: alpine, command: 'maybe kafka-topics --create --topic t'}";
     let Imported { left_out, .. } = import(&format!("services:\n{kafka}{topics}"));
-    let named = ["$UNSET is not set", "config does not exist", "another program", "ESCAPED", "OPTIONAL"];
-    assert_eq!(named.map(|text| left_out.contains(text)), [true, true, true, false, false], "{left_out}");
+    let named =
+        ["$UNSET is not set", "config does not exist", "another program", "ESCAPED", "OPTIONAL"];
+    assert_eq!(
+        named.map(|text| left_out.contains(text)),
+        [true, true, true, false, false],
+        "{left_out}"
+    );
 }
 
 #[test]
 fn only_a_number_without_quotes_loses_its_underscores() {
-    let documents =
-        yaml::parse_documents("ä: x\n---\n1_0: [&n 5_000, *n, '5_000', \"5_000\", !!str 5_000, A=5_000, -1_0.5]");
+    let documents = yaml::parse_documents(
+        "ä: x\n---\n1_0: [&n 5_000, *n, '5_000', \"5_000\", !!str 5_000, A=5_000, -1_0.5]",
+    );
     let expected: yaml_serde::Value =
-        yaml_serde::from_str("1_0: [5000, 5000, '5_000', '5_000', '5_000', A=5_000, -10.5]").expect("YAML");
+        yaml_serde::from_str("1_0: [5000, 5000, '5_000', '5_000', '5_000', A=5_000, -10.5]")
+            .expect("YAML");
     assert_eq!(documents.expect("YAML")[1], expected);
 }
 
 #[test]
 fn of_several_default_files_the_one_that_compose_prefers_is_read() {
-    let service = |port: u16| format!("services: {{k: {{image: apache/kafka, ports: ['{port}:9092']}}}}");
+    let service =
+        |port: u16| format!("services: {{k: {{image: apache/kafka, ports: ['{port}:9092']}}}}");
     let files = [("docker-compose.yaml", &*service(1)), ("docker-compose.yml", &service(2))];
     let imported = import_with(&files, ComposeRequest::default()).expect("valid");
     assert_eq!(imported.brokers(), "1:2");

@@ -35,19 +35,27 @@ pub(crate) fn find_topics<'a>(
         let mut remarks = Vec::new();
         let mut is_of_kafka = is_node(service) || images::has_kafka_tools(service);
         // Some projects create their topics in the health check, whose other commands do not matter.
-        let health_check = Some(&service.health_check).filter(|words| words.concat().contains("create"));
-        for line in [&images::command_line(service)].into_iter().chain(&service.hooks).chain(health_check) {
+        let health_check =
+            Some(&service.health_check).filter(|words| words.concat().contains("create"));
+        for line in
+            [&images::command_line(service)].into_iter().chain(&service.hooks).chain(health_check)
+        {
             let evaluation = shell::evaluate(line, service, &mut |words| {
-                let mut hosts = words.iter().filter_map(|word| word.rsplit('=').next()?.split_once(':'));
-                if hosts.any(|(host, _)| is_elsewhere(host)) || images::starts_broker(service, words) {
+                let mut hosts =
+                    words.iter().filter_map(|word| word.rsplit('=').next()?.split_once(':'));
+                if hosts.any(|(host, _)| is_elsewhere(host))
+                    || images::starts_broker(service, words)
+                {
                     return ProgramResult::Output(UNKNOWN.into());
                 }
                 found.services.extend(create_arguments(words).map(|_| service.name.as_str()));
                 run_tool(words, &mut found.topics)
             });
             let text = line.join(" ") + &evaluation.scripts;
-            is_of_kafka |= OTHER_TOOLS.iter().chain(&["kafka-topics", "rpk "]).any(|tool| text.contains(tool));
-            remarks.extend(evaluation.remarks.iter().map(|(what, place)| format!("{what} ({place})")));
+            is_of_kafka |=
+                OTHER_TOOLS.iter().chain(&["kafka-topics", "rpk "]).any(|tool| text.contains(tool));
+            remarks
+                .extend(evaluation.remarks.iter().map(|(what, place)| format!("{what} ({place})")));
         }
         if remarks.len() > REMARKS_MAX {
             let more = remarks.split_off(REMARKS_MAX).len();
@@ -62,7 +70,11 @@ pub(crate) fn find_topics<'a>(
         }
         if is_of_kafka && !is_node(service) {
             found.remarks.extend(
-                service.errors.iter().chain(&service.remarks).map(|remark| format!("{}: {remark}", service.name)),
+                service
+                    .errors
+                    .iter()
+                    .chain(&service.remarks)
+                    .map(|remark| format!("{}: {remark}", service.name)),
             );
         }
     }
@@ -71,7 +83,8 @@ pub(crate) fn find_topics<'a>(
 
 /// What a program does on a cluster that has only these topics.
 fn run_tool(words: &[String], topics: &mut Vec<InitialTopic>) -> ProgramResult {
-    let has = |names: &[&str]| words.iter().any(|word| names.iter().any(|name| is_tool(word, name)));
+    let has =
+        |names: &[&str]| words.iter().any(|word| names.iter().any(|name| is_tool(word, name)));
     if let Some(arguments) = create_arguments(words) {
         // `xargs` adds arguments from its input.
         let Some(new) = parse_topics(arguments).filter(|_| !has(&["xargs"])) else {
@@ -81,8 +94,9 @@ fn run_tool(words: &[String], topics: &mut Vec<InitialTopic>) -> ProgramResult {
             topics.extend(topics.iter().all(|known| known.name != topic.name).then_some(topic));
         }
         let is_placed = words.iter().any(|word| word.starts_with("--replica-assignment"));
-        let is_known =
-            ["kafka-topics", "rpk", "timeout", "env", "exec", "sh", "bash"].iter().any(|name| is_tool(&words[0], name));
+        let is_known = ["kafka-topics", "rpk", "timeout", "env", "exec", "sh", "bash"]
+            .iter()
+            .any(|name| is_tool(&words[0], name));
         return if is_placed {
             ProgramResult::LeftOut("the brokers of --replica-assignment")
         } else if !is_known {
@@ -93,16 +107,25 @@ fn run_tool(words: &[String], topics: &mut Vec<InitialTopic>) -> ProgramResult {
     }
     let is_of_topics = has(&["kafka-topics"]) || has(&["rpk"]) && has(&["topic"]);
     if is_of_topics && has(&["--list", "list"]) {
-        return ProgramResult::Output(topics.iter().flat_map(|topic| [&topic.name, "\n"]).collect());
+        return ProgramResult::Output(
+            topics.iter().flat_map(|topic| [&topic.name, "\n"]).collect(),
+        );
     }
     if is_of_topics && has(&["--describe", "describe"]) {
-        let is_missing = has(&["--topic", "rpk"]) && !topics.iter().any(|topic| words.contains(&topic.name));
-        return if is_missing { ProgramResult::Failure } else { ProgramResult::Output(UNKNOWN.into()) };
+        let is_missing =
+            has(&["--topic", "rpk"]) && !topics.iter().any(|topic| words.contains(&topic.name));
+        return if is_missing {
+            ProgramResult::Failure
+        } else {
+            ProgramResult::Output(UNKNOWN.into())
+        };
     }
     match OTHER_TOOLS.into_iter().find(|tool| has(&[tool])) {
         Some(tool) => ProgramResult::LeftOut(tool),
         None if is_of_topics => ProgramResult::LeftOut("a change of a topic"),
-        None if has(&["kafka-broker-api-versions"]) || has(&["rpk"]) && has(&["info", "health"]) => {
+        None if has(&["kafka-broker-api-versions"])
+            || has(&["rpk"]) && has(&["info", "health"]) =>
+        {
             ProgramResult::Output(UNKNOWN.into())
         }
         None => ProgramResult::Unknown,
@@ -115,10 +138,15 @@ fn is_tool(word: &str, tool: &str) -> bool {
 
 /// The arguments of a command that creates topics. Another program, such as `timeout`, may start the tool.
 fn create_arguments(words: &[String]) -> Option<&[String]> {
-    let after = |tool| words.iter().position(|word| is_tool(word, tool)).map(|index| &words[index + 1..]);
-    let of_kafka = after("kafka-topics").filter(|arguments| arguments.iter().any(|word| word == "--create"));
+    let after =
+        |tool| words.iter().position(|word| is_tool(word, tool)).map(|index| &words[index + 1..]);
+    let of_kafka =
+        after("kafka-topics").filter(|arguments| arguments.iter().any(|word| word == "--create"));
     let of_rpk = after("rpk").and_then(|arguments| {
-        arguments.windows(2).position(|pair| pair == ["topic", "create"]).map(|index| &arguments[index + 2..])
+        arguments
+            .windows(2)
+            .position(|pair| pair == ["topic", "create"])
+            .map(|index| &arguments[index + 2..])
     });
     of_kafka.or(of_rpk)
 }
@@ -136,12 +164,14 @@ fn parse_topics(arguments: &[String]) -> Option<Vec<InitialTopic>> {
         } else if !word.starts_with('-') {
             positional.push(word);
         } else if !FLAGS.contains(&word) {
-            let (option, value) = word
-                .split_once('=')
-                .unwrap_or_else(|| (word, words.next_if(|next| !next.starts_with("--")).unwrap_or_default()));
+            let (option, value) = word.split_once('=').unwrap_or_else(|| {
+                (word, words.next_if(|next| !next.starts_with("--")).unwrap_or_default())
+            });
             match option {
                 "--topic" => named.push(value),
-                "--partitions" | "-p" => template.partitions = Some(value.parse().ok()?).filter(|count| *count > 0),
+                "--partitions" | "-p" => {
+                    template.partitions = Some(value.parse().ok()?).filter(|count| *count > 0)
+                }
                 "--replication-factor" | "--replicas" | "-r" => {
                     template.replicas = Some(value.parse().ok()?).filter(|count| *count > 0);
                 }
@@ -150,14 +180,18 @@ fn parse_topics(arguments: &[String]) -> Option<Vec<InitialTopic>> {
                     template.replicas = value.split(',').next()?.split(':').count().try_into().ok();
                 }
                 "--config" | "--topic-config" | "-c" if value.contains(['=', UNKNOWN]) => {
-                    let (key, value) = value.split_once('=').filter(|_| !value.contains(UNKNOWN))?;
-                    template.config.push(KeyValueArg { key: key.to_owned(), value: value.to_owned() });
+                    let (key, value) =
+                        value.split_once('=').filter(|_| !value.contains(UNKNOWN))?;
+                    template
+                        .config
+                        .push(KeyValueArg { key: key.to_owned(), value: value.to_owned() });
                 }
                 _ => {}
             }
         }
     }
-    let names = Some(if named.is_empty() { positional } else { named }).filter(|names| !names.is_empty())?;
+    let names = Some(if named.is_empty() { positional } else { named })
+        .filter(|names| !names.is_empty())?;
     let topic = |name: &str| {
         (!name.is_empty() && !name.contains(UNKNOWN))
             .then(|| InitialTopic { name: name.to_owned(), ..template.clone() })

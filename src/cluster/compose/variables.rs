@@ -13,7 +13,8 @@ const DEPTH_MAX: usize = 16;
 /// Splits a text after the name of a variable that it begins with.
 pub(crate) fn split_name(text: &str) -> (&str, &str) {
     text.split_at(
-        text.find(|character: char| !character.is_ascii_alphanumeric() && character != '_').unwrap_or(text.len()),
+        text.find(|character: char| !character.is_ascii_alphanumeric() && character != '_')
+            .unwrap_or(text.len()),
     )
 }
 
@@ -36,17 +37,28 @@ pub(crate) fn interpolate(text: &str, variables: &Variables) -> Result<String, S
 }
 
 /// The variables in a text that have neither a value nor a default.
-pub(crate) fn unset_names<'a>(text: &'a str, variables: &Variables) -> impl Iterator<Item = &'a str> {
+pub(crate) fn unset_names<'a>(
+    text: &'a str,
+    variables: &Variables,
+) -> impl Iterator<Item = &'a str> {
     let references = text.split("$$").flat_map(|part| part.split('$').skip(1));
-    let names = references.filter_map(|reference| match reference.strip_prefix('{').map(split_name) {
-        Some((name, rest)) => rest.starts_with('}').then_some(name),
-        None => Some(split_name(reference).0),
-    });
-    names.filter(|name| name.starts_with(|first: char| !first.is_ascii_digit()) && !variables.contains_key(*name))
+    let names =
+        references.filter_map(|reference| match reference.strip_prefix('{').map(split_name) {
+            Some((name, rest)) => rest.starts_with('}').then_some(name),
+            None => Some(split_name(reference).0),
+        });
+    names.filter(|name| {
+        name.starts_with(|first: char| !first.is_ascii_digit()) && !variables.contains_key(*name)
+    })
 }
 
-fn interpolate_within(mut text: &str, variables: &Variables, depth: usize) -> Result<String, String> {
-    let depth = depth.checked_sub(1).ok_or("a substitution has too many defaults within each other")?;
+fn interpolate_within(
+    mut text: &str,
+    variables: &Variables,
+    depth: usize,
+) -> Result<String, String> {
+    let depth =
+        depth.checked_sub(1).ok_or("a substitution has too many defaults within each other")?;
     let mut result = String::new();
     while let Some((before, after)) = text.split_once('$') {
         result.push_str(before);
@@ -76,8 +88,12 @@ fn substitute(inside: &str, variables: &Variables, depth: usize) -> Result<Strin
     let (needs_text, form) = form.strip_prefix(':').map_or((false, form), |form| (true, form));
     let value = variables.get(name).filter(|value| !(needs_text && value.is_empty()));
     match (form.split_at_checked(1), value) {
-        (Some(("-", other)), None) | (Some(("+", other)), Some(_)) => interpolate_within(other, variables, depth),
-        (Some(("?", _)), None) => Err(format!("the variable {name} is required: set it, or write it into .env")),
+        (Some(("-", other)), None) | (Some(("+", other)), Some(_)) => {
+            interpolate_within(other, variables, depth)
+        }
+        (Some(("?", _)), None) => {
+            Err(format!("the variable {name} is required: set it, or write it into .env"))
+        }
         (_, value) => Ok(value.cloned().unwrap_or_default()),
     }
 }
@@ -94,7 +110,8 @@ pub(crate) fn parse_env_file(text: &str, outer: &Variables) -> Result<Variables,
     while let Some(start) = rest.find(|character: char| !character.is_whitespace()) {
         let statement = &rest[start..];
         let offset = text.len() - rest.len() + start;
-        let invalid = |reason| format!("line {}: {reason}", text[..offset].matches('\n').count() + 1);
+        let invalid =
+            |reason| format!("line {}: {reason}", text[..offset].matches('\n').count() + 1);
         let (line, next) = statement.split_once('\n').unwrap_or((statement, ""));
         rest = next;
         if line.starts_with('#') {
@@ -104,7 +121,8 @@ pub(crate) fn parse_env_file(text: &str, outer: &Variables) -> Result<Variables,
         let value = match statement[name.len()..line.len()].is_empty() {
             true => outer.get(name.trim()).cloned(),
             false => {
-                let (value, after) = read_value(&statement[name.len() + 1..], &known).map_err(invalid)?;
+                let (value, after) =
+                    read_value(&statement[name.len() + 1..], &known).map_err(invalid)?;
                 rest = after.split_once('\n').map_or("", |(_, next)| next);
                 Some(value)
             }
@@ -131,7 +149,9 @@ fn read_value<'a>(text: &'a str, variables: &Variables) -> Result<(String, &'a s
     loop {
         match characters.next().ok_or("a quote is not closed")? {
             end if end == quote && quote == '\'' => return Ok((value, characters.as_str())),
-            end if end == quote => return Ok((interpolate(&value, variables)?, characters.as_str())),
+            end if end == quote => {
+                return Ok((interpolate(&value, variables)?, characters.as_str()));
+            }
             '\\' => match (quote, characters.next().unwrap_or('\\')) {
                 (_, escaped) if escaped == quote => value.push(quote),
                 ('"', 'n') => value.push('\n'),
@@ -150,7 +170,9 @@ mod tests {
     use super::*;
 
     fn variables() -> Variables {
-        [("SET", "1"), ("EMPTY", "")].map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+        [("SET", "1"), ("EMPTY", "")]
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into()
     }
 
     #[test]
@@ -165,19 +187,38 @@ mod tests {
             assert_eq!(interpolate(text, &variables()).as_deref(), Ok(expected), "{text}");
         }
         assert!(
-            interpolate("${EMPTY:?hunter2}", &variables()).is_err_and(|reason| reason.contains("EMPTY is required"))
+            interpolate("${EMPTY:?hunter2}", &variables())
+                .is_err_and(|reason| reason.contains("EMPTY is required"))
         );
-        assert!(interpolate(&format!("{}{}", "${A:-".repeat(99), "}".repeat(99)), &variables()).is_err());
+        assert!(
+            interpolate(&format!("{}{}", "${A:-".repeat(99), "}".repeat(99)), &variables())
+                .is_err()
+        );
     }
 
     #[test]
     fn an_env_file_has_comments_quotes_and_earlier_values() {
         let text = "# ports\r\nexport A = 9092 # host\r\nB=\"$A\\n\r\n$SET\" # two\r\nC='$A'\r\nD: a b#c\r\nSET\r\nUNSET\r\nE=";
         let read = parse_env_file(text, &variables()).expect("valid");
-        let expected = [("A", "9092"), ("B", "9092\n\n1"), ("C", "$A"), ("D", "a b#c"), ("E", ""), ("SET", "1")];
-        assert_eq!(read.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect::<Vec<_>>(), expected);
-        assert_eq!(parse_env_file("A=1\nB='x", &variables()), Err("line 2: a quote is not closed".to_owned()));
+        let expected = [
+            ("A", "9092"),
+            ("B", "9092\n\n1"),
+            ("C", "$A"),
+            ("D", "a b#c"),
+            ("E", ""),
+            ("SET", "1"),
+        ];
+        assert_eq!(
+            read.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect::<Vec<_>>(),
+            expected
+        );
+        assert_eq!(
+            parse_env_file("A=1\nB='x", &variables()),
+            Err("line 2: a quote is not closed".to_owned())
+        );
         let doubling = format!("A=xx\n{}", "A=$A$A\n".repeat(99));
-        assert!(parse_env_file(&doubling, &variables()).is_err_and(|reason| reason.contains("1 MiB")));
+        assert!(
+            parse_env_file(&doubling, &variables()).is_err_and(|reason| reason.contains("1 MiB"))
+        );
     }
 }

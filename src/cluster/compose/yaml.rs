@@ -4,7 +4,9 @@
 
 use crate::project::as_list;
 use serde::Deserialize;
-use serde::de::{self, DeserializeSeed, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor};
+use serde::de::{
+    self, DeserializeSeed, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor,
+};
 use std::collections::BTreeSet;
 use std::fmt;
 use yaml_serde::{Deserializer, Mapping, Value};
@@ -22,22 +24,39 @@ const BRACKETS_MAX: usize = 15_000;
 /// The line that is no YAML, or the limit that the text exceeds.
 pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
     let mut depths = text.bytes().scan(0_usize, |depth, byte| {
-        *depth = (*depth + usize::from(b"[{".contains(&byte))).saturating_sub(usize::from(b"]}".contains(&byte)));
+        *depth = (*depth + usize::from(b"[{".contains(&byte)))
+            .saturating_sub(usize::from(b"]}".contains(&byte)));
         Some(*depth)
     });
-    if depths.any(|depth| depth > OPEN_BRACKETS_MAX) || text.matches(['[', '{']).count() > BRACKETS_MAX {
-        return Err(format!("it has more than {BRACKETS_MAX} brackets, or {OPEN_BRACKETS_MAX} within each other"));
+    if depths.any(|depth| depth > OPEN_BRACKETS_MAX)
+        || text.matches(['[', '{']).count() > BRACKETS_MAX
+    {
+        return Err(format!(
+            "it has more than {BRACKETS_MAX} brackets, or {OPEN_BRACKETS_MAX} within each other"
+        ));
     }
     let invalid = |error| format!("{error}. Docker Compose refuses it too: correct that line");
-    let mut scan = ValueScan { text, bytes_left: EXPANDED_BYTES_MAX, is_key: false, separators: BTreeSet::new() };
-    Deserializer::from_str(text).try_for_each(|document| (&mut scan).deserialize(document)).map_err(invalid)?;
+    let mut scan = ValueScan {
+        text,
+        bytes_left: EXPANDED_BYTES_MAX,
+        is_key: false,
+        separators: BTreeSet::new(),
+    };
+    Deserializer::from_str(text)
+        .try_for_each(|document| (&mut scan).deserialize(document))
+        .map_err(invalid)?;
 
     // Compose reads `5_000` as a number, as YAML 1.1 does. The library reads a text, which looks like a quoted one afterwards.
-    let without_separators: String =
-        text.char_indices().filter(|(offset, _)| !scan.separators.contains(offset)).map(|(_, letter)| letter).collect();
+    let without_separators: String = text
+        .char_indices()
+        .filter(|(offset, _)| !scan.separators.contains(offset))
+        .map(|(_, letter)| letter)
+        .collect();
     let text = without_separators.as_str();
-    let mut documents =
-        Deserializer::from_str(text).map(Value::deserialize).collect::<Result<Vec<_>, _>>().map_err(invalid)?;
+    let mut documents = Deserializer::from_str(text)
+        .map(Value::deserialize)
+        .collect::<Result<Vec<_>, _>>()
+        .map_err(invalid)?;
     documents.retain(|document| !document.is_null());
     documents.iter_mut().for_each(merge_keys);
     Ok(documents)
@@ -56,7 +75,8 @@ struct ValueScan<'a> {
 impl ValueScan<'_> {
     fn spend<E: de::Error>(&mut self, bytes: usize) -> Result<(), E> {
         let left = self.bytes_left.checked_sub(bytes);
-        self.bytes_left = left.ok_or_else(|| E::custom("its aliases expand to more than 32 MiB"))?;
+        self.bytes_left =
+            left.ok_or_else(|| E::custom("its aliases expand to more than 32 MiB"))?;
         Ok(())
     }
 
@@ -100,7 +120,14 @@ impl<'de> Visitor<'de> for &mut ValueScan<'_> {
         f.write_str("a value")
     }
 
-    accept_scalars!(visit_unit(), visit_none(), visit_bool(bool), visit_i64(i64), visit_u64(u64), visit_f64(f64));
+    accept_scalars!(
+        visit_unit(),
+        visit_none(),
+        visit_bool(bool),
+        visit_i64(i64),
+        visit_u64(u64),
+        visit_f64(f64)
+    );
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<(), E> {
         self.spend(text.len())
@@ -141,7 +168,11 @@ fn merge_keys(value: &mut Value) {
         Value::Mapping(mapping) => {
             mapping.values_mut().for_each(merge_keys);
             let merged = mapping.shift_remove("<<");
-            for (key, value) in as_list(merged.as_ref()).iter().filter_map(Value::as_mapping).flat_map(Mapping::iter) {
+            for (key, value) in as_list(merged.as_ref())
+                .iter()
+                .filter_map(Value::as_mapping)
+                .flat_map(Mapping::iter)
+            {
                 mapping.entry(key.clone()).or_insert_with(|| value.clone());
             }
         }

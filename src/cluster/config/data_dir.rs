@@ -172,13 +172,22 @@ impl DataDir {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
                 let mut text = String::new();
-                let holder =
-                    lock.as_file().read_to_string(&mut text).ok().and_then(|_| serde_json::from_str(&text).ok());
+                let holder = lock
+                    .as_file()
+                    .read_to_string(&mut text)
+                    .ok()
+                    .and_then(|_| serde_json::from_str(&text).ok());
                 return Err(DataDirError::InUse { folder, holder: holder.unwrap_or_default() });
             }
             Err(TryLockError::Error(error)) => return Err(io_error_mapper(&path)(error)),
         }
-        let mut held = DataDir { folder, lock, ephemeral: false, holder: DataDirLockOwner::default(), link: None };
+        let mut held = DataDir {
+            folder,
+            lock,
+            ephemeral: false,
+            holder: DataDirLockOwner::default(),
+            link: None,
+        };
         // The lock holds without the name of its owner.
         let _ = held.record_lock_owner(None);
         Ok(held)
@@ -192,7 +201,8 @@ impl DataDir {
     /// The folders of the brokers, in order. One that is being wiped is left out.
     pub fn broker_directories(&self) -> Vec<PathBuf> {
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
-        let brokers = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("broker-"));
+        let brokers =
+            entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("broker-"));
         let is_used = |path: &PathBuf| path.is_dir() && !path.with_extension("wiped").exists();
         let mut folders: Vec<PathBuf> = brokers.map(|entry| entry.path()).filter(is_used).collect();
         folders.sort_unstable();
@@ -212,7 +222,8 @@ impl DataDir {
     /// Writes this process and its control socket into the lock file, for programs that find the folder locked.
     pub fn record_lock_owner(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
         let since_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        self.holder = DataDirLockOwner { pid: std::process::id(), since_s, socket, ..self.holder.clone() };
+        self.holder =
+            DataDirLockOwner { pid: std::process::id(), since_s, socket, ..self.holder.clone() };
         self.write_lock_file()
     }
 
@@ -232,7 +243,8 @@ impl DataDir {
 
     /// Lets [`running_control_sockets`] find the folder at any path, while it is held.
     pub fn register_running(&mut self) {
-        let is_default = default_folder().and_then(|folder| folder.canonicalize().map_err(io_error_mapper(&folder)));
+        let is_default = default_folder()
+            .and_then(|folder| folder.canonicalize().map_err(io_error_mapper(&folder)));
         if self.ephemeral || is_default.is_ok_and(|folder| folder == self.folder) {
             return;
         }
@@ -264,7 +276,8 @@ impl DataDir {
         let resetting = self.folder.join(RESET_FILE);
         let sync = || files::sync_folder(&self.folder);
         // On a full disk the mark's copy makes room. It is written again below.
-        let make_room = |_| files::remove_file(&durable_file::backup_path(&self.folder.join(MARKER_FILE)));
+        let make_room =
+            |_| files::remove_file(&durable_file::backup_path(&self.folder.join(MARKER_FILE)));
         let create = || DataFile::open_or_create(&resetting);
         create()
             .or_else(|error| make_room(error).and_then(|()| create()))
@@ -307,12 +320,18 @@ fn check_marker(folder: &Path) -> Result<(), DataDirError> {
         }
         Ok(Some(_)) => Ok(()),
         // A start that was interrupted may have left its lock, or a mark without a name.
-        Ok(None) if has_foreign_files(folder)? => Err(DataDirError::ForeignFiles { folder: folder.to_owned() }),
+        Ok(None) if has_foreign_files(folder)? => {
+            Err(DataDirError::ForeignFiles { folder: folder.to_owned() })
+        }
         Ok(None) => Ok(()),
         // A power loss may have left a mark of 0adaa24 empty, beside intact data.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
             let is_ours = folder.join(ROSTER_FILE).exists() || !has_foreign_files(folder)?;
-            if is_ours { Ok(()) } else { Err(DataDirError::ForeignFiles { folder: folder.to_owned() }) }
+            if is_ours {
+                Ok(())
+            } else {
+                Err(DataDirError::ForeignFiles { folder: folder.to_owned() })
+            }
         }
         Err(error) => Err(io_error_mapper(&path)(error)),
     }
@@ -320,21 +339,28 @@ fn check_marker(folder: &Path) -> Result<(), DataDirError> {
 
 /// Whether a folder holds files that none of our starts creates before its mark.
 fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
-    let foreign = |entry: io::Result<fs::DirEntry>| entry.is_ok_and(|entry| !stays_in_empty_folder(&entry.file_name()));
+    let foreign = |entry: io::Result<fs::DirEntry>| {
+        entry.is_ok_and(|entry| !stays_in_empty_folder(&entry.file_name()))
+    };
     Ok(fs::read_dir(folder).map_err(io_error_mapper(folder))?.any(foreign))
 }
 
 /// Whether a folder with this entry counts as empty: it is our lock or mark, it has other data folders, or a file system or a tool has put it there.
 fn stays_in_empty_folder(name: &OsStr) -> bool {
     let name = name.to_string_lossy();
-    name == LOCK_FILE || name == PROJECTS_FOLDER || name.starts_with(MARKER_FILE) || files::is_system_entry(&name)
+    name == LOCK_FILE
+        || name == PROJECTS_FOLDER
+        || name.starts_with(MARKER_FILE)
+        || files::is_system_entry(&name)
 }
 
 /// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
 fn ensure_marker(folder: &Path, least_format: u32) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    let known =
-        durable_file::read_json_or_backup::<DataDirFormatFile>(&path).ok().flatten().map(|marker| marker.format);
+    let known = durable_file::read_json_or_backup::<DataDirFormatFile>(&path)
+        .ok()
+        .flatten()
+        .map(|marker| marker.format);
     let found = known.or_else(|| has_multiple_log_dirs(folder).then_some(JBOD_FORMAT));
     let format = found.unwrap_or(FORMAT).max(least_format);
     if known == Some(format) && durable_file::matches_backup(&path) {
@@ -345,7 +371,8 @@ fn ensure_marker(folder: &Path, least_format: u32) -> Result<(), DataDirError> {
 
 fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    let marker = DataDirFormatFile { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
+    let marker =
+        DataDirFormatFile { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
     durable_file::write_json_with_backup(&path, &marker).map_err(io_error_mapper(&path))
 }
 
@@ -364,10 +391,13 @@ pub fn default_folder() -> Result<PathBuf, DataDirError> {
 /// The folder for files that exist as long as a process: `$XDG_RUNTIME_DIR/kafkarium`, else a folder of the user in the
 /// folder for temporary files.
 pub(crate) fn runtime_folder() -> PathBuf {
-    let runtime = etcetera::base_strategy::Xdg::new().ok().and_then(|strategy| strategy.runtime_dir());
+    let runtime =
+        etcetera::base_strategy::Xdg::new().ok().and_then(|strategy| strategy.runtime_dir());
     match runtime {
         Some(folder) => folder.join("kafkarium"),
-        None => std::env::temp_dir().join(format!("kafkarium-{}", rustix::process::getuid().as_raw())),
+        None => {
+            std::env::temp_dir().join(format!("kafkarium-{}", rustix::process::getuid().as_raw()))
+        }
     }
 }
 
@@ -379,10 +409,12 @@ pub fn running_control_sockets() -> Vec<PathBuf> {
 /// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), those of other users are skipped.
 fn candidate_folders() -> BTreeSet<PathBuf> {
     let default = default_folder().ok();
-    let ephemeral = fs::read_dir(runtime_folder()).into_iter().flatten().flatten().map(|entry| entry.path());
+    let ephemeral =
+        fs::read_dir(runtime_folder()).into_iter().flatten().flatten().map(|entry| entry.path());
     // A killed process may have left a link to a folder that is held again.
     let is_own = |folder: &PathBuf| {
-        fs::metadata(folder.join(LOCK_FILE)).is_ok_and(|lock| lock.uid() == rustix::process::geteuid().as_raw())
+        fs::metadata(folder.join(LOCK_FILE))
+            .is_ok_and(|lock| lock.uid() == rustix::process::geteuid().as_raw())
     };
     default
         .into_iter()
@@ -397,7 +429,8 @@ fn candidate_folders() -> BTreeSet<PathBuf> {
 pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
     let held = candidate_folders();
     let mut holders = held.iter().filter_map(|folder| Some((folder, lock_owner(folder)?)));
-    let (folder, holder) = holders.find(|(_, holder)| holder.cluster_id.as_deref() == Some(cluster_id))?;
+    let (folder, holder) =
+        holders.find(|(_, holder)| holder.cluster_id.as_deref() == Some(cluster_id))?;
     Some(holder.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
 }
 
@@ -405,7 +438,12 @@ pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
 pub fn listen_address_of(socket: &Path) -> Option<IpAddr> {
     let resolve = |path: PathBuf| path.canonicalize().unwrap_or(path);
     let socket = Some(resolve(socket.to_owned()));
-    lock_owner(candidate_folders().iter().find(|folder| control_socket_of(folder).map(resolve) == socket)?)?.listen
+    lock_owner(
+        candidate_folders()
+            .iter()
+            .find(|folder| control_socket_of(folder).map(resolve) == socket)?,
+    )?
+    .listen
 }
 
 /// The control socket of the kafkarium that holds a folder, if one does.
@@ -436,7 +474,10 @@ fn remove_stale_folders(runtime: &Path) {
             if !is_locked(&folder) {
                 let _ = files::remove_file(&folder);
             }
-        } else if folder.join(MARKER_FILE).is_file() && folder.join(LOCK_FILE).is_file() && !is_locked(&folder) {
+        } else if folder.join(MARKER_FILE).is_file()
+            && folder.join(LOCK_FILE).is_file()
+            && !is_locked(&folder)
+        {
             // Best effort: a folder that cannot be removed is no reason not to start.
             let _ = files::remove_all(&folder);
         }
@@ -459,11 +500,17 @@ mod tests {
         first.record_lock_owner(Some(PathBuf::from("/run/x.sock"))).expect("told");
         let error = in_folder(&folder).expect_err("the second does not");
         let DataDirError::InUse { holder, .. } = &error else { panic!("{error}") };
-        assert_eq!((holder.pid, holder.socket.as_deref()), (std::process::id(), Some(Path::new("/run/x.sock"))));
+        assert_eq!(
+            (holder.pid, holder.socket.as_deref()),
+            (std::process::id(), Some(Path::new("/run/x.sock")))
+        );
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
         assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
         first.record_cluster("mine", [127, 0, 0, 1].into()).expect("told");
-        assert_eq!(super::lock_owner(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
+        assert_eq!(
+            super::lock_owner(&folder).map(|holder| holder.cluster_id),
+            Some(Some("mine".to_owned()))
+        );
         assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
         drop(first);
         assert_eq!(control_socket_of(&folder), None);
@@ -479,7 +526,13 @@ mod tests {
         let link = held.link.clone().expect("announced");
         let other = runtime_folder().join(format!("{}-older", std::process::id()));
         std::os::unix::fs::symlink(&folder, &other).expect("as an earlier life leaves it");
-        assert_eq!(running_control_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
+        assert_eq!(
+            running_control_sockets()
+                .iter()
+                .filter(|socket| **socket == folder.join(SOCKET_FILE))
+                .count(),
+            1
+        );
         held.record_cluster("somebody's", [127, 0, 0, 2].into()).expect("told");
         assert_eq!(listen_address_of(&folder.join(SOCKET_FILE)), Some([127, 0, 0, 2].into()));
         assert_eq!(
@@ -490,7 +543,9 @@ mod tests {
         remove_stale_folders(&runtime_folder());
         assert!(link.is_symlink(), "it runs");
         drop(held);
-        assert!(!link.is_symlink() && !running_control_sockets().contains(&folder.join(SOCKET_FILE)));
+        assert!(
+            !link.is_symlink() && !running_control_sockets().contains(&folder.join(SOCKET_FILE))
+        );
         std::os::unix::fs::symlink(&folder, &link).expect("as a process that was killed leaves it");
         remove_stale_folders(&runtime_folder());
         assert!(!link.is_symlink() && folder.join(MARKER_FILE).is_file());
@@ -507,8 +562,8 @@ mod tests {
     #[test]
     fn a_new_volume_counts_as_empty_and_a_reset_leaves_its_entries() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        let entries =
-            ["lost+found/#12", ".DS_Store", ".gitkeep", "._.DS_Store"].map(|name| temporary.path().join(name));
+        let entries = ["lost+found/#12", ".DS_Store", ".gitkeep", "._.DS_Store"]
+            .map(|name| temporary.path().join(name));
         fs::create_dir(temporary.path().join("lost+found")).expect("made");
         entries.iter().for_each(|path| fs::write(path, "").expect("written"));
         in_folder(temporary.path()).expect("taken").reset().expect("reset");
@@ -534,9 +589,11 @@ mod tests {
         assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(in_folder(temporary.path()).expect("ours"));
-        let marker = durable_file::read_json_or_backup::<DataDirFormatFile>(&temporary.path().join(MARKER_FILE))
-            .expect("readable")
-            .expect("written anew");
+        let marker = durable_file::read_json_or_backup::<DataDirFormatFile>(
+            &temporary.path().join(MARKER_FILE),
+        )
+        .expect("readable")
+        .expect("written anew");
         assert_eq!(marker.format, FORMAT);
     }
 
@@ -553,10 +610,12 @@ mod tests {
     fn only_several_log_directories_raise_the_mark_and_a_reset_lowers_it() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let format = || {
-            durable_file::read_json_or_backup::<DataDirFormatFile>(&temporary.path().join(MARKER_FILE))
-                .ok()
-                .flatten()
-                .map(|marker| marker.format)
+            durable_file::read_json_or_backup::<DataDirFormatFile>(
+                &temporary.path().join(MARKER_FILE),
+            )
+            .ok()
+            .flatten()
+            .map(|marker| marker.format)
         };
         let held = in_folder(temporary.path()).expect("free");
         held.upgrade_for_log_dirs(1).expect("written");
@@ -569,9 +628,14 @@ mod tests {
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(held);
         fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
-        fs::write(durable_file::backup_path(&temporary.path().join(MARKER_FILE)), "").expect("written");
+        fs::write(durable_file::backup_path(&temporary.path().join(MARKER_FILE)), "")
+            .expect("written");
         let held = in_folder(temporary.path()).expect("ours");
-        assert_eq!(format(), Some(JBOD_FORMAT), "the directories are there, whatever the mark says");
+        assert_eq!(
+            format(),
+            Some(JBOD_FORMAT),
+            "the directories are there, whatever the mark says"
+        );
         held.reset().expect("reset");
         assert_eq!(format(), Some(FORMAT));
     }
@@ -580,7 +644,10 @@ mod tests {
     fn a_newer_layout_is_refused() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join(MARKER_FILE), r#"{"format":99}"#).expect("written");
-        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::NewerFormat { format: 99, .. })));
+        assert!(matches!(
+            in_folder(temporary.path()),
+            Err(DataDirError::NewerFormat { format: 99, .. })
+        ));
     }
 
     #[test]
@@ -595,7 +662,8 @@ mod tests {
         fs::write(folder.join("broker-1/x/log"), "records").expect("written");
         std::os::unix::fs::symlink(&elsewhere, folder.join("link")).expect("linked");
         held.reset().expect("reset");
-        let mut left: Vec<_> = fs::read_dir(&folder).expect("read").flatten().map(|entry| entry.file_name()).collect();
+        let mut left: Vec<_> =
+            fs::read_dir(&folder).expect("read").flatten().map(|entry| entry.file_name()).collect();
         left.sort_unstable();
         assert_eq!(left, [MARKER_FILE, "kafkarium.json.copy", LOCK_FILE]);
         assert!(elsewhere.join("keep").exists());
@@ -611,7 +679,9 @@ mod tests {
         let alive = in_folder(&temporary.path().join("alive")).expect("taken");
         fs::create_dir(temporary.path().join("other")).expect("made");
         remove_stale_folders(temporary.path());
-        assert!(!dead.exists() && alive.folder().exists() && temporary.path().join("other").exists());
+        assert!(
+            !dead.exists() && alive.folder().exists() && temporary.path().join("other").exists()
+        );
     }
 
     #[test]

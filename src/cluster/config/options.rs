@@ -111,7 +111,11 @@ impl ExtraListenerOptions {
 
     /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance from the plain ports, which begin at `plain`.
     pub fn sasl_ssl(first_port: Option<u16>, plain: u16) -> ExtraListenerOptions {
-        let default_port = if plain == 0 { 0 } else { plain.saturating_add(ExtraListenerOptions::SECURE_PORT_OFFSET) };
+        let default_port = if plain == 0 {
+            0
+        } else {
+            plain.saturating_add(ExtraListenerOptions::SECURE_PORT_OFFSET)
+        };
         ExtraListenerOptions {
             name: "SASL_SSL".to_owned(),
             protocol: SecurityProtocol::SaslSsl,
@@ -122,7 +126,11 @@ impl ExtraListenerOptions {
             listen: None,
             stores: ListenerStores::default(),
             client_auth: SslClientAuth::None,
-            mechanisms: vec![SaslMechanism::ScramSha512, SaslMechanism::ScramSha256, SaslMechanism::Plain],
+            mechanisms: vec![
+                SaslMechanism::ScramSha512,
+                SaslMechanism::ScramSha256,
+                SaslMechanism::Plain,
+            ],
         }
     }
 
@@ -133,7 +141,9 @@ impl ExtraListenerOptions {
 
     /// Whether its advertised host is this machine for every client.
     pub fn advertises_loopback(&self) -> bool {
-        let is_loopback = |host: &str| host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        let is_loopback = |host: &str| {
+            host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        };
         self.host.as_deref().is_some_and(is_loopback)
     }
 }
@@ -295,7 +305,10 @@ impl ClusterOptions {
     /// If there are no others.
     pub fn keep_plaintext_on_loopback(&mut self) -> Result<(), String> {
         if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
-            return Err("--plaintext-loopback needs --secure, or another listener with TLS or a login".to_owned());
+            return Err(
+                "--plaintext-loopback needs --secure, or another listener with TLS or a login"
+                    .to_owned(),
+            );
         }
         let advertised = self.advertised_host();
         let listen = self.listen;
@@ -323,9 +336,13 @@ impl ClusterOptions {
     }
 
     fn exposed_plaintext_warning(&self) -> Option<String> {
-        let plain =
-            self.listeners.iter().filter(|listener| !listener.is_secured()).filter_map(|listener| listener.listen);
-        let open = std::iter::once(self.listen).chain(plain).find(|address| !address.is_loopback())?;
+        let plain = self
+            .listeners
+            .iter()
+            .filter(|listener| !listener.is_secured())
+            .filter_map(|listener| listener.listen);
+        let open =
+            std::iter::once(self.listen).chain(plain).find(|address| !address.is_loopback())?;
         self.listeners.iter().any(ExtraListenerOptions::is_secured).then(|| {
             format!(
                 "the plain listener on {open} is open to the network, and its clients are super users without a login; \
@@ -353,7 +370,8 @@ impl ClusterOptions {
             format_host_port(host, first) + &others
         };
         let plain = if self.is_plain_listener_internal {
-            "an internal PLAINTEXT listener on 127.0.0.1 serves the console, without a login".to_owned()
+            "an internal PLAINTEXT listener on 127.0.0.1 serves the console, without a login"
+                .to_owned()
         } else {
             let own = range(&self.listen.to_string(), self.first_port, &self.ports);
             format!(
@@ -362,9 +380,17 @@ impl ClusterOptions {
             )
         };
         let describe = |listener: &ExtraListenerOptions| {
-            let own = range(&listener.listen.unwrap_or(self.listen).to_string(), listener.first_port, &listener.ports);
+            let own = range(
+                &listener.listen.unwrap_or(self.listen).to_string(),
+                listener.first_port,
+                &listener.ports,
+            );
             let host = listener.host.clone().unwrap_or_else(|| self.advertised_host());
-            let public = range(&host, listener.advertised_port.unwrap_or(listener.first_port), &listener.ports);
+            let public = range(
+                &host,
+                listener.advertised_port.unwrap_or(listener.first_port),
+                &listener.ports,
+            );
             format!("{} on {own}, advertised as {public}", listener.name)
         };
         self.listeners.iter().map(describe).chain([plain]).collect()
@@ -373,26 +399,44 @@ impl ClusterOptions {
     /// Whether a cluster can be started with these; the reason if not.
     pub fn validate(&self) -> Result<(), String> {
         if !(1..=Self::MAX_BROKERS).contains(&self.brokers) {
-            return Err(format!("{} brokers: there can be 1 to {}", self.brokers, Self::MAX_BROKERS));
+            return Err(format!(
+                "{} brokers: there can be 1 to {}",
+                self.brokers,
+                Self::MAX_BROKERS
+            ));
         }
         let dedicated = self.dedicated_controllers.unwrap_or(0);
         if dedicated > DEDICATED_CONTROLLERS_MAX {
-            return Err(format!("{dedicated} dedicated controllers: there can be 0 to {DEDICATED_CONTROLLERS_MAX}"));
+            return Err(format!(
+                "{dedicated} dedicated controllers: there can be 0 to {DEDICATED_CONTROLLERS_MAX}"
+            ));
         }
         if !(u8::from(dedicated == 0)..=self.brokers).contains(&self.voter_count()) {
-            return Err(format!("{} controllers: there can be 1 to {}, the brokers", self.voter_count(), self.brokers));
+            return Err(format!(
+                "{} controllers: there can be 1 to {}, the brokers",
+                self.voter_count(),
+                self.brokers
+            ));
         }
         if self.log_dirs.is_some_and(|count| !(1..=LogDirNumber::MAX).contains(&count)) {
             return Err(format!("a broker can have 1 to {} log directories", LogDirNumber::MAX));
         }
-        if self.ports.is_empty() && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none() {
-            return Err(format!("{} brokers from port {} on: ports end at 65535", self.brokers, self.first_port));
+        if self.ports.is_empty()
+            && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none()
+        {
+            return Err(format!(
+                "{} brokers from port {} on: ports end at 65535",
+                self.brokers, self.first_port
+            ));
         }
         self.validate_ports()?;
         let last_offset = u16::from(self.brokers) - 1;
         let mut advertised = self.listeners.iter().filter_map(|listener| listener.advertised_port);
         if let Some(port) = advertised.find(|port| port.checked_add(last_offset).is_none()) {
-            return Err(format!("{} advertised ports from {port} on: ports end at 65535", self.brokers));
+            return Err(format!(
+                "{} advertised ports from {port} on: ports end at 65535",
+                self.brokers
+            ));
         }
         if !(100..=1_000).contains(&self.speed.permille) {
             return Err(format!("speed {}: a live cluster runs at 1 to 0.1", self.speed));
@@ -411,19 +455,32 @@ impl ClusterOptions {
     /// Whether no two listeners want the same ports.
     fn validate_ports(&self) -> Result<(), String> {
         let count = u16::from(self.brokers);
-        let all = |first, ports: &[u16]| (0..count).map(|index| port_at(first, ports, index)).collect::<Vec<_>>();
-        let second = self.advertised_listener.iter().map(|name| ("second", name.first_port, &[][..]));
-        let extra = self.listeners.iter().map(|one| (one.name.as_str(), one.first_port, one.ports.as_slice()));
+        let all = |first, ports: &[u16]| {
+            (0..count).map(|index| port_at(first, ports, index)).collect::<Vec<_>>()
+        };
+        let second =
+            self.advertised_listener.iter().map(|name| ("second", name.first_port, &[][..]));
+        let extra = self
+            .listeners
+            .iter()
+            .map(|one| (one.name.as_str(), one.first_port, one.ports.as_slice()));
         let mut taken = vec![("first", all(self.first_port, &self.ports))];
         for (name, first, ports) in second.chain(extra) {
             let may_be_free = name != "second";
-            if first == 0 && !may_be_free || ports.is_empty() && first.checked_add(count - 1).is_none() {
+            if first == 0 && !may_be_free
+                || ports.is_empty() && first.checked_add(count - 1).is_none()
+            {
                 return Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"));
             }
             let ports = all(first, ports);
-            let overlaps = |(_, other): &&(&str, Vec<u16>)| ports.iter().any(|port| *port != 0 && other.contains(port));
+            let overlaps = |(_, other): &&(&str, Vec<u16>)| {
+                ports.iter().any(|port| *port != 0 && other.contains(port))
+            };
             if let Some((others, other)) = taken.iter().find(overlaps) {
-                return Err(format!("{name} ports from {first} on are among the {others} ones, from {} on", other[0]));
+                return Err(format!(
+                    "{name} ports from {first} on are among the {others} ones, from {} on",
+                    other[0]
+                ));
             }
             taken.push((name, ports));
         }
@@ -438,7 +495,8 @@ mod tests {
     #[test]
     fn what_cannot_be_started_is_refused() {
         let options = ClusterOptions::default();
-        let second = |first_port| Some(ExtraAdvertisedListener { host: "lab".to_owned(), first_port });
+        let second =
+            |first_port| Some(ExtraAdvertisedListener { host: "lab".to_owned(), first_port });
         assert_eq!(options.validate(), Ok(()));
         for wrong in [
             ClusterOptions { brokers: 0, ..options.clone() },
@@ -457,20 +515,40 @@ mod tests {
             assert!(wrong.validate().is_err(), "{wrong:?}");
         }
         assert_eq!(ClusterOptions { first_port: 65_533, ..options.clone() }.validate(), Ok(()));
-        assert_eq!(ClusterOptions { advertised_listener: second(9_095), ..options.clone() }.validate(), Ok(()));
-        assert_eq!((options.voter_count(), ClusterOptions { brokers: 2, ..options }.voter_count()), (3, 1));
+        assert_eq!(
+            ClusterOptions { advertised_listener: second(9_095), ..options.clone() }.validate(),
+            Ok(())
+        );
+        assert_eq!(
+            (options.voter_count(), ClusterOptions { brokers: 2, ..options }.voter_count()),
+            (3, 1)
+        );
     }
 
     #[test]
     fn a_secured_cluster_warns_of_an_open_plain_listener_until_that_is_on_loopback() {
         let everywhere = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         let advertise = Some("lab".to_owned());
-        let mut options = ClusterOptions { listen: everywhere, advertise, ..ClusterOptions::default() };
-        assert!(options.exposed_plaintext_warning().is_none() && options.keep_plaintext_on_loopback().is_err());
+        let mut options =
+            ClusterOptions { listen: everywhere, advertise, ..ClusterOptions::default() };
+        assert!(
+            options.exposed_plaintext_warning().is_none()
+                && options.keep_plaintext_on_loopback().is_err()
+        );
         options.listeners.push(ExtraListenerOptions::sasl_ssl(None, 9_092));
-        assert!(options.exposed_plaintext_warning().is_some_and(|warning| warning.contains("--plaintext-loopback")));
-        assert_eq!((options.keep_plaintext_on_loopback(), options.exposed_plaintext_warning()), (Ok(()), None));
-        assert_eq!((options.listen.is_loopback(), options.advertised_host().as_str()), (true, "127.0.0.1"));
+        assert!(
+            options
+                .exposed_plaintext_warning()
+                .is_some_and(|warning| warning.contains("--plaintext-loopback"))
+        );
+        assert_eq!(
+            (options.keep_plaintext_on_loopback(), options.exposed_plaintext_warning()),
+            (Ok(()), None)
+        );
+        assert_eq!(
+            (options.listen.is_loopback(), options.advertised_host().as_str()),
+            (true, "127.0.0.1")
+        );
         assert_eq!(
             (options.listeners[0].listen, options.listeners[0].host.as_deref()),
             (Some(everywhere), Some("lab"))
@@ -483,6 +561,9 @@ mod tests {
         assert_eq!(options.advertised_host(), "127.0.0.1");
         let everywhere = ClusterOptions { listen: IpAddr::V4(Ipv4Addr::UNSPECIFIED), ..options };
         assert_eq!(everywhere.advertised_host(), "localhost");
-        assert_eq!(ClusterOptions { advertise: Some("lab".to_owned()), ..everywhere }.advertised_host(), "lab");
+        assert_eq!(
+            ClusterOptions { advertise: Some("lab".to_owned()), ..everywhere }.advertised_host(),
+            "lab"
+        );
     }
 }

@@ -41,7 +41,8 @@ impl ComposeProject {
 
     /// Whether `recorded` is a cluster of the same project, which may have been moved since.
     fn has_file_of(&self, recorded: &ComposeProject) -> bool {
-        let has_same_content = self.content_hash.is_some() && self.content_hash == recorded.content_hash;
+        let has_same_content =
+            self.content_hash.is_some() && self.content_hash == recorded.content_hash;
         let is_gone = || !Path::new(&recorded.file).parent().is_some_and(Path::exists);
         self.file == recorded.file || has_same_content && is_gone()
     }
@@ -80,12 +81,16 @@ impl FolderOwner {
 impl fmt::Display for FolderOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            FolderOwner::Unrecorded => f.write_str("an earlier version, which did not record its project"),
+            FolderOwner::Unrecorded => {
+                f.write_str("an earlier version, which did not record its project")
+            }
             FolderOwner::NoProject => f.write_str("a start without --compose"),
             FolderOwner::Project(ComposeProject { file, service, .. }) => {
                 // The name stands for all of Compose's default names, so only the folder is certain.
                 write!(f, "the project {}", file.strip_suffix("/compose.yaml").unwrap_or(file))?;
-                service.iter().try_for_each(|service| write!(f, " with --compose-service {service}"))
+                service
+                    .iter()
+                    .try_for_each(|service| write!(f, " with --compose-service {service}"))
             }
         }
     }
@@ -119,8 +124,8 @@ impl FolderOwners {
         }
 
         let path = folder.join(ROSTER_FILE);
-        let roster: Option<Roster> =
-            durable_file::read_json_or_backup(&path).map_err(|source| DataDirError::Io { path, source })?;
+        let roster: Option<Roster> = durable_file::read_json_or_backup(&path)
+            .map_err(|source| DataDirError::Io { path, source })?;
         Ok(roster.map_or_else(FolderOwners::none, |roster| roster.owners))
     }
 
@@ -139,15 +144,23 @@ impl FolderOwners {
     }
 
     /// Protects the data of other owners from a start in `folder`, and warns of them. Returns what to store for the next start.
-    pub fn admit(&self, options: &mut ClusterOptions, retention: &StoredRetention, folder: &Path) -> FolderOwners {
+    pub fn admit(
+        &self,
+        options: &mut ClusterOptions,
+        retention: &StoredRetention,
+        folder: &Path,
+    ) -> FolderOwners {
         let own = FolderOwner::of(options);
-        let mut others: Vec<FolderOwner> = self.0.iter().filter(|owner| !own.is_same_as(owner)).cloned().collect();
+        let mut others: Vec<FolderOwner> =
+            self.0.iter().filter(|owner| !own.is_same_as(owner)).cloned().collect();
         if options.project.as_ref().is_some_and(|project| is_folder_of(folder, project)) {
             others.retain(|owner| *owner != FolderOwner::Unrecorded);
         }
 
-        let is_shared = others.iter().chain([&own]).any(FolderOwner::is_project) && !others.is_empty();
-        let withheld = if is_shared { retention.protect_existing_topics(options) } else { Vec::new() };
+        let is_shared =
+            others.iter().chain([&own]).any(FolderOwner::is_project) && !others.is_empty();
+        let withheld =
+            if is_shared { retention.protect_existing_topics(options) } else { Vec::new() };
 
         // Most folders of earlier versions have one project. A start that deletes nothing of them takes them over.
         if withheld.is_empty() && retention.is_complete {
@@ -155,7 +168,9 @@ impl FolderOwners {
         }
         if is_shared && !others.is_empty() {
             // The console shows the first one.
-            options.warnings.insert(0, sharing_warning(options, &others, &withheld, retention, folder));
+            options
+                .warnings
+                .insert(0, sharing_warning(options, &others, &withheld, retention, folder));
         }
 
         others.truncate(OWNERS_MAX - 1);
@@ -178,12 +193,15 @@ fn sharing_warning(
     retention: &StoredRetention,
     folder: &Path,
 ) -> String {
-    let is_in_named_folder = options.project.as_ref().is_some_and(|project| !is_folder_of(folder, project));
+    let is_in_named_folder =
+        options.project.as_ref().is_some_and(|project| !is_folder_of(folder, project));
     let folder = folder.display();
     let is_default_folder = options.data_location == DataDirLocation::Default;
-    let not_applied: String = withheld.iter().map(|setting| format!(" {setting} does not apply to them.")).collect();
+    let not_applied: String =
+        withheld.iter().map(|setting| format!(" {setting} does not apply to them.")).collect();
     if !retention.is_complete {
-        let data_option = if is_default_folder { String::new() } else { format!(" --data {folder}") };
+        let data_option =
+            if is_default_folder { String::new() } else { format!(" --data {folder}") };
         return format!(
             "all compose projects share {folder}, which an earlier version wrote. To separate them, use --data DIR, or delete its \
              data with `kafkarium data reset{data_option}`. Until then, a compose file expires no records of existing topics.{not_applied}"
@@ -202,7 +220,8 @@ fn sharing_warning(
         "Use --data with another folder, or --ephemeral".to_owned()
     };
     let by_option = retention.find_deleting_settings(options);
-    let applied: String = by_option.iter().map(|setting| format!(" --set {setting} applies to them too.")).collect();
+    let applied: String =
+        by_option.iter().map(|setting| format!(" --set {setting} applies to them too.")).collect();
     format!("{folder} has the topics of {owners}.{not_applied}{applied} {remedy}.")
 }
 
@@ -217,10 +236,19 @@ mod tests {
     }
 
     /// Starts with an hour of retention, from a file or from `--set`. Returns whether that applies, and the warnings.
-    fn start(owners: &mut FolderOwners, project: Option<ComposeProject>, is_imported: bool) -> (bool, String) {
+    fn start(
+        owners: &mut FolderOwners,
+        project: Option<ComposeProject>,
+        is_imported: bool,
+    ) -> (bool, String) {
         let setting: KeyValueArg = ONE_HOUR.parse().expect("a setting");
         let imported_keys = is_imported.then(|| setting.key.clone()).into_iter().collect();
-        let mut options = ClusterOptions { project, settings: vec![setting], imported_keys, ..Default::default() };
+        let mut options = ClusterOptions {
+            project,
+            settings: vec![setting],
+            imported_keys,
+            ..Default::default()
+        };
         let retention = StoredRetention { is_complete: true, ..StoredRetention::default() };
         *owners = owners.admit(&mut options, &retention, Path::new("/data"));
         (!options.settings.is_empty(), options.warnings.concat())
@@ -230,13 +258,18 @@ mod tests {
     fn the_retention_of_a_file_applies_only_while_its_project_is_alone() {
         let mut owners = FolderOwners::none();
         for _ in 0..2 {
-            assert_eq!(start(&mut owners, Some(project("/shop.yaml")), true), (true, String::new()));
+            assert_eq!(
+                start(&mut owners, Some(project("/shop.yaml")), true),
+                (true, String::new())
+            );
         }
         assert_eq!(owners.describe_others(&project("/shop.yaml"), Path::new("/data")), None);
 
-        for (own, other) in
-            [(Some("/logs.yaml"), "/shop.yaml"), (Some("/shop.yaml"), "/logs.yaml"), (None, "/shop.yaml")]
-        {
+        for (own, other) in [
+            (Some("/logs.yaml"), "/shop.yaml"),
+            (Some("/shop.yaml"), "/logs.yaml"),
+            (None, "/shop.yaml"),
+        ] {
             let (applies, warning) = start(&mut owners, own.map(project), true);
             assert!(!applies && warning.contains(other) && warning.contains(ONE_HOUR), "{warning}");
         }
@@ -253,10 +286,16 @@ mod tests {
         let mut owners = FolderOwners::default();
         for _ in 0..2 {
             let (applies, warning) = start(&mut owners, Some(project("/shop.yaml")), true);
-            assert!(!applies && warning.contains(&format!("once with --set {ONE_HOUR}")), "{warning}");
+            assert!(
+                !applies && warning.contains(&format!("once with --set {ONE_HOUR}")),
+                "{warning}"
+            );
         }
         for is_imported in [false, true] {
-            assert_eq!(start(&mut owners, Some(project("/shop.yaml")), is_imported), (true, String::new()));
+            assert_eq!(
+                start(&mut owners, Some(project("/shop.yaml")), is_imported),
+                (true, String::new())
+            );
         }
     }
 

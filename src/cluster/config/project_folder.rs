@@ -45,8 +45,12 @@ impl ProjectFolder {
             return Ok(ProjectFolder::Own(own));
         }
         let path = default.join(ROSTER_FILE);
-        match durable_file::read_json_or_backup(&path).map_err(|source| DataDirError::Io { path, source })? {
-            Some(Roster { retention }) if !retention.is_complete => Ok(ProjectFolder::Shared(default)),
+        match durable_file::read_json_or_backup(&path)
+            .map_err(|source| DataDirError::Io { path, source })?
+        {
+            Some(Roster { retention }) if !retention.is_complete => {
+                Ok(ProjectFolder::Shared(default))
+            }
             _ => Ok(ProjectFolder::Own(own)),
         }
     }
@@ -72,9 +76,11 @@ pub(crate) fn is_folder_of(folder: &Path, project: &ComposeProject) -> bool {
 
 /// The existing folders of all projects, in order. Links are left out.
 pub fn all_project_folders() -> Vec<PathBuf> {
-    let entries = default_folder().ok().and_then(|default| fs::read_dir(default.join(PROJECTS_FOLDER)).ok());
+    let entries =
+        default_folder().ok().and_then(|default| fs::read_dir(default.join(PROJECTS_FOLDER)).ok());
     let paths = entries.into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut folders: Vec<PathBuf> = paths.filter(|path| path.is_dir() && !path.is_symlink()).collect();
+    let mut folders: Vec<PathBuf> =
+        paths.filter(|path| path.is_dir() && !path.is_symlink()).collect();
     folders.sort_unstable();
     folders
 }

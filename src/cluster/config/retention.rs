@@ -20,7 +20,11 @@ struct RetentionSetting {
 }
 
 const MAX_AGE: RetentionSetting = RetentionSetting {
-    names: &[("log.retention.ms", 1), ("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)],
+    names: &[
+        ("log.retention.ms", 1),
+        ("log.retention.minutes", 60_000),
+        ("log.retention.hours", 3_600_000),
+    ],
     topic_name: Some("retention.ms"),
 };
 
@@ -28,8 +32,14 @@ const SETTINGS: [RetentionSetting; 10] = [
     MAX_AGE,
     RetentionSetting { names: &[("log.retention.bytes", 1)], topic_name: Some("retention.bytes") },
     RetentionSetting { names: &[("log.cleanup.policy", 1)], topic_name: Some("cleanup.policy") },
-    RetentionSetting { names: &[("log.cleaner.delete.retention.ms", 1)], topic_name: Some("delete.retention.ms") },
-    RetentionSetting { names: &[("log.cleaner.min.compaction.lag.ms", 1)], topic_name: Some("min.compaction.lag.ms") },
+    RetentionSetting {
+        names: &[("log.cleaner.delete.retention.ms", 1)],
+        topic_name: Some("delete.retention.ms"),
+    },
+    RetentionSetting {
+        names: &[("log.cleaner.min.compaction.lag.ms", 1)],
+        topic_name: Some("min.compaction.lag.ms"),
+    },
     RetentionSetting {
         names: &[("log.cleaner.min.cleanable.ratio", 1)],
         topic_name: Some("min.cleanable.dirty.ratio"),
@@ -51,23 +61,33 @@ impl RetentionSetting {
 
     /// The value of the first name that has one, in the unit of [`RetentionSetting::name`].
     fn resolve<'a>(&self, value_of: impl Fn(&str) -> Option<&'a str>) -> Option<String> {
-        let (value, factor) = self.names.iter().find_map(|(name, factor)| Some((value_of(name)?.trim(), *factor)))?;
-        Some(value.parse::<i64>().map_or(value.to_owned(), |number| number.saturating_mul(factor).max(-1).to_string()))
+        let (value, factor) =
+            self.names.iter().find_map(|(name, factor)| Some((value_of(name)?.trim(), *factor)))?;
+        Some(
+            value.parse::<i64>().map_or(value.to_owned(), |number| {
+                number.saturating_mul(factor).max(-1).to_string()
+            }),
+        )
     }
 
     fn value_in(&self, settings: &[KeyValueArg]) -> Option<String> {
-        self.resolve(|name| Some(&settings.iter().rfind(|setting| setting.key.trim() == name)?.value))
+        self.resolve(|name| {
+            Some(&settings.iter().rfind(|setting| setting.key.trim() == name)?.value)
+        })
     }
 
     fn default_value(&self) -> String {
-        self.resolve(|name| find_config_def(ConfigScope::Broker, name)?.default).expect("each has a default")
+        self.resolve(|name| find_config_def(ConfigScope::Broker, name)?.default)
+            .expect("each has a default")
     }
 }
 
 /// Whether one value of a setting can delete something that another one keeps.
 fn deletes_more(value: &str, other: &str) -> bool {
     // A negative number means no limit.
-    let limit = |text: &str| text.parse::<f64>().ok().map(|number| if number < 0.0 { f64::INFINITY } else { number });
+    let limit = |text: &str| {
+        text.parse::<f64>().ok().map(|number| if number < 0.0 { f64::INFINITY } else { number })
+    };
     if let Some((value, other)) = limit(value).zip(limit(other)) {
         return value < other;
     }
@@ -92,13 +112,18 @@ impl StoredRetention {
         let mut settings = BTreeMap::new();
         for setting in &SETTINGS {
             let name = setting.name();
-            if let Some(value) = self.settings.get(name).filter(|_| setting.value_in(&options.settings).is_none()) {
+            if let Some(value) =
+                self.settings.get(name).filter(|_| setting.value_in(&options.settings).is_none())
+            {
                 let stored = KeyValueArg { key: name.to_owned(), value: value.clone() };
-                options.notices.push(format!("the data folder keeps {stored} from an earlier start: --set changes it"));
+                options.notices.push(format!(
+                    "the data folder keeps {stored} from an earlier start: --set changes it"
+                ));
                 options.settings.push(stored);
             }
             let value = setting.value_in(&options.settings);
-            if let Some(value) = value.filter(|value| deletes_more(&setting.default_value(), value)) {
+            if let Some(value) = value.filter(|value| deletes_more(&setting.default_value(), value))
+            {
                 settings.insert(name.to_owned(), value);
             }
         }
@@ -117,10 +142,17 @@ impl StoredRetention {
     /// The settings of a start that can delete records which the folder has kept so far.
     pub(crate) fn find_deleting_settings(&self, options: &ClusterOptions) -> Vec<KeyValueArg> {
         let deletes = |setting: &&RetentionSetting| {
-            setting.value_in(&options.settings).is_some_and(|value| deletes_more(&value, &self.earlier_value(setting)))
+            setting
+                .value_in(&options.settings)
+                .is_some_and(|value| deletes_more(&value, &self.earlier_value(setting)))
         };
         let deleting: Vec<&RetentionSetting> = SETTINGS.iter().filter(deletes).collect();
-        options.settings.iter().filter(|one| deleting.iter().any(|setting| setting.is_named_by(one))).cloned().collect()
+        options
+            .settings
+            .iter()
+            .filter(|one| deleting.iter().any(|setting| setting.is_named_by(one)))
+            .cloned()
+            .collect()
     }
 
     /// For a folder that projects share: applies the settings of a file that could delete records of other projects
@@ -134,18 +166,28 @@ impl StoredRetention {
             let earlier = self.earlier_value(setting);
             // A file's `log.retention.ms` takes precedence over `--set log.retention.hours`.
             let explicit_value = setting.value_in(&explicit);
-            let imported_value =
-                setting.value_in(&options.settings).filter(|value| explicit_value.as_ref() != Some(value));
+            let imported_value = setting
+                .value_in(&options.settings)
+                .filter(|value| explicit_value.as_ref() != Some(value));
             if let Some(value) = imported_value.filter(|value| deletes_more(value, &earlier)) {
-                withheld
-                    .extend(options.settings.extract_if(.., |one| setting.is_named_by(one) && !explicit.contains(one)));
+                withheld.extend(
+                    options
+                        .settings
+                        .extract_if(.., |one| setting.is_named_by(one) && !explicit.contains(one)),
+                );
                 for topic in &mut options.topics {
-                    let key = setting.topic_name.filter(|key| topic.config.iter().all(|own| own.key != *key));
-                    topic.config.extend(key.map(|key| KeyValueArg { key: key.to_owned(), value: value.clone() }));
+                    let key = setting
+                        .topic_name
+                        .filter(|key| topic.config.iter().all(|own| own.key != *key));
+                    topic.config.extend(
+                        key.map(|key| KeyValueArg { key: key.to_owned(), value: value.clone() }),
+                    );
                 }
             }
             if !self.is_complete && setting.name() == MAX_AGE.name() && explicit_value.is_none() {
-                options.settings.push(KeyValueArg { key: setting.name().to_owned(), value: earlier });
+                options
+                    .settings
+                    .push(KeyValueArg { key: setting.name().to_owned(), value: earlier });
             }
         }
         withheld
@@ -165,7 +207,10 @@ mod tests {
     fn a_setting_that_is_left_out_deletes_nothing() {
         for (starts, expected) in [
             (&["log.retention.hours=-1", "", ""][..], "log.retention.ms=-1"),
-            (&["log.retention.minutes=20000 log.retention.hours=1", ""], "log.retention.ms=1200000000"),
+            (
+                &["log.retention.minutes=20000 log.retention.hours=1", ""],
+                "log.retention.ms=1200000000",
+            ),
             (&["log.retention.ms=-1", "log.retention.hours=1"], "log.retention.hours=1"),
             (&["log.retention.ms=-1", "log.retention.hours=1", ""], ""),
             (&["log.retention.bytes=9 log.cleanup.policy=compact,delete num.partitions=2", ""], ""),
@@ -194,8 +239,10 @@ mod tests {
 
     #[test]
     fn in_a_shared_folder_a_file_shortens_only_the_retention_of_its_new_topics() {
-        let settings = parse("log.retention.hours=1 log.retention.bytes=9 offsets.retention.minutes=99999");
-        let imported_keys = ["log.retention.hours", "offsets.retention.minutes"].map(str::to_owned).to_vec();
+        let settings =
+            parse("log.retention.hours=1 log.retention.bytes=9 offsets.retention.minutes=99999");
+        let imported_keys =
+            ["log.retention.hours", "offsets.retention.minutes"].map(str::to_owned).to_vec();
         let mut options = ClusterOptions {
             settings,
             imported_keys,

@@ -51,7 +51,11 @@ pub(crate) fn start_accepting(
     Ok(())
 }
 
-async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint: Option<ExtraListenerEndpoint>) {
+async fn accept_loop(
+    port: ListeningSocket,
+    service: Arc<SocketServer>,
+    endpoint: Option<ExtraListenerEndpoint>,
+) {
     let is_secured = endpoint.as_ref().is_some_and(|endpoint| endpoint.listener.is_secured());
     loop {
         service.read_gate.wait_open().await;
@@ -62,7 +66,8 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
         };
 
         let Some(permit) = service.host.connection_limit.try_acquire(is_secured) else {
-            let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
+            let reason =
+                "too many connections for the files that may be open (ulimit -n)".to_owned();
             service.host.emit(HostHistoryEvent::ClientRefused { peer, reason });
             if let Some(text) = service.host.connection_limit.take_rejection_warning() {
                 service.host.emit(HostHistoryEvent::Warning { text });
@@ -71,7 +76,9 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
         };
 
         // A connection above the quota of its address is never served: it is held for the delay, and then closed.
-        if let Some(delay) = service.connection_limiter.record_connection(service.host.clock.now(), peer.ip()) {
+        if let Some(delay) =
+            service.connection_limiter.record_connection(service.host.clock.now(), peer.ip())
+        {
             tokio::spawn(async move {
                 tokio::time::sleep(delay).await;
                 drop((stream, permit));
@@ -87,7 +94,8 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
         let id = ConnectionId(service.host.next_unique_id());
         let link = Arc::clone(&service.link);
         let metrics = Arc::clone(&service.request_metrics);
-        let connection = Arc::new(ClientConnection::new(id, peer, stream, link, metrics, endpoint.clone()));
+        let connection =
+            Arc::new(ClientConnection::new(id, peer, stream, link, metrics, endpoint.clone()));
         let serving = serve_connection(Arc::clone(&service), connection);
         tokio::spawn(async move {
             serving.await;
@@ -115,8 +123,14 @@ mod tests {
         let _inside = runtime.enter();
         let host = Arc::new(LiveHostState::for_tests());
         let link = Arc::new(BrokerClientNetworkLink::new(Arc::clone(&host), BrokerId(1)));
-        let service =
-            Arc::new(SocketServer::new(host, Arc::default(), link, PERMIT_BYTES, FrameSplitter::default(), None));
+        let service = Arc::new(SocketServer::new(
+            host,
+            Arc::default(),
+            link,
+            PERMIT_BYTES,
+            FrameSplitter::default(),
+            None,
+        ));
         for _ in 0..100 {
             let port = bind(reserved.address).expect("nobody listens there");
             start_accepting(port, &service, None).expect("it accepts");

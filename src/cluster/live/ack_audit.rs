@@ -4,7 +4,9 @@
 
 use crate::mailbox::PriorityMailboxMessage;
 use crate::supervisor::Supervisor;
-use kafkarium_cluster::ack_audit::{AckAudit, AckAuditPass, AckAuditRequest, AckAuditResponse, is_leader_change};
+use kafkarium_cluster::ack_audit::{
+    AckAudit, AckAuditPass, AckAuditRequest, AckAuditResponse, is_leader_change,
+};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::BrokerId;
@@ -80,10 +82,14 @@ impl Supervisor {
             let deadline = *deadline.get_or_insert_with(|| Instant::now() + limit);
 
             let requests = audit.lock().next_requests(&mut pass, &image);
-            let receivers: Vec<_> =
-                requests.into_iter().filter_map(|(leader, request)| self.send_audit_request(leader, request)).collect();
-            let responses =
-                receivers.iter().filter_map(|receiver| receiver.recv_timeout(RESPONSE_TIMEOUT).ok()).collect();
+            let receivers: Vec<_> = requests
+                .into_iter()
+                .filter_map(|(leader, request)| self.send_audit_request(leader, request))
+                .collect();
+            let responses = receivers
+                .iter()
+                .filter_map(|receiver| receiver.recv_timeout(RESPONSE_TIMEOUT).ok())
+                .collect();
             let has_more = audit.lock().apply_responses(&mut pass, responses);
 
             if !has_more {
@@ -102,12 +108,22 @@ impl Supervisor {
     }
 
     /// Asks a leader to check records. Returns the receiver of its response; `None` if the broker is down.
-    fn send_audit_request(&self, leader: BrokerId, request: AckAuditRequest) -> Option<Receiver<AckAuditResponse>> {
+    fn send_audit_request(
+        &self,
+        leader: BrokerId,
+        request: AckAuditRequest,
+    ) -> Option<Receiver<AckAuditResponse>> {
         let (reply, receiver) = channel();
         // The caller may have given up.
-        let check = move |broker: &Broker, store: &BrokerStore| drop(reply.send(request.check(broker, store)));
+        let check = move |broker: &Broker, store: &BrokerStore| {
+            drop(reply.send(request.check(broker, store)))
+        };
 
         let slots = self.lock_brokers();
-        slots.get(&leader)?.mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(check))).then_some(receiver)
+        slots
+            .get(&leader)?
+            .mailbox
+            .send_control(PriorityMailboxMessage::Inspect(Box::new(check)))
+            .then_some(receiver)
     }
 }

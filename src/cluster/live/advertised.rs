@@ -48,7 +48,9 @@ pub(crate) fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Opt
                 found.host = host();
                 found.port = port(found.node_id.0);
             }
-            for coordinator in found.coordinators.iter_mut().filter(|coordinator| coordinator.port > 0) {
+            for coordinator in
+                found.coordinators.iter_mut().filter(|coordinator| coordinator.port > 0)
+            {
                 coordinator.host = host();
                 coordinator.port = port(coordinator.node_id.0);
             }
@@ -100,9 +102,9 @@ mod tests {
     use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
     use kafka_protocol::messages::produce_response::NodeEndpoint as ProducedEndpoint;
     use kafka_protocol::messages::{
-        BrokerId as WireBroker, DescribeClusterResponse, DescribeQuorumResponse, FindCoordinatorResponse,
-        MetadataResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse, share_acknowledge_response,
-        share_fetch_response,
+        BrokerId as WireBroker, DescribeClusterResponse, DescribeQuorumResponse,
+        FindCoordinatorResponse, MetadataResponse, ProduceResponse, ShareAcknowledgeResponse,
+        ShareFetchResponse, share_acknowledge_response, share_fetch_response,
     };
     use kafkarium_config::options::ExtraAdvertisedListener;
     use kafkarium_protocol::error::ErrorCode;
@@ -113,20 +115,36 @@ mod tests {
         let broker = WireBroker(2);
         let internal = StrBytes::from_static_str("inside");
         let fetched = |node_endpoints| {
-            Response::Fetch(ClientFetchResponse { node_endpoints, ..ClientFetchResponse::from_error(ErrorCode::None) })
+            Response::Fetch(ClientFetchResponse {
+                node_endpoints,
+                ..ClientFetchResponse::from_error(ErrorCode::None)
+            })
         };
-        let endpoint = NodeEndpoint { broker: BrokerId(2), host: "inside".to_owned(), port: 9093, rack: None };
-        let metadata =
-            MetadataResponseBroker::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
-        let described =
-            DescribeClusterBroker::default().with_broker_id(broker).with_host(internal.clone()).with_port(9093);
-        let one = FindCoordinatorResponse::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
-        let many = Coordinator::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
+        let endpoint =
+            NodeEndpoint { broker: BrokerId(2), host: "inside".to_owned(), port: 9093, rack: None };
+        let metadata = MetadataResponseBroker::default()
+            .with_node_id(broker)
+            .with_host(internal.clone())
+            .with_port(9093);
+        let described = DescribeClusterBroker::default()
+            .with_broker_id(broker)
+            .with_host(internal.clone())
+            .with_port(9093);
+        let one = FindCoordinatorResponse::default()
+            .with_node_id(broker)
+            .with_host(internal.clone())
+            .with_port(9093);
+        let many =
+            Coordinator::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
         let listener = Listener::default().with_host(internal.clone()).with_port(9093);
-        let shared = share_fetch_response::NodeEndpoint::default().with_node_id(broker).with_host(internal.clone());
-        let acked =
-            share_acknowledge_response::NodeEndpoint::default().with_node_id(broker).with_host(internal.clone());
-        let produced = ProducedEndpoint::default().with_node_id(broker).with_host(internal).with_port(9093);
+        let shared = share_fetch_response::NodeEndpoint::default()
+            .with_node_id(broker)
+            .with_host(internal.clone());
+        let acked = share_acknowledge_response::NodeEndpoint::default()
+            .with_node_id(broker)
+            .with_host(internal.clone());
+        let produced =
+            ProducedEndpoint::default().with_node_id(broker).with_host(internal).with_port(9093);
         let name = ExtraAdvertisedListener { host: "outside".to_owned(), first_port: 19_092 };
         let name = ExtraListener::from_advertised(&name, &[BrokerId(1)]);
         for response in [
@@ -135,14 +153,17 @@ mod tests {
             one.into(),
             FindCoordinatorResponse::default().with_coordinators(vec![many]).into(),
             DescribeQuorumResponse::default()
-                .with_nodes(vec![Node::default().with_node_id(broker).with_listeners(vec![listener])])
+                .with_nodes(vec![
+                    Node::default().with_node_id(broker).with_listeners(vec![listener]),
+                ])
                 .into(),
             fetched(vec![endpoint]),
             ProduceResponse::default().with_node_endpoints(vec![produced]).into(),
             ShareFetchResponse::default().with_node_endpoints(vec![shared]).into(),
             ShareAcknowledgeResponse::default().with_node_endpoints(vec![acked]).into(),
         ] {
-            let rewritten = format!("{:?}", rewrite_addresses(&name, &response).expect("it has an address"));
+            let rewritten =
+                format!("{:?}", rewrite_addresses(&name, &response).expect("it has an address"));
             assert!(rewritten.contains("outside") && rewritten.contains("19093"), "{rewritten}");
             assert!(!rewritten.contains("inside") && !rewritten.contains(": 9093"), "{rewritten}");
         }

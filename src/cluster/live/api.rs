@@ -13,10 +13,13 @@ use kafkarium_command::{Command, DisplayRecord, Reply};
 use kafkarium_net::address::format_host_port;
 use kafkarium_view::assessment::check_readiness;
 use kafkarium_view::cluster_api::{
-    ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage, ReportItemSelection, TopicLedger,
+    ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage,
+    ReportItemSelection, TopicLedger,
 };
 use kafkarium_view::inventory::ClusterInventory;
-use kafkarium_view::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
+use kafkarium_view::record_access::{
+    RecordAccessError, RecordPosition, RecordQuery, RecordToProduce,
+};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -43,7 +46,8 @@ impl LiveCluster {
         // Offsets come first: a record is processed before its offset is committed.
         supervisor.refresh_scoped_snapshots(&ClusterReportScope::default());
         let observer = supervisor.host.lock_observer().observer.clone_for_recording();
-        let faults = supervisor.host.list_faults().into_iter().flat_map(|fault| fault.ids).collect();
+        let faults =
+            supervisor.host.list_faults().into_iter().flat_map(|fault| fault.ids).collect();
         ClusterInventory::collect(&observer, supervisor.workload.inventory(), faults)
     }
 
@@ -61,14 +65,22 @@ impl LiveCluster {
     pub fn api_with_recording(&self) -> Arc<dyn ClusterApi> {
         let max_connections = self.inner.host.connection_limit.reserve_for_api(CONNECTIONS_MAX);
         let _observer = self.ensure_observer_thread().ok();
-        Arc::new(LiveClusterApi { cluster: self.clone(), max_connections, encoder: Mutex::default(), _observer })
+        Arc::new(LiveClusterApi {
+            cluster: self.clone(),
+            max_connections,
+            encoder: Mutex::default(),
+            _observer,
+        })
     }
 }
 
 impl LiveClusterApi {
     fn has_topic(&self, topic: &str) -> bool {
         let partitions = ReportItemSelection::One(topic.to_owned());
-        !self.report(&ClusterReportScope { partitions, groups: ReportItemSelection::None }).partitions.is_empty()
+        !self
+            .report(&ClusterReportScope { partitions, groups: ReportItemSelection::None })
+            .partitions
+            .is_empty()
     }
 
     /// Explains a timeout by the missing topic, if it is missing: clients wait for such a topic instead of failing.
@@ -110,7 +122,8 @@ impl ClusterApi for LiveClusterApi {
         let slots = supervisor.lock_brokers();
         for broker in &mut report.brokers {
             let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
-            broker.address = supervisor.client_address(slot).map(|(host, port)| format_host_port(&host, port));
+            broker.address =
+                supervisor.client_address(slot).map(|(host, port)| format_host_port(&host, port));
             if let (Some(counts), Some(service)) = (&mut broker.counts, &slot.service) {
                 counts.requests = service.request_metrics.counts_by_api();
                 counts.took = service.request_metrics.latency_by_api();
@@ -140,7 +153,11 @@ impl ClusterApi for LiveClusterApi {
         if query.count == 0 && !self.has_topic(&topic) {
             return Err(RecordAccessError::Refused(format!("there is no topic {topic}")));
         }
-        self.cluster.inner.workload.consume_records(query).map_err(|error| self.name_missing_topic(&topic, error))
+        self.cluster
+            .inner
+            .workload
+            .consume_records(query)
+            .map_err(|error| self.name_missing_topic(&topic, error))
     }
 
     fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
@@ -160,7 +177,8 @@ impl ClusterApi for LiveClusterApi {
         let mut encoder = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
         encoder.encode_each(&self.cluster, &events, |event, json| {
             page.last_id = event.number;
-            page.events.extend(json.map(|json| ClusterEventJson { at_ms: event.at.as_millis(), json }));
+            page.events
+                .extend(json.map(|json| ClusterEventJson { at_ms: event.at.as_millis(), json }));
             true
         });
         page

@@ -8,15 +8,16 @@
 use crate::LiveCluster;
 use kafkarium_cluster::execute::CommandError;
 use kafkarium_command::{
-    CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs, complete, parse_line,
-    resolve_selector,
+    CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs,
+    complete, parse_line, resolve_selector,
 };
 use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, LessonView, NewScramCredential,
-    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary,
-    TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, LessonView,
+    NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
+    SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
+    ViewRequest, ViewTimeMode,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -155,7 +156,8 @@ impl ConsoleBackend for LiveBackend {
 
         if let Some(request) = &request.wire {
             let clock = &host.clock;
-            let mut wire = host.wire.view(request, clock.now(), clock.is_paused(), &host.running_brokers());
+            let mut wire =
+                host.wire.view(request, clock.now(), clock.is_paused(), &host.running_brokers());
             if matches!(view.clock, ViewTimeMode::Rewound { .. }) {
                 wire.rewind_to(view.at_ms * 1_000);
             }
@@ -186,10 +188,13 @@ impl ConsoleBackend for LiveBackend {
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let cluster = self.cluster.clone();
         match parse_line(line) {
-            Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_console_outcome()),
-            Err(error) => self
+            Ok(command) => self
                 .requests
-                .reply_now(line, ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() }),
+                .spawn_command(line, move || cluster.execute(command).into_console_outcome()),
+            Err(error) => self.requests.reply_now(
+                line,
+                ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
+            ),
         }
     }
 
@@ -222,7 +227,8 @@ impl ConsoleBackend for LiveBackend {
     fn command_history(&self) -> Result<ClusterCommandHistory, String> {
         let inner = &self.cluster.inner;
         let topics = inner.host.lock_observer().observer.topic_create_commands();
-        let dedicated_controllers = u8::try_from(inner.lock_manifest().controllers().len()).unwrap_or(u8::MAX);
+        let dedicated_controllers =
+            u8::try_from(inner.lock_manifest().controllers().len()).unwrap_or(u8::MAX);
         Ok(ClusterCommandHistory {
             topics,
             brokers: inner.options.brokers,
@@ -286,9 +292,15 @@ impl ConsoleBackend for LiveBackend {
 
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
-        let event_log =
-            Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.lock_observer().observer.event_log_json()));
-        self.requests.set_repeating_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, event_log);
+        let event_log = Arc::new(move |_: Option<&str>| {
+            Ok(cluster.inner.host.lock_observer().observer.event_log_json())
+        });
+        self.requests.set_repeating_query(
+            &self.cluster.inner.workload,
+            query,
+            SQL_MIN_INTERVAL,
+            event_log,
+        );
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {

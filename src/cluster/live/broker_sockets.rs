@@ -54,7 +54,10 @@ pub(crate) fn bind_extra_listeners(
     listen: IpAddr,
     broker: BrokerId,
 ) -> Result<Vec<(TcpListener, ExtraListenerEndpoint)>, ClusterStartError> {
-    extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker)))).collect()
+    extra_listeners
+        .iter()
+        .map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker))))
+        .collect()
 }
 
 /// Describes why a broker's port cannot be bound. If it is in use, the error suggests `port_count` consecutive free
@@ -75,7 +78,8 @@ pub(crate) fn bind_error(
         range.into_iter().all(|port| ports::bind(SocketAddr::new(address.ip(), port)).is_ok())
     };
     // In steps of ten, and with the last digit of 9092: easy to remember and to type.
-    let mut candidates = (address.port() / 10 + 1..SUGGESTED_PORT_TENS_MAX).map(|tens| tens * 10 + 2);
+    let mut candidates =
+        (address.port() / 10 + 1..SUGGESTED_PORT_TENS_MAX).map(|tens| tens * 10 + 2);
     let free = candidates.find(is_free).unwrap_or(0);
     ClusterStartError::PortInUse { broker, address, port_count, free }
 }

@@ -12,7 +12,9 @@ use crate::connection::{ClientConnection, CloseMode};
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
 use crate::interceptor::{InterceptedRequest, RequestAction};
-use crate::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
+use crate::mailbox::{
+    BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage,
+};
 use crate::socket_server::SocketServer;
 use crate::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::wire_capture::{CapturedRequest, CapturedResponse};
@@ -23,7 +25,9 @@ use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::injection::InjectedError;
-use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary, WriteAndEventSequences};
+use kafkarium_engine::io::{
+    Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary, WriteAndEventSequences,
+};
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_faults::DiskFaults;
@@ -32,8 +36,8 @@ use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{
-    BrokerStore, CrashKind, MemoryStore, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, files,
-    panic_message,
+    BrokerStore, CrashKind, MemoryStore, StorageThreadEvent, StoreError, StoreEventCallback,
+    StoreOptions, files, panic_message,
 };
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -89,8 +93,8 @@ impl StoreCapacity {
             #[cfg(target_os = "linux")]
             StoreCapacity::Memory(None) => {
                 let machine = rustix::system::sysinfo();
-                let [total_bytes, usable_bytes] =
-                    [machine.totalram, machine.freeram].map(|units| units.saturating_mul(machine.mem_unit.into()));
+                let [total_bytes, usable_bytes] = [machine.totalram, machine.freeram]
+                    .map(|units| units.saturating_mul(machine.mem_unit.into()));
                 Some(StoreSpace { total_bytes, usable_bytes })
             }
             #[cfg(not(target_os = "linux"))]
@@ -167,7 +171,8 @@ pub(crate) fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> Brok
         Ok(store) => store,
         Err(error) => {
             let reason = crash_reason(&error);
-            let ended = HostHistoryEvent::BrokerEnded { broker: config.broker, reason: reason.clone() };
+            let ended =
+                HostHistoryEvent::BrokerEnded { broker: config.broker, reason: reason.clone() };
             host.emit_with_cause(ended, cause);
             return BrokerThreadResult { reason, memory: None, seqs, logs: Vec::new() };
         }
@@ -229,7 +234,8 @@ fn open_store(
     options: StoreOptions,
     mailbox: Arc<BrokerMailbox>,
 ) -> Result<BrokerStore, StoreError> {
-    let notify: StoreEventCallback = Arc::new(move |event| mailbox.push(BrokerMailboxItem::Store(event)));
+    let notify: StoreEventCallback =
+        Arc::new(move |event| mailbox.push(BrokerMailboxItem::Store(event)));
     let opened = catch_unwind(AssertUnwindSafe(|| match location {
         StoreLocation::Directory(directory) => BrokerStore::open(&directory, options, notify),
         StoreLocation::Memory(store) => Ok(BrokerStore::in_memory(*store, &options, notify)),
@@ -301,7 +307,11 @@ struct BrokerThread {
 
 impl BrokerThread {
     /// Joins the other brokers, and builds the broker's state from its store.
-    fn recover(&mut self, config: BrokerConfig, cause: Option<CausalEventId>) -> Result<(), BrokerLoopExit> {
+    fn recover(
+        &mut self,
+        config: BrokerConfig,
+        cause: Option<CausalEventId>,
+    ) -> Result<(), BrokerLoopExit> {
         self.host.add_broker(self.id, Arc::clone(&self.mailbox));
         let (_, cx) = self.broker_and_ctx(cause);
         let recovered = Broker::recover_from_store(config, cx);
@@ -392,7 +402,9 @@ impl BrokerThread {
                     }
                 }
                 PriorityMailboxMessage::Snapshot { scope, reply } => {
-                    self.service.add_client_reports(self.client_counters.take_reports(self.host.clock.now()));
+                    self.service.add_client_reports(
+                        self.client_counters.take_reports(self.host.clock.now()),
+                    );
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         // The caller may have given up.
                         drop(reply.send(broker.snapshot(&scope, store, self.host.clock.now())));
@@ -406,7 +418,13 @@ impl BrokerThread {
     fn handle_mailbox_item(&mut self, item: BrokerMailboxItem) {
         match item {
             BrokerMailboxItem::Request { connection, token, header, request } => {
-                self.on_request_arrived(BrokerQueuedRequest { token, connection, header, request, error: None });
+                self.on_request_arrived(BrokerQueuedRequest {
+                    token,
+                    connection,
+                    header,
+                    request,
+                    error: None,
+                });
             }
             BrokerMailboxItem::RetryHeldRequests => {
                 for pending in std::mem::take(&mut self.held) {
@@ -424,21 +442,38 @@ impl BrokerThread {
             BrokerMailboxItem::ConnectionOpened { connection, info } => {
                 self.step(None, Input::ConnectionOpened { connection, info });
             }
-            BrokerMailboxItem::ConnectionClosed(connection) => self.on_connection_closed(&connection),
+            BrokerMailboxItem::ConnectionClosed(connection) => {
+                self.on_connection_closed(&connection)
+            }
             BrokerMailboxItem::Peer { from, message } => {
                 if self.host.wire.is_enabled() {
-                    self.host.wire.record_peer_arrived(self.host.clock.now(), from, self.id, &message);
+                    self.host.wire.record_peer_arrived(
+                        self.host.clock.now(),
+                        from,
+                        self.id,
+                        &message,
+                    );
                 }
                 self.step(message.cause, Input::Peer { from, message });
             }
-            BrokerMailboxItem::LinkDown { peer, cause } => self.step(cause, Input::LinkDown { peer }),
+            BrokerMailboxItem::LinkDown { peer, cause } => {
+                self.step(cause, Input::LinkDown { peer })
+            }
             BrokerMailboxItem::Store(StorageThreadEvent::Persisted { seq }) => {
                 self.step(None, Input::Persisted { seq })
             }
-            BrokerMailboxItem::Store(StorageThreadEvent::HasCapacity) => self.on_store_has_capacity(),
-            BrokerMailboxItem::Store(StorageThreadEvent::DiskSpaceChanged) => self.report_disk_space(),
-            BrokerMailboxItem::Store(StorageThreadEvent::Failed { reason }) => self.on_storage_failed(reason),
-            BrokerMailboxItem::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
+            BrokerMailboxItem::Store(StorageThreadEvent::HasCapacity) => {
+                self.on_store_has_capacity()
+            }
+            BrokerMailboxItem::Store(StorageThreadEvent::DiskSpaceChanged) => {
+                self.report_disk_space()
+            }
+            BrokerMailboxItem::Store(StorageThreadEvent::Failed { reason }) => {
+                self.on_storage_failed(reason)
+            }
+            BrokerMailboxItem::ControlledShutdown { cause } => {
+                self.step(cause, Input::ControlledShutdown)
+            }
         }
     }
 
@@ -471,7 +506,13 @@ impl BrokerThread {
         let is_lost = self.host.take_request_drop(self.id, request.api().name());
         if self.host.wire.is_enabled() {
             let captured = CapturedRequest { header, request };
-            self.host.wire.record_request(self.host.clock.now(), self.id, connection.id, captured, is_lost);
+            self.host.wire.record_request(
+                self.host.clock.now(),
+                self.id,
+                connection.id,
+                captured,
+                is_lost,
+            );
         }
         if is_lost {
             return connection.close(CloseMode::Reset);
@@ -485,14 +526,18 @@ impl BrokerThread {
     /// error.
     fn offer_to_interceptor(&mut self, mut pending: BrokerQueuedRequest) {
         let interceptor = self.host.interceptor.get();
-        if let Some(response) = interceptor.and_then(|interceptor| interceptor.own_response(&pending.request)) {
+        if let Some(response) =
+            interceptor.and_then(|interceptor| interceptor.own_response(&pending.request))
+        {
             return pending.connection.respond(pending.token, Some(&response));
         }
 
         let action = match interceptor {
             None => RequestAction::Execute,
             // The requests of a connection keep their order.
-            Some(_) if self.held.iter().any(|held| held.connection.id == pending.connection.id) => RequestAction::Hold,
+            Some(_) if self.held.iter().any(|held| held.connection.id == pending.connection.id) => {
+                RequestAction::Hold
+            }
             Some(interceptor) => interceptor.on_request(&InterceptedRequest {
                 at_ms: self.host.clock.now().as_millis(),
                 broker: self.id,
@@ -509,7 +554,8 @@ impl BrokerThread {
             RequestAction::Discard => return pending.connection.close(CloseMode::Reset),
             RequestAction::Fail(error) => pending.error = Some(error),
             RequestAction::Execute => {
-                pending.error = self.host.take_injected_error(self.broker(), &pending.header, &pending.request);
+                pending.error =
+                    self.host.take_injected_error(self.broker(), &pending.header, &pending.request);
             }
         }
         self.accept_request(pending);
@@ -529,15 +575,24 @@ impl BrokerThread {
 
         if let Some(broker) = &self.broker {
             let now = self.host.clock.now();
-            self.client_counters.on_request((connection.id, *token), header, request, broker.metadata_image(), now);
+            self.client_counters.on_request(
+                (connection.id, *token),
+                header,
+                request,
+                broker.metadata_image(),
+                now,
+            );
         }
-        let acks =
-            if matches!(request, Request::Produce(produce) if produce.acks == 1) { Acks::Leader } else { Acks::All };
+        let acks = if matches!(request, Request::Produce(produce) if produce.acks == 1) {
+            Acks::Leader
+        } else {
+            Acks::All
+        };
         self.in_flight.insert(*token, InFlightRequest { connection: Arc::clone(connection), acks });
 
         // A Produce request does not overtake blocked ones, which would reorder a producer's batches.
-        let is_blocked =
-            matches!(request, Request::Produce(_)) && !(self.blocked_produces.is_empty() && self.has_store_capacity());
+        let is_blocked = matches!(request, Request::Produce(_))
+            && !(self.blocked_produces.is_empty() && self.has_store_capacity());
         if is_blocked {
             self.blocked_produces.push_back(pending);
         } else {
@@ -548,8 +603,9 @@ impl BrokerThread {
     /// Whether the interceptor lets a response pass.
     fn intercept_response(&self, token: RequestToken, response: Option<&Response>) -> bool {
         let interceptor = self.host.interceptor.get();
-        interceptor
-            .is_none_or(|interceptor| interceptor.on_response(self.host.clock.now().as_millis(), token, response))
+        interceptor.is_none_or(|interceptor| {
+            interceptor.on_response(self.host.clock.now().as_millis(), token, response)
+        })
     }
 
     fn has_store_capacity(&self) -> bool {
@@ -585,7 +641,12 @@ impl BrokerThread {
         self.seqs.event += 1;
         let id = CausalEventId { broker: self.id, seq: self.seqs.event };
         let kind = EventKind::StorageFailed { reason: reason.clone() };
-        if self.host.history.add_broker_event(BrokerEvent { id, cause: None, at: self.host.clock.now(), kind }) {
+        if self.host.history.add_broker_event(BrokerEvent {
+            id,
+            cause: None,
+            at: self.host.clock.now(),
+            kind,
+        }) {
             self.host.history.notify_waiters();
         }
 
@@ -615,7 +676,10 @@ impl BrokerThread {
     fn report_persisted_writes(&mut self) {
         while let Some(seq) = self.persisted.take() {
             let (broker, cx) = self.broker_and_ctx(None);
-            broker.as_mut().expect("recovered before anything else").step(cx, Input::Persisted { seq });
+            broker
+                .as_mut()
+                .expect("recovered before anything else")
+                .step(cx, Input::Persisted { seq });
             self.execute_effects();
         }
     }
@@ -626,7 +690,16 @@ impl BrokerThread {
         let now = clock.now();
         let wall = clock.wall_time(self.skew_ms.load(Ordering::Relaxed));
         let store = self.store.as_mut().expect("open until the end");
-        let cx = Ctx::new(self.id, now, wall, cause, &mut self.rng, store, &mut self.seqs, &mut self.effects);
+        let cx = Ctx::new(
+            self.id,
+            now,
+            wall,
+            cause,
+            &mut self.rng,
+            store,
+            &mut self.seqs,
+            &mut self.effects,
+        );
         (&mut self.broker, cx)
     }
 
@@ -637,19 +710,23 @@ impl BrokerThread {
         for effect in effects.drain(..) {
             match effect {
                 Effect::Persist { seq, sync } => {
-                    let is_persisted = self.store.as_mut().expect("open until the end").persist(seq, sync);
+                    let is_persisted =
+                        self.store.as_mut().expect("open until the end").persist(seq, sync);
                     if is_persisted {
                         self.persisted = Some(seq);
                     }
                 }
                 Effect::Respond { token, mut response } => {
-                    if let (Response::DescribeLogDirs(described), Some(store)) = (&mut response, &self.store) {
+                    if let (Response::DescribeLogDirs(described), Some(store)) =
+                        (&mut response, &self.store)
+                    {
                         self.capacity.add_to(described, store);
                     }
                     self.respond(token, &response);
                 }
                 Effect::NoResponse { token } => {
-                    if let Some(InFlightRequest { connection, .. }) = self.in_flight.remove(&token) {
+                    if let Some(InFlightRequest { connection, .. }) = self.in_flight.remove(&token)
+                    {
                         self.intercept_response(token, None);
                         self.record_response(connection.id, token, None);
                         connection.respond(token, None);
@@ -693,7 +770,9 @@ impl BrokerThread {
 
     /// Sends a response, unless its connection has closed, or a fault or the interceptor drops it.
     fn respond(&mut self, token: RequestToken, response: &Response) {
-        let Some(InFlightRequest { connection, acks }) = self.in_flight.remove(&token) else { return };
+        let Some(InFlightRequest { connection, acks }) = self.in_flight.remove(&token) else {
+            return;
+        };
 
         let is_lost = self.host.take_response_drop(self.id, response.api().name())
             || !self.intercept_response(token, Some(response));
@@ -701,7 +780,13 @@ impl BrokerThread {
             && let Some(header) = connection.in_flight_header(token)
         {
             let captured = CapturedResponse { header: &header, response };
-            self.host.wire.record_response(self.host.clock.now(), self.id, connection.id, captured, is_lost);
+            self.host.wire.record_response(
+                self.host.clock.now(),
+                self.id,
+                connection.id,
+                captured,
+                is_lost,
+            );
         }
         if is_lost {
             // A response that is lost takes its connection with it: nothing after it could arrive.
@@ -712,9 +797,16 @@ impl BrokerThread {
         if let Response::Produce(produced) = response
             && let (Some(broker), Some(store)) = (&self.broker, &self.store)
         {
-            self.unacked.acknowledge(&mut self.host.ack_audit.lock(), (broker, store), produced, acks);
+            self.unacked.acknowledge(
+                &mut self.host.ack_audit.lock(),
+                (broker, store),
+                produced,
+                acks,
+            );
         }
-        if matches!(response, Response::SaslAuthenticate(_)) && self.broker().is_logged_in(connection.id) {
+        if matches!(response, Response::SaslAuthenticate(_))
+            && self.broker().is_logged_in(connection.id)
+        {
             connection.login.complete();
         }
 
@@ -723,7 +815,12 @@ impl BrokerThread {
     }
 
     /// Counts a response and its errors in the statistics of its client.
-    fn record_response(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
+    fn record_response(
+        &mut self,
+        connection: ConnectionId,
+        token: RequestToken,
+        response: Option<&Response>,
+    ) {
         if let Some(broker) = &self.broker {
             let image = broker.metadata_image();
             let now = self.host.clock.now();
@@ -752,7 +849,8 @@ impl BrokerThread {
         }
 
         let broker = self.broker();
-        let has_changed = self.status.set_running(broker.is_fenced_or_starting(), broker.is_active_controller());
+        let has_changed =
+            self.status.set_running(broker.is_fenced_or_starting(), broker.is_active_controller());
         if has_changed {
             self.host.history.mark_changed();
         }
@@ -762,20 +860,31 @@ impl BrokerThread {
     /// supervisor has reported it.
     fn close_connections(&self, exit: &BrokerLoopExit) {
         match exit {
-            BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => self.service.stop_io(),
-            BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => self.service.shut_down(CloseMode::Reset),
-            BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => self.service.shut_down(CloseMode::Graceful),
+            BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => {
+                self.service.stop_io()
+            }
+            BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => {
+                self.service.shut_down(CloseMode::Reset)
+            }
+            BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => {
+                self.service.shut_down(CloseMode::Graceful)
+            }
             BrokerLoopExit::ShutdownComplete => self.service.shut_down(CloseMode::Graceful),
             BrokerLoopExit::Crash(_) => self.service.shut_down(CloseMode::Reset),
         }
 
-        let report = |reason| Some(self.host.emit(HostHistoryEvent::BrokerEnded { broker: self.id, reason }));
+        let report = |reason| {
+            Some(self.host.emit(HostHistoryEvent::BrokerEnded { broker: self.id, reason }))
+        };
         let cause = match exit {
             BrokerLoopExit::Requested(_) => None,
             BrokerLoopExit::ShutdownComplete => report(BrokerExitReason::Stopped),
-            BrokerLoopExit::Crash(message) => report(BrokerExitReason::Crashed { message: message.clone() }),
+            BrokerLoopExit::Crash(message) => {
+                report(BrokerExitReason::Crashed { message: message.clone() })
+            }
         };
-        let has_power = !matches!(exit, BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss));
+        let has_power =
+            !matches!(exit, BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss));
         self.host.remove_broker(self.id, has_power, cause);
     }
 
@@ -787,7 +896,8 @@ impl BrokerThread {
         let store = self.store.take().expect("open until the end");
         let store_logs = store.log_summaries();
         let (reason, ended) = match loop_exit {
-            BrokerLoopExit::ShutdownComplete | BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => {
+            BrokerLoopExit::ShutdownComplete
+            | BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => {
                 (BrokerExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))
             }
             BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => {
@@ -796,7 +906,9 @@ impl BrokerThread {
             BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => {
                 (BrokerExitReason::PowerLost, store.crash(CrashKind::PowerLoss))
             }
-            BrokerLoopExit::Crash(message) => (BrokerExitReason::Crashed { message }, store.crash(CrashKind::Kill)),
+            BrokerLoopExit::Crash(message) => {
+                (BrokerExitReason::Crashed { message }, store.crash(CrashKind::Kill))
+            }
         };
         let (reason, logs, memory) = match ended {
             Ok((logs, memory)) => (reason, logs, memory),

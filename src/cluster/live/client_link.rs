@@ -44,8 +44,9 @@ impl BrokerClientNetworkLink {
     pub(crate) fn reload_faults(&self) {
         let from_clients = (CLIENTS, self.broker);
         let to_clients = (self.broker, CLIENTS);
-        let (inbound, outbound) =
-            self.host.with_link_faults(|links| (links.faults(from_clients), links.faults(to_clients)));
+        let (inbound, outbound) = self
+            .host
+            .with_link_faults(|links| (links.faults(from_clients), links.faults(to_clients)));
 
         let healthy = LinkFaults::default();
         self.is_faulty.store(inbound != healthy || outbound != healthy, Ordering::SeqCst);

@@ -46,7 +46,8 @@ impl ClientProcessResolver {
         addrs: &BTreeMap<ConnectionId, ConnectionAddrs>,
     ) -> Vec<ConnectionTrafficReport> {
         self.waiting.extend(activity);
-        let has_new = self.waiting.iter().any(|report| !self.known.contains_key(&report.connection));
+        let has_new =
+            self.waiting.iter().any(|report| !self.known.contains_key(&report.connection));
         let now = Instant::now();
         if has_new && self.next_scan.is_none_or(|at| at <= now) {
             self.scan_processes(addrs);
@@ -54,7 +55,8 @@ impl ClientProcessResolver {
         }
 
         let reports = std::mem::take(&mut self.waiting);
-        let (resolved, waiting) = reports.into_iter().partition(|report| self.known.contains_key(&report.connection));
+        let (resolved, waiting) =
+            reports.into_iter().partition(|report| self.known.contains_key(&report.connection));
         self.waiting = waiting;
         resolved
     }
@@ -62,7 +64,11 @@ impl ClientProcessResolver {
     /// Searches the processes of the new connections with waiting reports. `addrs` has all open connections; closed
     /// ones are forgotten.
     fn scan_processes(&mut self, addrs: &BTreeMap<ConnectionId, ConnectionAddrs>) {
-        let new_ids = self.waiting.iter().map(|report| report.connection).filter(|id| !self.known.contains_key(id));
+        let new_ids = self
+            .waiting
+            .iter()
+            .map(|report| report.connection)
+            .filter(|id| !self.known.contains_key(id));
         let unresolved: BTreeMap<ConnectionId, Option<ConnectionAddrs>> =
             new_ids.map(|id| (id, addrs.get(&id).copied())).collect();
         self.known.retain(|id, _| addrs.contains_key(id));
@@ -87,13 +93,17 @@ impl ClientProcessResolver {
 }
 
 /// The inode of the client's socket of each connection that has both ends on this machine.
-fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a ConnectionAddrs>) -> BTreeMap<ConnectionAddrs, u64> {
+fn socket_inodes<'a>(
+    unresolved: impl Iterator<Item = &'a ConnectionAddrs>,
+) -> BTreeMap<ConnectionAddrs, u64> {
     let unresolved: BTreeSet<ConnectionAddrs> = unresolved.copied().collect();
     if unresolved.is_empty() {
         return BTreeMap::new();
     }
 
-    let found = procfs::tcp_sockets().into_iter().map(|socket| ((socket.local, socket.remote), socket.inode));
+    let found = procfs::tcp_sockets()
+        .into_iter()
+        .map(|socket| ((socket.local, socket.remote), socket.inode));
     found.filter(|(addrs, _)| unresolved.contains(addrs)).collect()
 }
 
@@ -106,7 +116,8 @@ fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
 
     // The cluster's own clients are known by their names.
     for pid in procfs::process_ids().into_iter().filter(|pid| *pid != std::process::id()) {
-        let own: Vec<u64> = procfs::sockets_of_process(pid).filter(|socket| unresolved.contains(socket)).collect();
+        let own: Vec<u64> =
+            procfs::sockets_of_process(pid).filter(|socket| unresolved.contains(socket)).collect();
         if own.is_empty() {
             continue;
         }
@@ -126,7 +137,8 @@ fn process_name(pid: u32) -> String {
     let program = procfs::program_name(pid);
     let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     let arguments = arguments.split(|byte| *byte == 0).skip(1);
-    let arguments: Vec<String> = arguments.map(|argument| String::from_utf8_lossy(argument).into_owned()).collect();
+    let arguments: Vec<String> =
+        arguments.map(|argument| String::from_utf8_lossy(argument).into_owned()).collect();
 
     let name = interpreted_program(&program, &arguments).unwrap_or(program);
     name.chars().filter(|ch| !ch.is_control()).take(NAME_MAX).collect()
@@ -160,7 +172,9 @@ fn interpreted_program(interpreter: &str, arguments: &[String]) -> Option<String
         _ => return None,
     };
     let target = interpreter_target(arguments)?;
-    let is_name = |text: &str| !text.is_empty() && text.chars().all(|ch| ch.is_alphanumeric() || "._-$".contains(ch));
+    let is_name = |text: &str| {
+        !text.is_empty() && text.chars().all(|ch| ch.is_alphanumeric() || "._-$".contains(ch))
+    };
 
     let file = Path::new(target).file_name()?.to_str()?;
     if endings.iter().any(|ending| file.ends_with(ending)) {
@@ -173,7 +187,11 @@ fn interpreted_program(interpreter: &str, arguments: &[String]) -> Option<String
     }
     if interpreter == "java" {
         // The class of org.apache.kafka.connect.cli.ConnectDistributed, without its package.
-        return target.rsplit('.').next().filter(|class| class.starts_with(char::is_uppercase)).map(str::to_owned);
+        return target
+            .rsplit('.')
+            .next()
+            .filter(|class| class.starts_with(char::is_uppercase))
+            .map(str::to_owned);
     }
     interpreter.starts_with("python").then(|| target.to_owned())
 }
@@ -200,8 +218,10 @@ mod tests {
     #[cfg(target_os = "linux")]
     fn the_socket_of_a_connection_is_found() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
-        let client = TcpStream::connect(listener.local_addr().expect("an address")).expect("a connection");
-        let addrs = (client.local_addr().expect("an address"), client.peer_addr().expect("an address"));
+        let client =
+            TcpStream::connect(listener.local_addr().expect("an address")).expect("a connection");
+        let addrs =
+            (client.local_addr().expect("an address"), client.peer_addr().expect("an address"));
         let other = (addrs.0, SocketAddr::from((Ipv4Addr::LOCALHOST, 1)));
         let found = socket_inodes([addrs, other].iter());
         assert_eq!(found.keys().collect::<Vec<_>>(), [&addrs]);
@@ -218,7 +238,10 @@ mod tests {
                 "java -Xmx1g -cp /a:/b org.apache.kafka.connect.cli.ConnectDistributed /x.properties",
                 Some("ConnectDistributed"),
             ),
-            ("java --add-opens java.base/java.lang=ALL -jar /opt/shop.jar secret", Some("shop.jar")),
+            (
+                "java --add-opens java.base/java.lang=ALL -jar /opt/shop.jar secret",
+                Some("shop.jar"),
+            ),
             ("python3 -u /srv/billing.py --password hunter2", Some("billing.py")),
             ("python3 -m shop.billing", Some("shop.billing")),
             ("python3 -c print(1)", None),

@@ -138,7 +138,8 @@ impl LiveClock {
     /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
     pub(crate) fn detect_stall(&self) -> Option<Duration> {
         self.update(|state, now| {
-            let delay = now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
+            let delay =
+                now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
             let stalled = (delay > STALL_THRESHOLD).then_some(delay);
             // `rebase` sees the old tick and so keeps the excess out.
             state.rebase(now);

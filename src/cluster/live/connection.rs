@@ -19,7 +19,9 @@ use crate::tls::TlsSession;
 use bytes::{Buf, Bytes, BytesMut};
 use kafkarium_base::time::Instant;
 use kafkarium_engine::io::RequestToken;
-use kafkarium_protocol::codec::{EncodedKafkaFrame, RequestHeader, Response, ResponseEncodeError, encode_response};
+use kafkarium_protocol::codec::{
+    EncodedKafkaFrame, RequestHeader, Response, ResponseEncodeError, encode_response,
+};
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -167,7 +169,9 @@ impl ClientConnection {
             stream,
             link,
             tls: endpoint.as_ref().and_then(ExtraListenerEndpoint::new_tls_session).map(Box::new),
-            login: BrokerConnectionSaslState::new(endpoint.as_ref().is_some_and(ExtraListenerEndpoint::uses_sasl)),
+            login: BrokerConnectionSaslState::new(
+                endpoint.as_ref().is_some_and(ExtraListenerEndpoint::uses_sasl),
+            ),
             endpoint,
             metrics,
             mute: ConnectionMuteDeadline::default(),
@@ -212,7 +216,10 @@ impl ClientConnection {
 
     /// Its two ends, the client's first. `listen_addr` stands in for the broker's end if the socket does not report it.
     pub(crate) fn socket_addrs(&self, listen_addr: SocketAddr) -> (SocketAddr, SocketAddr) {
-        (canonical_address(self.peer), canonical_address(self.stream.local_addr().unwrap_or(listen_addr)))
+        (
+            canonical_address(self.peer),
+            canonical_address(self.stream.local_addr().unwrap_or(listen_addr)),
+        )
     }
 
     /// The requests that wait for their answers.
@@ -230,7 +237,9 @@ impl ClientConnection {
     /// Answers a request; `None`: it has no response. The connection closes if the version cannot express the response.
     pub(crate) fn respond(&self, token: RequestToken, response: Option<&Response>) {
         let rewritten = match (&self.endpoint, response) {
-            (Some(endpoint), Some(response)) => advertised::rewrite_addresses(&endpoint.listener, response),
+            (Some(endpoint), Some(response)) => {
+                advertised::rewrite_addresses(&endpoint.listener, response)
+            }
             _ => None,
         };
         let response = rewritten.as_ref().or(response);
@@ -246,7 +255,10 @@ impl ClientConnection {
 
         let encoded = match slot.is_raw {
             true => Ok(response.and_then(login::encode_raw_sasl_response)),
-            false => response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose(),
+            false => response
+                .zip(header)
+                .map(|(response, header)| encode_response(&header, response))
+                .transpose(),
         };
         match encoded {
             Ok(frame) => slot.reply = ResponseReadiness::Ready(frame),
@@ -266,8 +278,13 @@ impl ClientConnection {
     /// Sends the responses that are ready, in the order of the requests.
     pub(super) fn send_ready_responses(&self, mut state: MutexGuard<'_, ResponseQueue>) {
         let was_idle = state.out.is_empty();
-        while matches!(state.slots.front(), Some(ResponseSlot { reply: ResponseReadiness::Ready(_), .. })) {
-            if let Some(ResponseSlot { reply: ResponseReadiness::Ready(Some(frame)), .. }) = state.slots.pop_front() {
+        while matches!(
+            state.slots.front(),
+            Some(ResponseSlot { reply: ResponseReadiness::Ready(_), .. })
+        ) {
+            if let Some(ResponseSlot { reply: ResponseReadiness::Ready(Some(frame)), .. }) =
+                state.slots.pop_front()
+            {
                 self.pass_to_link(&mut state, frame);
             }
         }
@@ -275,7 +292,11 @@ impl ClientConnection {
 
         // Writing here saves the switch to the writing task. Large responses are left to it, so that the broker goes on.
         let mut needs_writer = !state.out.is_empty();
-        if was_idle && needs_writer && state.out_bytes <= DIRECT_WRITE_BYTES && self.link.is_writable() {
+        if was_idle
+            && needs_writer
+            && state.out_bytes <= DIRECT_WRITE_BYTES
+            && self.link.is_writable()
+        {
             // An error shows again to the task that writes, which closes the connection.
             needs_writer = !matches!(self.write_some(&mut state), Ok(true));
         }
@@ -291,7 +312,8 @@ impl ClientConnection {
     /// Adds a response to the output, or to the delayed ones. It never overtakes those, even after the fault has ended.
     fn pass_to_link(&self, state: &mut ResponseQueue, frame: EncodedKafkaFrame) {
         if self.link.is_faulty() || !state.delayed.is_empty() {
-            let previous_arrival = state.delayed.back().map_or(Instant::ZERO, |delayed| delayed.arrives_at);
+            let previous_arrival =
+                state.delayed.back().map_or(Instant::ZERO, |delayed| delayed.arrives_at);
             let arrives_at = self.link.response_arrival_time(frame.size()).max(previous_arrival);
             state.delayed.push_back(DelayedResponse { arrives_at, frame });
         } else {
@@ -302,7 +324,8 @@ impl ClientConnection {
     /// Writes what the socket takes. True when nothing is left.
     pub(super) fn write_some(&self, state: &mut ResponseQueue) -> io::Result<bool> {
         while !state.out.is_empty() {
-            let slices: Vec<IoSlice> = state.out.iter().take(MAX_IO_SLICES).map(|piece| IoSlice::new(piece)).collect();
+            let slices: Vec<IoSlice> =
+                state.out.iter().take(MAX_IO_SLICES).map(|piece| IoSlice::new(piece)).collect();
             let written = match &self.tls {
                 None => self.stream.try_write_vectored(&slices),
                 Some(tls) => tls.try_write_vectored(&self.stream, &slices),
@@ -384,7 +407,9 @@ impl ClientConnection {
         let state = self.lock_response_queue();
         let has_too_many_requests = state.slots.len() + state.delayed.len() >= MAX_REQUESTS;
         let has_too_much_output = state.out_bytes >= MAX_UNSENT_BYTES;
-        has_too_many_requests || has_too_much_output || (is_fetch && state.slots.iter().any(|slot| slot.is_fetch))
+        has_too_many_requests
+            || has_too_much_output
+            || (is_fetch && state.slots.iter().any(|slot| slot.is_fetch))
     }
 
     /// When a request arrives that is sent now; `None`: at once.

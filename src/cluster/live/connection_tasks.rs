@@ -34,7 +34,10 @@ const CLOSE_DELAY: Duration = Duration::from_millis(100);
 const LARGE_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves a connection until it ends.
-pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc<ClientConnection>) {
+pub(crate) async fn serve_connection(
+    service: Arc<SocketServer>,
+    connection: Arc<ClientConnection>,
+) {
     service.lock_connections().insert(connection.id, Arc::clone(&connection));
 
     let writing = write_loop(&connection);
@@ -84,8 +87,13 @@ pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc
 }
 
 /// Reports a connection that has ended over invalid input, or over a response that cannot be encoded.
-fn report_refusal(service: &SocketServer, connection: &ClientConnection, outcome: Result<(), ClientDisconnectReason>) {
-    let encode_error = connection.lock_response_queue().encode_error.take().map(|error| error.to_string());
+fn report_refusal(
+    service: &SocketServer,
+    connection: &ClientConnection,
+    outcome: Result<(), ClientDisconnectReason>,
+) {
+    let encode_error =
+        connection.lock_response_queue().encode_error.take().map(|error| error.to_string());
     let reason = match outcome {
         Err(ClientDisconnectReason::InvalidInput(reason)) => Some(reason),
         _ => encode_error,
@@ -95,7 +103,12 @@ fn report_refusal(service: &SocketServer, connection: &ClientConnection, outcome
     if connection.is_handshaking() {
         let client = connection.peer.ip().to_canonical().to_string();
         let now = service.host.clock.now();
-        service.host.lock_client_errors().record_failed_handshake(&client, service.link.broker, &reason, now);
+        service.host.lock_client_errors().record_failed_handshake(
+            &client,
+            service.link.broker,
+            &reason,
+            now,
+        );
     }
     service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
 }
@@ -104,11 +117,14 @@ fn report_refusal(service: &SocketServer, connection: &ClientConnection, outcome
 async fn wait_idle_timeout(service: &SocketServer, connection: &ClientConnection) {
     let Some(idle_max) = service.idle_max else { return std::future::pending().await };
     loop {
-        let active_at = connection.opened_at + Duration::from_millis(connection.active_ms.load(Ordering::Relaxed));
+        let active_at = connection.opened_at
+            + Duration::from_millis(connection.active_ms.load(Ordering::Relaxed));
         let deadline = active_at + idle_max;
         if std::time::Instant::now() < deadline {
             tokio::time::sleep_until(deadline.into()).await;
-        } else if service.read_gate.is_closed() || !connection.lock_response_queue().slots.is_empty() {
+        } else if service.read_gate.is_closed()
+            || !connection.lock_response_queue().slots.is_empty()
+        {
             connection.record_activity();
         } else {
             return;
@@ -172,7 +188,10 @@ async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
 }
 
 /// Reads requests and passes them to the broker, until the client ends the connection.
-async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -> Result<(), ClientDisconnectReason> {
+async fn read_loop(
+    service: &SocketServer,
+    connection: &Arc<ClientConnection>,
+) -> Result<(), ClientDisconnectReason> {
     let mut buffer = BytesMut::new();
     // The requests of one read go to the mailbox together. They have to be submitted before every wait.
     let mut items = Vec::new();
@@ -182,10 +201,11 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
 
     service.host.startup_gate.wait_admitted(&connection.stream).await;
     loop {
-        while let Some(frame) = connection
-            .current_frame_splitter(service)
-            .next_frame(&mut buffer)
-            .map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?
+        while let Some(frame) =
+            connection
+                .current_frame_splitter(service)
+                .next_frame(&mut buffer)
+                .map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?
         {
             if connection.mute.is_muted() {
                 service.mailbox.push_all(&mut items, &service.host.clock);
@@ -203,25 +223,32 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
             handle_frame(service, connection, frame, permit, &mut items)?;
 
             // During a login, the response decides the format and the size limit of the next frame.
-            let is_undecided = || connection.login.is_pending() && !connection.lock_response_queue().slots.is_empty();
+            let is_undecided = || {
+                connection.login.is_pending() && !connection.lock_response_queue().slots.is_empty()
+            };
             submit_and_await_responses(service, connection, &mut items, is_undecided).await?;
         }
         service.mailbox.push_all(&mut items, &service.host.clock);
 
         // What is left in the buffer is the beginning of the next frame.
-        let announced_bytes =
-            buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
+        let announced_bytes = buffer
+            .first_chunk::<LENGTH_SIZE>()
+            .map_or(0, |length| u32::from_be_bytes(*length) as usize);
         if reservation.is_none() && announced_bytes > LARGE_FRAME_BYTES {
             reservation = service.budget.reserve_for_frame(announced_bytes).await;
         }
-        let read_size = connection.current_frame_splitter(service).next_read_size(&buffer, reservation.is_some());
-        let read_size = read_size.map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?;
+        let read_size = connection
+            .current_frame_splitter(service)
+            .next_read_size(&buffer, reservation.is_some());
+        let read_size =
+            read_size.map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
             buffer = BytesMut::new();
         }
 
-        if read_more(service, connection, &mut buffer, read_size, reservation.is_some()).await? == 0 {
+        if read_more(service, connection, &mut buffer, read_size, reservation.is_some()).await? == 0
+        {
             return Ok(());
         }
         connection.record_activity();
@@ -299,7 +326,10 @@ async fn submit_and_await_responses(
 }
 
 /// Waits until the client has sent something. In a large frame there is a timeout, because memory is reserved for it.
-async fn wait_readable(connection: &ClientConnection, is_in_large_frame: bool) -> Result<(), ClientDisconnectReason> {
+async fn wait_readable(
+    connection: &ClientConnection,
+    is_in_large_frame: bool,
+) -> Result<(), ClientDisconnectReason> {
     if !is_in_large_frame {
         return Ok(connection.stream.readable().await?);
     }
@@ -335,8 +365,15 @@ fn handle_frame(
             let response = unsupported_version_response(&error)
                 .ok_or_else(|| ClientDisconnectReason::InvalidInput(error.to_string()))?;
             let reply = ResponseReadiness::Ready(Some(response));
-            let slot =
-                ResponseSlot { token, received_at, is_fetch: false, is_raw, header: None, reply, _bytes: permit };
+            let slot = ResponseSlot {
+                token,
+                received_at,
+                is_fetch: false,
+                is_raw,
+                header: None,
+                reply,
+                _bytes: permit,
+            };
             let mut state = connection.lock_response_queue();
             state.slots.push_back(slot);
             connection.send_ready_responses(state);
@@ -358,7 +395,8 @@ fn handle_frame(
     };
     connection.lock_response_queue().slots.push_back(slot);
 
-    let item = BrokerMailboxItem::Request { connection: Arc::clone(connection), token, header, request };
+    let item =
+        BrokerMailboxItem::Request { connection: Arc::clone(connection), token, header, request };
     match arrival {
         None => items.push(item),
         Some(at) => {
@@ -404,10 +442,21 @@ mod tests {
 
     fn test_service(idle_max: Option<Duration>) -> SocketServer {
         let host = Arc::new(LiveHostState::for_tests());
-        SocketServer::new(host, Arc::default(), healthy_link(), PERMIT_BYTES, FrameSplitter::default(), idle_max)
+        SocketServer::new(
+            host,
+            Arc::default(),
+            healthy_link(),
+            PERMIT_BYTES,
+            FrameSplitter::default(),
+            idle_max,
+        )
     }
 
-    fn pending_slot(token: RequestToken, is_fetch: bool, header: Option<RequestHeader>) -> ResponseSlot {
+    fn pending_slot(
+        token: RequestToken,
+        is_fetch: bool,
+        header: Option<RequestHeader>,
+    ) -> ResponseSlot {
         ResponseSlot {
             token,
             received_at: std::time::Instant::now(),
@@ -421,9 +470,21 @@ mod tests {
 
     async fn connected() -> (ClientConnection, std::net::TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").expect("bound");
-        let ours = TcpStream::connect(listener.local_addr().expect("an address")).await.expect("connected");
+        let ours = TcpStream::connect(listener.local_addr().expect("an address"))
+            .await
+            .expect("connected");
         let (client, peer) = listener.accept().expect("accepted");
-        (ClientConnection::new(ConnectionId(1), peer, ours, healthy_link(), Arc::default(), None), client)
+        (
+            ClientConnection::new(
+                ConnectionId(1),
+                peer,
+                ours,
+                healthy_link(),
+                Arc::default(),
+                None,
+            ),
+            client,
+        )
     }
 
     /// Their responses would wait in memory, each as large as the client likes.
@@ -493,7 +554,10 @@ mod tests {
         let response = Response::ElectLeaders(ElectLeadersResponse::default().with_error_code(7));
         connection.respond(token, Some(&response));
         assert!(connection.is_closed());
-        assert_eq!(connection.lock_response_queue().encode_error.as_ref().map(|error| error.version), Some(0));
+        assert_eq!(
+            connection.lock_response_queue().encode_error.as_ref().map(|error| error.version),
+            Some(0)
+        );
         let mut received = Vec::new();
         client.read_to_end(&mut received).expect("closed in the usual way");
         assert!(received.is_empty());

@@ -57,10 +57,13 @@ impl JsonEventEncoder {
         for event in events {
             // A deleted topic is forgotten by the second rotation, when the history has dropped its events.
             if event.number >= self.rotated_at + EVENTS_MAX as u64 {
-                self.previous_names = std::mem::replace(&mut self.names, fetched.get_or_init(&fetch_names).clone());
+                self.previous_names =
+                    std::mem::replace(&mut self.names, fetched.get_or_init(&fetch_names).clone());
                 self.rotated_at = event.number;
             }
-            if let BrokerOrHostEvent::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
+            if let BrokerOrHostEvent::Broker(EventKind::TopicCreated { topic, id, .. }) =
+                &event.kind
+            {
                 // No broker knows its name yet when its first leaders are reported.
                 self.names.insert(*id, topic.clone());
             }
@@ -68,12 +71,17 @@ impl JsonEventEncoder {
             let line = match &event.kind {
                 BrokerOrHostEvent::Broker(kind) => {
                     let topic_name = |topic| {
-                        let known = self.names.get(&topic).or_else(|| self.previous_names.get(&topic));
-                        known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
+                        let known =
+                            self.names.get(&topic).or_else(|| self.previous_names.get(&topic));
+                        known
+                            .or_else(|| fetched.get_or_init(&fetch_names).get(&topic))
+                            .map(String::as_str)
                     };
                     broker_event_json(event.id, event.cause, event.at, kind, &topic_name)
                 }
-                BrokerOrHostEvent::Host(host) => Some(host_event_json(event.id, event.cause, event.at, host)),
+                BrokerOrHostEvent::Host(host) => {
+                    Some(host_event_json(event.id, event.cause, event.at, host))
+                }
             };
             if !emit(event, line) {
                 break;
@@ -135,9 +143,15 @@ pub fn host_event_json(
 fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     match event {
-        HostHistoryEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
-        HostHistoryEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
-        HostHistoryEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
+        HostHistoryEvent::BrokerStarting { broker } => {
+            ("broker_starting", json!({"subject": broker}))
+        }
+        HostHistoryEvent::BrokerRunning { broker } => {
+            ("broker_running", json!({"subject": broker}))
+        }
+        HostHistoryEvent::BrokerStopping { broker } => {
+            ("broker_stopping", json!({"subject": broker}))
+        }
         HostHistoryEvent::BrokerEnded { broker, reason } => {
             let (how, reason) = match reason {
                 BrokerExitReason::Stopped => ("stopped", None),
@@ -155,13 +169,22 @@ fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value)
             json!({"subject": broker, "free_bytes": shortage.free_bytes, "needed_bytes": shortage.needed_bytes}),
         ),
         HostHistoryEvent::DiskHasSpace { broker } => ("disk_has_space", json!({"subject": broker})),
-        HostHistoryEvent::FaultBegan { category, text, brokers, .. } => {
-            ("fault_began", json!({"sort": fault_name(*category), "text": text, "brokers": brokers}))
+        HostHistoryEvent::FaultBegan { category, text, brokers, .. } => (
+            "fault_began",
+            json!({"sort": fault_name(*category), "text": text, "brokers": brokers}),
+        ),
+        HostHistoryEvent::FaultEnded { text, broker } => {
+            ("fault_ended", json!({"subject": broker, "text": text}))
         }
-        HostHistoryEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
-        HostHistoryEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
-        HostHistoryEvent::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
-        HostHistoryEvent::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
+        HostHistoryEvent::MachineStalled { by } => {
+            ("machine_stalled", json!({"by_ms": millis(by)}))
+        }
+        HostHistoryEvent::Paused { is_paused } => {
+            (if *is_paused { "paused" } else { "went_on" }, json!({}))
+        }
+        HostHistoryEvent::Speed { permille } => {
+            ("speed", json!({"speed": f64::from(*permille) / 1_000.0}))
+        }
         HostHistoryEvent::ClientRefused { peer, reason } => {
             ("client_refused", json!({"peer": peer.to_string(), "reason": reason}))
         }
@@ -174,23 +197,35 @@ fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value)
 fn legacy_what_field(event: &HostHistoryEvent) -> String {
     let id = |broker: &BrokerId| format!("BrokerId({broker})");
     let (name, fields) = match event {
-        HostHistoryEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
-        HostHistoryEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
-        HostHistoryEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
+        HostHistoryEvent::BrokerStarting { broker } => {
+            ("BrokerStarting", format!("broker: {}", id(broker)))
+        }
+        HostHistoryEvent::BrokerRunning { broker } => {
+            ("BrokerRunning", format!("broker: {}", id(broker)))
+        }
+        HostHistoryEvent::BrokerStopping { broker } => {
+            ("BrokerStopping", format!("broker: {}", id(broker)))
+        }
         HostHistoryEvent::BrokerEnded { broker, reason } => {
             let how = match reason {
                 BrokerExitReason::Stopped => "Stopped".to_owned(),
                 BrokerExitReason::Killed => "Killed".to_owned(),
                 BrokerExitReason::PowerLost => "PowerLost".to_owned(),
-                BrokerExitReason::Crashed { message } => format!("Crashed {{ message: {message:?} }}"),
+                BrokerExitReason::Crashed { message } => {
+                    format!("Crashed {{ message: {message:?} }}")
+                }
             };
             ("BrokerEnded", format!("broker: {}, how: {how}", id(broker)))
         }
         HostHistoryEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
         HostHistoryEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
         HostHistoryEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
-        HostHistoryEvent::DiskFull { broker, .. } => ("DiskFull", format!("broker: {}", id(broker))),
-        HostHistoryEvent::DiskHasSpace { broker } => ("DiskHasSpace", format!("broker: {}", id(broker))),
+        HostHistoryEvent::DiskFull { broker, .. } => {
+            ("DiskFull", format!("broker: {}", id(broker)))
+        }
+        HostHistoryEvent::DiskHasSpace { broker } => {
+            ("DiskHasSpace", format!("broker: {}", id(broker)))
+        }
         HostHistoryEvent::FaultBegan { category, text, brokers, .. } => {
             let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
             let category: String = fault_name(*category).split('_').map(capitalized).collect();
@@ -198,7 +233,9 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
             ("FaultBegan", format!("sort: {category}, text: {text:?}, brokers: [{brokers}]"))
         }
         HostHistoryEvent::FaultEnded { text, broker } => {
-            let broker = broker.as_ref().map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
+            let broker = broker
+                .as_ref()
+                .map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
             ("FaultEnded", format!("text: {text:?}, broker: {broker}"))
         }
         HostHistoryEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
@@ -241,7 +278,9 @@ pub fn format_host_notice(event: &HostHistoryEvent) -> Option<String> {
     Some(match event {
         HostHistoryEvent::Warning { text } => format!("warning: {text}"),
         HostHistoryEvent::BrokerEnded { broker, reason: BrokerExitReason::Crashed { message } } => {
-            format!("broker {broker} crashed: {message}. `kafkarium ctl start {broker}` starts it again")
+            format!(
+                "broker {broker} crashed: {message}. `kafkarium ctl start {broker}` starts it again"
+            )
         }
         HostHistoryEvent::DiskFull { broker, shortage } => format!(
             "the disk is full: broker {broker} refuses records until {} are free (now {}). Delete a topic or other files",
@@ -293,7 +332,10 @@ mod tests {
         Instant::from_millis(412),
     );
 
-    fn line_of<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Option<&'n str>) -> Option<Value> {
+    fn line_of<'n>(
+        kind: &EventKind,
+        topic_name: &dyn Fn(TopicId) -> Option<&'n str>,
+    ) -> Option<Value> {
         let (id, cause, at) = HEAD;
         broker_event_json(id, cause, at, kind, topic_name)
     }
@@ -313,7 +355,9 @@ mod tests {
             "partition": "orders-0", "leader": 3, "leader_epoch": 4, "reason": "in_sync",
         });
         assert_eq!(line_of(&kind, &names), Some(expected));
-        let deleted = EventKind::NotEnoughReplicas { partition: PartitionId::new(TopicId(Uuid::from_u128(8)), 1) };
+        let deleted = EventKind::NotEnoughReplicas {
+            partition: PartitionId::new(TopicId(Uuid::from_u128(8)), 1),
+        };
         let line = line_of(&deleted, &names).expect("a fact");
         assert_eq!(line["partition"], json!(format!("{}-1", Uuid::from_u128(8).simple())));
     }
@@ -349,27 +393,41 @@ mod tests {
     fn a_rebalance_has_its_cause_as_text() {
         let group = "billing".to_owned();
         let cause = "a member joined".to_owned();
-        let kind = EventKind::Group(GroupCoordinatorEvent::Rebalancing { group, generation: 2, cause });
+        let kind =
+            EventKind::Group(GroupCoordinatorEvent::Rebalancing { group, generation: 2, cause });
         assert_eq!(line_of(&kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
     }
 
     #[test]
     fn progress_is_not_written() {
-        assert_eq!(line_of(&EventKind::MetadataCommitted { offset: 3, epochs: Vec::new() }, &|_| None), None);
+        assert_eq!(
+            line_of(&EventKind::MetadataCommitted { offset: 3, epochs: Vec::new() }, &|_| None),
+            None
+        );
     }
 
     #[test]
     fn a_host_event_has_fields_beside_its_legacy_string() {
         let id = CausalEventId { broker: CausalEventId::HOST, seq: 3 };
         let at = Instant::from_millis(7);
-        let line = host_event_json(id, None, at, &HostHistoryEvent::BrokerStarting { broker: BrokerId(1) });
+        let line = host_event_json(
+            id,
+            None,
+            at,
+            &HostHistoryEvent::BrokerStarting { broker: BrokerId(1) },
+        );
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
             "what": "BrokerStarting { broker: BrokerId(1) }",
         });
         assert_eq!(line, expected);
         let reason = BrokerExitReason::Crashed { message: "no space".to_owned() };
-        let line = host_event_json(id, Some(id), at, &HostHistoryEvent::BrokerEnded { broker: BrokerId(2), reason });
+        let line = host_event_json(
+            id,
+            Some(id),
+            at,
+            &HostHistoryEvent::BrokerEnded { broker: BrokerId(2), reason },
+        );
         assert_eq!(
             (&line["how"], &line["reason"], &line["cause"]),
             (&json!("crashed"), &json!("no space"), &json!("0:3"))
@@ -381,9 +439,15 @@ mod tests {
         let one = BrokerId(1);
         let text = || "a \"b\"".to_owned();
         for (event, what) in [
-            (HostHistoryEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
             (
-                HostHistoryEvent::BrokerEnded { broker: one, reason: BrokerExitReason::Crashed { message: text() } },
+                HostHistoryEvent::BrokerStarting { broker: one },
+                "BrokerStarting { broker: BrokerId(1) }",
+            ),
+            (
+                HostHistoryEvent::BrokerEnded {
+                    broker: one,
+                    reason: BrokerExitReason::Crashed { message: text() },
+                },
                 r#"BrokerEnded { broker: BrokerId(1), how: Crashed { message: "a \"b\"" } }"#,
             ),
             (
@@ -399,7 +463,10 @@ mod tests {
                 HostHistoryEvent::FaultEnded { text: text(), broker: Some(one) },
                 r#"FaultEnded { text: "a \"b\"", broker: Some(BrokerId(1)) }"#,
             ),
-            (HostHistoryEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
+            (
+                HostHistoryEvent::MachineStalled { by: Duration::from_millis(1_200) },
+                "MachineStalled { by: 1.2s }",
+            ),
         ] {
             assert_eq!(legacy_what_field(&event), what);
         }
@@ -415,14 +482,19 @@ mod tests {
         let mut encoder = JsonEventEncoder::default();
         let last = 3 * EVENTS_MAX as u64;
         for number in 1..=last {
-            let created = EventKind::TopicCreated { topic: format!("t{number}"), id: topic(number), partitions: 1 };
+            let created = EventKind::TopicCreated {
+                topic: format!("t{number}"),
+                id: topic(number),
+                partitions: 1,
+            };
             let existing = || [(topic(0), "t0".to_owned())].into();
             encoder.encode_each_with(existing, &event(number, created), |_, _| true);
             assert!(encoder.names.len() + encoder.previous_names.len() <= 2 * (EVENTS_MAX + 1));
         }
         let oldest = last + 1 - EVENTS_MAX as u64;
         for number in [0, oldest, last] {
-            let refused = EventKind::NotEnoughReplicas { partition: PartitionId::new(topic(number), 0) };
+            let refused =
+                EventKind::NotEnoughReplicas { partition: PartitionId::new(topic(number), 0) };
             encoder.encode_each_with(BTreeMap::new, &event(last, refused), |_, line| {
                 assert_eq!(line.expect("a fact")["partition"], json!(format!("t{number}-0")));
                 true

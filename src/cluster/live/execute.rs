@@ -13,14 +13,15 @@ use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
 use kafkarium_cluster::execute::{
-    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, ExecutedCommand,
-    FaultEvent, execute_undoable, required_report_scope, with_http_url,
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
+    ExecutedCommand, FaultEvent, execute_undoable, required_report_scope, with_http_url,
 };
 use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, Reply, RunCommandDuration, resolve_selector,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, Reply, RunCommandDuration,
+    resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
@@ -31,7 +32,8 @@ use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::ClusterReportScope;
 use kafkarium_view::command_history::CommandHistoryEntry;
 use kafkarium_view::{
-    BrokerCard, NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TopicTailRequest,
+    BrokerCard, NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph,
+    TopicTailRequest,
 };
 use kafkarium_workload::commands::WorkloadLauncher;
 use serde_json::Value;
@@ -82,7 +84,8 @@ impl LiveCluster {
             return reply;
         }
         if !command.is_query() {
-            let since_start = |moment: kafkarium_base::time::Instant| Duration::from_millis(moment.as_millis());
+            let since_start =
+                |moment: kafkarium_base::time::Instant| Duration::from_millis(moment.as_millis());
             let entry = CommandHistoryEntry {
                 started_at: since_start(started_at),
                 ended_at: since_start(supervisor.host.clock.now()),
@@ -114,14 +117,16 @@ impl LiveCluster {
         if self.inner.host.clock.is_paused() {
             return CommandError::Paused.into();
         }
-        self.tcp_transport()
-            .map_or_else(Reply::failed, |mut transport| transport.set_scram_password(new, DEFAULT_ITERATIONS))
+        self.tcp_transport().map_or_else(Reply::failed, |mut transport| {
+            transport.set_scram_password(new, DEFAULT_ITERATIONS)
+        })
     }
 
     /// A transport that tries the controller first.
     fn tcp_transport(&self) -> Result<TcpTransport, String> {
         // While the cluster is watched, the known controller is recent.
-        let watching = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
+        let watching =
+            self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
         if watching.is_none() {
             self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         }
@@ -139,14 +144,20 @@ impl LiveCluster {
 
     fn execute_speed(&self, permille: u32) -> Reply {
         if !(MIN_SPEED..=NORMAL_SPEED).contains(&permille) {
-            return Reply::unavailable("a live cluster runs at 1 to 0.1: slower worlds are simulated ones");
+            return Reply::unavailable(
+                "a live cluster runs at 1 to 0.1: slower worlds are simulated ones",
+            );
         }
         self.inner.set_speed(permille);
         Reply::success(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
     }
 
     /// Checks the cluster until `check` is done, for `within` at most, and at least once. Returns the last value.
-    fn poll_until<T>(&self, within: Duration, mut check: impl FnMut(&LiveCluster) -> Polled<T>) -> T {
+    fn poll_until<T>(
+        &self,
+        within: Duration,
+        mut check: impl FnMut(&LiveCluster) -> Polled<T>,
+    ) -> T {
         let until = Instant::now() + within;
         let mut version = self.inner.host.history.change_count();
         loop {
@@ -166,12 +177,15 @@ impl ClusterCommandHost for LiveCluster {
             Command::Pause => self.execute_pause(true),
             Command::Run { far: RunCommandDuration::Unlimited } => self.execute_pause(false),
             Command::Speed { speed } => self.execute_speed(speed.permille),
-            Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch => {
-                Reply::unavailable("only a simulated world can be stepped and rewound: `kafkarium up --sim` has one")
-            }
-            Command::Url { .. } => {
-                Reply::unavailable("only the run of a simulated cluster has a link: `kafkarium up --sim` has one")
-            }
+            Command::Run { .. }
+            | Command::Step { .. }
+            | Command::Rewind { .. }
+            | Command::Branch => Reply::unavailable(
+                "only a simulated world can be stepped and rewound: `kafkarium up --sim` has one",
+            ),
+            Command::Url { .. } => Reply::unavailable(
+                "only the run of a simulated cluster has a link: `kafkarium up --sim` has one",
+            ),
             Command::Plant { .. } => Reply::unavailable(
                 "only a simulated world's brokers can be given a bug of Kafka's history: `kafkarium up --sim` has one",
             ),
@@ -225,9 +239,12 @@ impl ClusterCommandHost for LiveCluster {
     fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
         match predicate {
             ClusterPredicate::Requests(of) => {
-                return of.evaluate(Some(self.inner.host.lock_request_counts().sum(&of.client, of.api)));
+                return of
+                    .evaluate(Some(self.inner.host.lock_request_counts().sum(&of.client, of.api)));
             }
-            ClusterPredicate::ClusterMetric { count: ClusterMetric::Lost, .. } => self.audit_records(),
+            ClusterPredicate::ClusterMetric { count: ClusterMetric::Lost, .. } => {
+                self.audit_records()
+            }
             _ => {}
         }
         self.query_state(&required_report_scope(predicate), |cluster| predicate.explain_on(cluster))
@@ -238,7 +255,8 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport> {
-        let is_watched = self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
+        let is_watched =
+            self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
         // Without a console, nothing has sampled offsets and I/O yet.
         let sampling_time = if is_watched || !needs_trends { Duration::ZERO } else { LAG_TREND };
 
@@ -248,14 +266,18 @@ impl ClusterCommandHost for LiveCluster {
             let observer = &cluster.inner.host.lock_observer().observer;
             // Without lag, only the shorter trend of stalls is needed.
             let has_stall_trend = started_at.elapsed().as_millis() > STALL_TREND_MS.into();
-            Polled { is_done: has_stall_trend && !observer.any_group_has_lag(), value: observer.diagnosis_report() }
+            Polled {
+                is_done: has_stall_trend && !observer.any_group_has_lag(),
+                value: observer.diagnosis_report(),
+            }
         });
         Some(report)
     }
 
     fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
         let slots = self.inner.lock_brokers();
-        let stores = slots.iter().filter_map(|(id, slot)| Some((*id, slot.status.storage_fault_control()?)));
+        let stores =
+            slots.iter().filter_map(|(id, slot)| Some((*id, slot.status.storage_fault_control()?)));
         stores.filter(|(_, store)| store.disk_shortage().is_some()).map(|(id, _)| id).collect()
     }
 
@@ -274,7 +296,11 @@ impl ClusterCommandHost for LiveCluster {
         Ok(self.inner.read_partition_detail(request))
     }
 
-    fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn read_records(
+        &mut self,
+        request: &TopicTailRequest,
+        max: usize,
+    ) -> Result<Vec<DisplayRecord>, String> {
         if self.inner.host.clock.is_paused() {
             return Err(CommandError::Paused.to_string());
         }
@@ -294,10 +320,12 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessRunState> {
-        self.inner.lock_brokers().get(&id).map(|slot| match (is_broker_alive(slot), slot.status.is_suspended()) {
-            (false, _) => BrokerProcessRunState::Ended,
-            (true, true) => BrokerProcessRunState::Suspended,
-            (true, false) => BrokerProcessRunState::Running,
+        self.inner.lock_brokers().get(&id).map(|slot| {
+            match (is_broker_alive(slot), slot.status.is_suspended()) {
+                (false, _) => BrokerProcessRunState::Ended,
+                (true, true) => BrokerProcessRunState::Suspended,
+                (true, false) => BrokerProcessRunState::Running,
+            }
         })
     }
 
@@ -363,7 +391,9 @@ impl ClusterCommandHost for LiveCluster {
         // `None` while the broker is still starting.
         let outcome = || {
             let slots = self.inner.lock_brokers();
-            let Some(slot) = slots.get(&id) else { return Some(Err(CommandError::EndedAtStart(id))) };
+            let Some(slot) = slots.get(&id) else {
+                return Some(Err(CommandError::EndedAtStart(id)));
+            };
             match slot.status.phase() {
                 BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }) => {
                     Some(Err(CommandError::CrashedAtStart { broker: id, message }))

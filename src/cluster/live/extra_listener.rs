@@ -8,7 +8,9 @@
 use crate::ports;
 use crate::start_error::ClusterStartError;
 use crate::tls::TlsSession;
-use kafkarium_config::options::{ClusterOptions, ExtraAdvertisedListener, ExtraListenerOptions, port_at};
+use kafkarium_config::options::{
+    ClusterOptions, ExtraAdvertisedListener, ExtraListenerOptions, port_at,
+};
 use kafkarium_config::security::authority::CertAuthority;
 use kafkarium_config::security::cert_resolver::CertResolver;
 use kafkarium_engine::access::{ListenerAuth, SecuredConnectionInfo};
@@ -68,10 +70,15 @@ fn certificate_hosts(options: &ClusterOptions) -> Vec<String> {
         .chain(options.advertised_listener.as_ref().map(|listener| listener.host.clone()))
         .chain(options.listeners.iter().filter_map(|listener| listener.host.clone()));
 
-    let mut names = vec!["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
+    let mut names = vec![
+        "localhost".to_owned(),
+        Ipv4Addr::LOCALHOST.to_string(),
+        Ipv6Addr::LOCALHOST.to_string(),
+    ];
     for name in configured {
         // No client connects to 0.0.0.0.
-        let is_specific_address = name.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified());
+        let is_specific_address =
+            name.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified());
         if (is_specific_address || is_host_name(&name)) && !names.contains(&name) {
             names.push(name);
         }
@@ -85,10 +92,19 @@ fn is_host_name(host: &str) -> bool {
 
 impl ExtraListener {
     /// Second ports, whose clients know the cluster by another name.
-    pub(crate) fn from_advertised(name: &ExtraAdvertisedListener, port_order: &[BrokerId]) -> ExtraListener {
+    pub(crate) fn from_advertised(
+        name: &ExtraAdvertisedListener,
+        port_order: &[BrokerId],
+    ) -> ExtraListener {
         let host = name.host.clone();
         let port_order = port_order.to_vec();
-        ExtraListener { host, first_port: name.first_port, port_order, security: None, ports: Mutex::default() }
+        ExtraListener {
+            host,
+            first_port: name.first_port,
+            port_order,
+            security: None,
+            ports: Mutex::default(),
+        }
     }
 
     /// All listeners of the options. `authority` signs the certificates where TLS is spoken.
@@ -97,7 +113,10 @@ impl ExtraListener {
         port_order: &[BrokerId],
         authority: Option<&Arc<CertAuthority>>,
     ) -> Vec<Arc<ExtraListener>> {
-        let second = options.advertised_listener.as_ref().map(|name| ExtraListener::from_advertised(name, port_order));
+        let second = options
+            .advertised_listener
+            .as_ref()
+            .map(|name| ExtraListener::from_advertised(name, port_order));
         let further = options.listeners.iter().map(|listener| ExtraListener {
             host: listener.host.clone().unwrap_or_else(|| options.advertised_host()),
             first_port: listener.first_port,
@@ -152,9 +171,13 @@ impl ExtraListener {
     /// The port of a broker that clients receive.
     pub(crate) fn advertised_port_of(&self, broker: BrokerId) -> u16 {
         match self.options().and_then(|options| options.advertised_port) {
-            Some(first_port) if self.first_port == 0 => first_port.saturating_add(self.port_index(broker)),
+            Some(first_port) if self.first_port == 0 => {
+                first_port.saturating_add(self.port_index(broker))
+            }
             // A container maps all its ports by the same distance.
-            Some(first_port) => self.port_of(broker).wrapping_sub(self.first_port).wrapping_add(first_port),
+            Some(first_port) => {
+                self.port_of(broker).wrapping_sub(self.first_port).wrapping_add(first_port)
+            }
             None => self.port_of(broker),
         }
     }
@@ -163,7 +186,11 @@ impl ExtraListener {
     ///
     /// # Errors
     /// If it is in use, or cannot be bound for another reason.
-    pub(crate) fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, ClusterStartError> {
+    pub(crate) fn bind(
+        &self,
+        listen: IpAddr,
+        broker: BrokerId,
+    ) -> Result<TcpListener, ClusterStartError> {
         let listen = self.options().and_then(|options| options.listen).unwrap_or(listen);
         let mut address = SocketAddr::new(listen, self.port_of(broker));
         if address.port() == 0
@@ -175,24 +202,32 @@ impl ExtraListener {
 
         let refused = |error| ClusterStartError::Listen { address, error };
         let bound = ports::bind(address).map_err(refused)?;
-        self.lock_ports().entry(broker).or_default().port = bound.local_addr().map_err(refused)?.port();
+        self.lock_ports().entry(broker).or_default().port =
+            bound.local_addr().map_err(refused)?.port();
         Ok(bound)
     }
 
     /// The [`ExtraListenerEndpoint`] of connections to a broker's port.
     pub(crate) fn for_broker(self: &Arc<Self>, broker: BrokerId) -> ExtraListenerEndpoint {
-        ExtraListenerEndpoint { listener: Arc::clone(self), cert_resolver: self.ensure_cert_resolver(broker) }
+        ExtraListenerEndpoint {
+            listener: Arc::clone(self),
+            cert_resolver: self.ensure_cert_resolver(broker),
+        }
     }
 
     /// The host names in its certificates; `None`: it speaks plain text.
     pub(crate) fn certificate_host_names(&self) -> Option<&[String]> {
-        let ListenerSecurity { tls: Some(_), names, .. } = self.security.as_ref()? else { return None };
+        let ListenerSecurity { tls: Some(_), names, .. } = self.security.as_ref()? else {
+            return None;
+        };
         Some(names)
     }
 
     /// A broker's certificate there; `None`: it speaks plain text.
     pub(crate) fn ensure_cert_resolver(&self, broker: BrokerId) -> Option<Arc<CertResolver>> {
-        let ListenerSecurity { tls: Some(authority), options, names, .. } = self.security.as_ref()? else {
+        let ListenerSecurity { tls: Some(authority), options, names, .. } =
+            self.security.as_ref()?
+        else {
             return None;
         };
 
@@ -214,7 +249,9 @@ impl ExtraListener {
 impl ExtraListenerEndpoint {
     /// The session of a new connection; `None`: it speaks plain text.
     pub(crate) fn new_tls_session(&self) -> Option<TlsSession> {
-        self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.server_config()))
+        self.cert_resolver
+            .as_ref()
+            .map(|cert_resolver| TlsSession::new(cert_resolver.server_config()))
     }
 
     /// Whether clients have to log in with SASL.

@@ -31,7 +31,8 @@ impl Supervisor {
             FaultTarget::Link(link) => {
                 self.host.apply_link_faults(*link);
                 if let (CLIENTS, id) | (id, CLIENTS) = *link
-                    && let Some(service) = self.lock_brokers().get(&id).and_then(|slot| slot.service.as_ref())
+                    && let Some(service) =
+                        self.lock_brokers().get(&id).and_then(|slot| slot.service.as_ref())
                 {
                     service.reload_link_faults();
                 }
@@ -42,18 +43,27 @@ impl Supervisor {
                 // A fetch that already waits at a broker fails too.
                 let now = self.host.clock.now();
                 for (id, slot) in self.lock_brokers().iter() {
-                    for error in self.host.with_faults(|faults| faults.errors_for_waiting_fetches(*id, *api, now)) {
-                        slot.mailbox.push(BrokerMailboxItem::InjectionStarted { api: *api, error: (&error).into() });
+                    for error in self
+                        .host
+                        .with_faults(|faults| faults.errors_for_waiting_fetches(*id, *api, now))
+                    {
+                        slot.mailbox.push(BrokerMailboxItem::InjectionStarted {
+                            api: *api,
+                            error: (&error).into(),
+                        });
                     }
                 }
             }
             FaultTarget::Disk(id) => {
                 let slots = self.lock_brokers();
                 let faults = self.host.with_faults(|faults| faults.disk_faults(*id));
-                if self.options.durability == Durability::Memory && faults != DiskFaults::default() {
+                if self.options.durability == Durability::Memory && faults != DiskFaults::default()
+                {
                     return Err(CommandError::NoDisks);
                 }
-                if let Some(store) = slots.get(id).and_then(|slot| slot.status.storage_fault_control()) {
+                if let Some(store) =
+                    slots.get(id).and_then(|slot| slot.status.storage_fault_control())
+                {
                     store.set_disk_delay(faults.delay);
                     store.set_disk_full(faults.is_full);
                     store.set_disk_failing(faults.is_failing);
@@ -61,7 +71,10 @@ impl Supervisor {
             }
             FaultTarget::Clock(id) => {
                 if let Some(slot) = self.lock_brokers().get(id) {
-                    slot.skew_ms.store(self.host.with_faults(|faults| faults.clock_skew_ms(*id)), Ordering::Relaxed);
+                    slot.skew_ms.store(
+                        self.host.with_faults(|faults| faults.clock_skew_ms(*id)),
+                        Ordering::Relaxed,
+                    );
                 }
             }
             FaultTarget::Certificate(id) => self.reissue_certificate(*id)?,
@@ -102,37 +115,57 @@ impl Supervisor {
     /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
     pub(super) fn disconnect_clients(&self, pattern: &str, broker: Option<BrokerId>) -> usize {
         let mut connections = Vec::new();
-        for (_, slot) in self.lock_brokers().iter().filter(|(id, _)| broker.is_none_or(|broker| broker == **id)) {
+        for (_, slot) in
+            self.lock_brokers().iter().filter(|(id, _)| broker.is_none_or(|broker| broker == **id))
+        {
             if let Some(service) = &slot.service {
                 connections.extend(service.lock_connections().values().cloned());
             }
         }
         connections.retain(|connection| {
-            !connection.is_closed() && connection.client_id.get().is_some_and(|id| matches_id(pattern, id))
+            !connection.is_closed()
+                && connection.client_id.get().is_some_and(|id| matches_id(pattern, id))
         });
 
         for connection in &connections {
             connection.close(CloseMode::Reset);
         }
         if !connections.is_empty() {
-            let command = ClientFaultCommand::Disconnect { client: pattern.to_owned(), broker: broker.map(Into::into) };
+            let command = ClientFaultCommand::Disconnect {
+                client: pattern.to_owned(),
+                broker: broker.map(Into::into),
+            };
             self.emit(HostHistoryEvent::Note { text: Command::ClientFault(command).to_string() });
         }
         connections.len()
     }
 
     /// The members of a group; `None` if the broker has not loaded it.
-    pub(super) fn group_member_ids(&self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>> {
+    pub(super) fn group_member_ids(
+        &self,
+        coordinator: BrokerId,
+        group: &str,
+    ) -> Option<Vec<Arc<str>>> {
         let (reply, receiver) = mpsc::channel();
         let group = group.to_owned();
         // The caller may have given up.
-        let inspect = move |broker: &Broker, _: &BrokerStore| drop(reply.send(broker.group_member_ids(&group)));
-        self.lock_brokers().get(&coordinator)?.mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(inspect)));
+        let inspect = move |broker: &Broker, _: &BrokerStore| {
+            drop(reply.send(broker.group_member_ids(&group)))
+        };
+        self.lock_brokers()
+            .get(&coordinator)?
+            .mailbox
+            .send_control(PriorityMailboxMessage::Inspect(Box::new(inspect)));
         receiver.recv_timeout(COORDINATOR_TIMEOUT).ok()?
     }
 
     /// Starts a rebalance without the evicted members. Returns whether the coordinator has done so.
-    pub(super) fn force_rebalance(&self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> bool {
+    pub(super) fn force_rebalance(
+        &self,
+        coordinator: BrokerId,
+        group: &str,
+        evicted: Vec<Arc<str>>,
+    ) -> bool {
         let (done, receiver) = mpsc::channel();
         let item = BrokerMailboxItem::Rebalance { group: group.to_owned(), evicted, done };
         if let Some(slot) = self.lock_brokers().get(&coordinator) {
@@ -159,7 +192,11 @@ impl Supervisor {
         let store = match self.lock_brokers().get(&id) {
             None => return Err(format!("there is no broker {id}")),
             Some(slot) if !is_broker_alive(slot) => None,
-            Some(slot) => Some(slot.status.storage_fault_control().ok_or_else(|| format!("broker {id} is starting"))?),
+            Some(slot) => Some(
+                slot.status
+                    .storage_fault_control()
+                    .ok_or_else(|| format!("broker {id} is starting"))?,
+            ),
         };
         let damaged = match store {
             Some(store) => self.corrupt_running_broker(id, &store, partition, offset)?,
@@ -179,7 +216,9 @@ impl Supervisor {
                 "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is damaged: its next \
                  reader finds it."
             ),
-            None => format!("On the disk of {id} the journal's last record is damaged: a start ends before it."),
+            None => format!(
+                "On the disk of {id} the journal's last record is damaged: a start ends before it."
+            ),
         })
     }
 
@@ -192,27 +231,41 @@ impl Supervisor {
         partition: Option<PartitionId>,
         offset: Option<i64>,
     ) -> Result<Option<CorruptedBatch>, String> {
-        let scope = BrokerSnapshotScope { groups: Some(Vec::new()), ..BrokerSnapshotScope::default() };
+        let scope =
+            BrokerSnapshotScope { groups: Some(Vec::new()), ..BrokerSnapshotScope::default() };
         let snapshots = self.fetch_snapshots(&BTreeMap::from([(id, scope)]));
         let snapshot = snapshots.into_iter().find(|snapshot| snapshot.broker == id);
         let snapshot = snapshot.ok_or_else(|| format!("broker {id} does not answer"))?;
 
-        let candidates =
-            snapshot.replicas.iter().filter(|replica| partition.is_none_or(|named| named == replica.partition));
+        let candidates = snapshot
+            .replicas
+            .iter()
+            .filter(|replica| partition.is_none_or(|named| named == replica.partition));
         let replica = candidates.max_by_key(|replica| replica.size_bytes);
         let replica = replica.ok_or_else(|| format!("broker {id} has no such replica"))?;
 
-        let damaged = store.corrupt_flushed_batch(replica.log, offset).map_err(|error| error.to_string())?;
+        let damaged =
+            store.corrupt_flushed_batch(replica.log, offset).map_err(|error| error.to_string())?;
         if damaged.is_none() {
             if partition.is_some() {
-                return Err("no such batch is flushed: its next flush is what can be damaged".to_owned());
+                return Err(
+                    "no such batch is flushed: its next flush is what can be damaged".to_owned()
+                );
             }
             store.corrupt_journal_tail(replica.log);
         }
 
-        let topic = snapshot.image.topics.get(&replica.partition.topic).map_or("?", |topic| topic.name.as_str());
+        let topic = snapshot
+            .image
+            .topics
+            .get(&replica.partition.topic)
+            .map_or("?", |topic| topic.name.as_str());
         let partition = replica.partition.partition;
-        Ok(damaged.map(|base_offset| CorruptedBatch { topic: topic.to_owned(), partition, base_offset }))
+        Ok(damaged.map(|base_offset| CorruptedBatch {
+            topic: topic.to_owned(),
+            partition,
+            base_offset,
+        }))
     }
 
     /// As [`Supervisor::corrupt_running_broker`]; where no partition is named, what is in the journal alone comes first.
@@ -224,7 +277,8 @@ impl Supervisor {
     ) -> Result<Option<CorruptedBatch>, String> {
         let directory = self.broker_directory(id);
         if partition.is_none()
-            && kafkarium_storage::corrupt_journal_tail(&directory).map_err(|error| error.to_string())?
+            && kafkarium_storage::corrupt_journal_tail(&directory)
+                .map_err(|error| error.to_string())?
         {
             return Ok(None);
         }

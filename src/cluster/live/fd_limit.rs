@@ -29,7 +29,11 @@ impl ClusterConnectionLimit {
     /// A limit of `count` connections.
     pub(crate) fn new(count: usize) -> ClusterConnectionLimit {
         let reserved = RESERVED_FOR_PLAINTEXT.min(count / 8);
-        ClusterConnectionLimit { permits: Arc::new(Semaphore::new(count)), reserved, last_warning: Mutex::default() }
+        ClusterConnectionLimit {
+            permits: Arc::new(Semaphore::new(count)),
+            reserved,
+            last_warning: Mutex::default(),
+        }
     }
 
     /// A permit for a client's connection, held until it closes; `None` if there are too many.
@@ -84,17 +88,23 @@ mod tests {
 
     #[test]
     fn some_file_descriptors_are_always_reserved() {
-        assert_eq!([10, 256, 1_024, u64::MAX].map(max_connections_for_fd_limit), [5, 128, 768, Semaphore::MAX_PERMITS]);
+        assert_eq!(
+            [10, 256, 1_024, u64::MAX].map(max_connections_for_fd_limit),
+            [5, 128, 768, Semaphore::MAX_PERMITS]
+        );
         assert!(raise_fd_limit() > 0);
     }
 
     #[test]
     fn secured_listeners_leave_connections_to_the_plain_one() {
         let limit = ClusterConnectionLimit::new(80);
-        let acquire_all = |is_secured| std::iter::from_fn(|| limit.try_acquire(is_secured)).collect::<Vec<_>>();
+        let acquire_all =
+            |is_secured| std::iter::from_fn(|| limit.try_acquire(is_secured)).collect::<Vec<_>>();
         let secured = acquire_all(true);
         let plain = acquire_all(false);
         assert_eq!((secured.len(), plain.len()), (70, 10));
-        assert!(limit.take_rejection_warning().is_some() && limit.take_rejection_warning().is_none());
+        assert!(
+            limit.take_rejection_warning().is_some() && limit.take_rejection_warning().is_none()
+        );
     }
 }

@@ -20,7 +20,9 @@ pub(crate) fn report(manifest: &ClusterMembershipFile, options: &mut ClusterOpti
 
     let ids: Vec<BrokerId> = manifest.brokers().iter().map(|member| member.id).collect();
     if options.is_broker_count_default && ids.len() != usize::from(options.brokers) {
-        options.notices.push(format!("the data folder has {} from an earlier start", name_brokers(&ids)));
+        options
+            .notices
+            .push(format!("the data folder has {} from an earlier start", name_brokers(&ids)));
     }
 
     let differences = [
@@ -58,8 +60,13 @@ fn describe_kept_brokers(
     options: &ClusterOptions,
 ) -> Option<String> {
     let (wanted, surplus): (String, Vec<BrokerId>) = match options.broker_ids.as_slice() {
-        [] if options.is_broker_count_default || ids.len() <= usize::from(options.brokers) => return None,
-        [] => (format_counted_noun(options.brokers, "broker"), ids[usize::from(options.brokers)..].to_vec()),
+        [] if options.is_broker_count_default || ids.len() <= usize::from(options.brokers) => {
+            return None;
+        }
+        [] => (
+            format_counted_noun(options.brokers, "broker"),
+            ids[usize::from(options.brokers)..].to_vec(),
+        ),
         named if named == ids => return None,
         named => (join_ids(named), ids.iter().copied().filter(|id| !named.contains(id)).collect()),
     };
@@ -77,28 +84,41 @@ fn describe_kept_brokers(
     Some(format!("{KEEPS} its brokers {}: for {wanted}, {remedy}", join_ids(ids)))
 }
 
-fn describe_kept_quorum(manifest: &ClusterMembershipFile, options: &ClusterOptions) -> Option<String> {
+fn describe_kept_quorum(
+    manifest: &ClusterMembershipFile,
+    options: &ClusterOptions,
+) -> Option<String> {
     // A number of voters alone asks for no dedicated controller.
-    let wanted_dedicated = usize::from(options.dedicated_controllers.or(options.controllers.map(|_| 0))?);
+    let wanted_dedicated =
+        usize::from(options.dedicated_controllers.or(options.controllers.map(|_| 0))?);
     let dedicated = manifest.controllers().len();
     if wanted_dedicated != dedicated {
         let kept = format_counted_noun(dedicated, "dedicated controller");
-        return Some(format!("{KEEPS} its roles, with {kept}: for {wanted_dedicated}, {NEW_CLUSTER}"));
+        return Some(format!(
+            "{KEEPS} its roles, with {kept}: for {wanted_dedicated}, {NEW_CLUSTER}"
+        ));
     }
 
     let voters: Vec<BrokerId> = manifest.initial_voters().keys().copied().collect();
     let wanted_count = usize::from(options.controllers?) + wanted_dedicated;
     if wanted_count != voters.len() {
         let wanted = format_counted_noun(wanted_count, "voter");
-        return Some(format!("{KEEPS} its quorum of {}: for {wanted}, {NEW_CLUSTER}", voters.len()));
+        return Some(format!(
+            "{KEEPS} its quorum of {}: for {wanted}, {NEW_CLUSTER}",
+            voters.len()
+        ));
     }
 
     let wanted = &options.controller_ids;
-    (!wanted.is_empty() && *wanted != voters)
-        .then(|| format!("{KEEPS} its voters {}: for {}, {NEW_CLUSTER}", join_ids(&voters), join_ids(wanted)))
+    (!wanted.is_empty() && *wanted != voters).then(|| {
+        format!("{KEEPS} its voters {}: for {}, {NEW_CLUSTER}", join_ids(&voters), join_ids(wanted))
+    })
 }
 
-fn describe_kept_cluster_id(manifest: &ClusterMembershipFile, options: &ClusterOptions) -> Option<String> {
+fn describe_kept_cluster_id(
+    manifest: &ClusterMembershipFile,
+    options: &ClusterOptions,
+) -> Option<String> {
     let own = manifest.cluster_id();
     let wanted = options.cluster_id.as_ref().filter(|id| *id != own)?;
     Some(format!("{KEEPS} its id {own}: for {wanted}, {NEW_CLUSTER}"))
@@ -113,7 +133,8 @@ mod tests {
     fn warnings_of(mut options: ClusterOptions) -> Vec<String> {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |options: &ClusterOptions| {
-            ClusterMembershipFile::open(folder.path(), true, options, &mut Prng::new(1)).expect("opened")
+            ClusterMembershipFile::open(folder.path(), true, options, &mut Prng::new(1))
+                .expect("opened")
         };
         let mut first = open(&ClusterOptions { brokers: 4, ..ClusterOptions::default() });
         first.record_start(first.retention().clone(), first.owners().clone()).expect("stored");
@@ -137,7 +158,8 @@ mod tests {
             (ClusterOptions { cluster_id: Some("other".to_owned()), ..same }, &["for other"]),
         ] {
             let warnings = warnings_of(options);
-            let has_all = warnings.iter().zip(expected).all(|(warning, part)| warning.contains(part));
+            let has_all =
+                warnings.iter().zip(expected).all(|(warning, part)| warning.contains(part));
             assert!(has_all && warnings.len() == expected.len(), "{warnings:?}");
         }
     }

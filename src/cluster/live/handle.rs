@@ -75,7 +75,9 @@ impl UnreadyBroker {
             }
             BrokerThreadLifecycleState::Ended(_) => format!("broker {id} is down"),
             BrokerThreadLifecycleState::Starting => format!("broker {id} still recovers its log"),
-            BrokerThreadLifecycleState::Running if self.is_suspended => format!("broker {id} is suspended"),
+            BrokerThreadLifecycleState::Running if self.is_suspended => {
+                format!("broker {id} is suspended")
+            }
             BrokerThreadLifecycleState::Running => format!("broker {id} runs and is still fenced"),
         }
     }
@@ -117,7 +119,8 @@ impl LiveCluster {
     pub fn start_notices(&self) -> Vec<String> {
         let options = &self.inner.options;
         // The notice about controllers applies only if neither an option nor the data folder has chosen other voters.
-        let has_voters = self.inner.lock_manifest().initial_voters().keys().eq(&options.controller_ids);
+        let has_voters =
+            self.inner.lock_manifest().initial_voters().keys().eq(&options.controller_ids);
         let controllers = options.controllers_notice.iter().filter(|_| has_voters);
         options.notices.iter().chain(controllers).cloned().chain(options.listener_lines()).collect()
     }
@@ -192,7 +195,8 @@ impl LiveCluster {
     /// # Errors
     /// Which brokers are not ready and why, after `limit`, or as soon as all of those have ended.
     pub fn wait_ready(&self, limit: Duration) -> Result<(), ClusterNotReadyError> {
-        self.inner.wait_until(limit, || self.unready_brokers().iter().all(UnreadyBroker::has_ended));
+        self.inner
+            .wait_until(limit, || self.unready_brokers().iter().all(UnreadyBroker::has_ended));
         let unready = self.unready_brokers();
         if unready.is_empty() {
             return Ok(());
@@ -225,10 +229,12 @@ impl LiveCluster {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
 
-        let is_recovering =
-            self.inner.lock_brokers().values().any(|slot| slot.status.phase() == BrokerThreadLifecycleState::Starting);
-        let is_progress =
-            |event: &ClusterEvent| matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_startup_progress(kind));
+        let is_recovering = self
+            .inner
+            .lock_brokers()
+            .values()
+            .any(|slot| slot.status.phase() == BrokerThreadLifecycleState::Starting);
+        let is_progress = |event: &ClusterEvent| matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_startup_progress(kind));
         is_recovering || events.iter().any(is_progress)
     }
 
@@ -265,8 +271,11 @@ impl LiveCluster {
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
     pub(crate) fn fetch_topic_names(&self) -> BTreeMap<TopicId, String> {
         let ids: Vec<BrokerId> = self.inner.lock_brokers().keys().copied().collect();
-        let metadata_only =
-            BrokerSnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
+        let metadata_only = BrokerSnapshotScope {
+            partitions: Some(Vec::new()),
+            log_range: None,
+            groups: Some(Vec::new()),
+        };
         let scopes = ids.into_iter().map(|id| (id, metadata_only.clone())).collect();
         let snapshots = self.inner.fetch_snapshots(&scopes);
 

@@ -150,7 +150,13 @@ impl LiveClusterEventHistory {
         let version_before = *version;
         committed.accept(event, |BrokerEvent { id, cause, at, kind }| {
             let number = events.last_number() + 1;
-            events.push(ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Broker(kind) });
+            events.push(ClusterEvent {
+                number,
+                id,
+                cause,
+                at,
+                kind: BrokerOrHostEvent::Broker(kind),
+            });
             *version += 1;
         });
         *version != version_before
@@ -171,7 +177,13 @@ impl LiveClusterEventHistory {
     ) {
         let mut state = self.lock();
         let number = state.events.last_number() + 1;
-        state.events.push(ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Host(event) });
+        state.events.push(ClusterEvent {
+            number,
+            id,
+            cause,
+            at,
+            kind: BrokerOrHostEvent::Host(event),
+        });
         state.version += 1;
         drop(state);
 
@@ -192,7 +204,8 @@ impl LiveClusterEventHistory {
     /// Waits until something has changed since `last_version`, or for `limit`. Returns the new number.
     pub(crate) fn wait_for_change(&self, last_version: u64, limit: Duration) -> u64 {
         let buffer = self.lock();
-        let waited = self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == last_version);
+        let waited =
+            self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == last_version);
         let (buffer, _) = waited.unwrap_or_else(PoisonError::into_inner);
         buffer.version
     }
@@ -215,13 +228,26 @@ mod tests {
         let history = LiveClusterEventHistory::default();
         for seq in 1..=3 {
             let id = CausalEventId { broker: CausalEventId::HOST, seq };
-            history.add_host_event(id, Instant::ZERO, None, HostHistoryEvent::Paused { is_paused: true });
+            history.add_host_event(
+                id,
+                Instant::ZERO,
+                None,
+                HostHistoryEvent::Paused { is_paused: true },
+            );
         }
         let (events, has_gap) = history.events_after(1);
-        assert_eq!((events.iter().map(|event| event.number).collect::<Vec<_>>(), has_gap), (vec![2, 3], false));
+        assert_eq!(
+            (events.iter().map(|event| event.number).collect::<Vec<_>>(), has_gap),
+            (vec![2, 3], false)
+        );
         for seq in 4..=3 + EVENTS_MAX as u64 {
             let id = CausalEventId { broker: CausalEventId::HOST, seq };
-            history.add_host_event(id, Instant::ZERO, None, HostHistoryEvent::Paused { is_paused: false });
+            history.add_host_event(
+                id,
+                Instant::ZERO,
+                None,
+                HostHistoryEvent::Paused { is_paused: false },
+            );
         }
         let (events, has_gap) = history.events_after(1);
         assert!(has_gap && events.len() == EVENTS_MAX);

@@ -94,7 +94,11 @@ impl LiveHostState {
             clock: LiveClock::default(),
             history: LiveClusterEventHistory::default(),
             live_observer: Mutex::new(LiveObserver::new(observer)),
-            faults: Mutex::new(LiveFaults { faults: FaultSet::default(), links: LinkFaultTable::default(), rng }),
+            faults: Mutex::new(LiveFaults {
+                faults: FaultSet::default(),
+                links: LinkFaultTable::default(),
+                rng,
+            }),
             client_errors: Mutex::default(),
             has_faults: AtomicBool::new(false),
             peers: RwLock::default(),
@@ -126,7 +130,11 @@ impl LiveHostState {
     }
 
     /// Reports an event of the host, with its cause.
-    pub(crate) fn emit_with_cause(&self, event: HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
+    pub(crate) fn emit_with_cause(
+        &self,
+        event: HostHistoryEvent,
+        cause: Option<CausalEventId>,
+    ) -> CausalEventId {
         let mut observer = self.lock_observer();
         // The observer gets the earlier events of brokers first, to keep the order of the history.
         observer.observe_new_events(&self.clock, &self.history, None);
@@ -149,7 +157,12 @@ impl LiveHostState {
 
     /// Removes a broker that has ended; its messages in flight are lost. If its machine has power, that resets the
     /// connections, so the other brokers notice at once.
-    pub(crate) fn remove_broker(&self, broker: BrokerId, has_power: bool, cause: Option<CausalEventId>) {
+    pub(crate) fn remove_broker(
+        &self,
+        broker: BrokerId,
+        has_power: bool,
+        cause: Option<CausalEventId>,
+    ) {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         if peers.running.remove(&broker).is_none() {
             return;
@@ -209,8 +222,11 @@ impl LiveHostState {
         }
         // Under the lock, so that two messages of a link keep their order.
         match links.decide_delivery((from, to), message, now, rng) {
-            LinkDeliveryDecision::Now(message) => mailbox.push_peer_message(from, message, &self.clock),
-            LinkDeliveryDecision::At(at, message) | LinkDeliveryDecision::Overtaken(at, message) => {
+            LinkDeliveryDecision::Now(message) => {
+                mailbox.push_peer_message(from, message, &self.clock)
+            }
+            LinkDeliveryDecision::At(at, message)
+            | LinkDeliveryDecision::Overtaken(at, message) => {
                 mailbox.push_delayed(at, BrokerMailboxItem::Peer { from, message })
             }
             LinkDeliveryDecision::Held => {
@@ -218,7 +234,9 @@ impl LiveHostState {
                     self.wire.record_peer_held(now, from, key);
                 }
             }
-            LinkDeliveryDecision::Lost => self.record_lost_message(capture_key, from, "lost on the link"),
+            LinkDeliveryDecision::Lost => {
+                self.record_lost_message(capture_key, from, "lost on the link")
+            }
         }
     }
 
@@ -239,7 +257,12 @@ impl LiveHostState {
     }
 
     /// Shows a message as lost on the Wire screen. `key` is `None` while no messages are captured.
-    fn record_lost_message(&self, key: Option<InFlightMessageKey>, from: BrokerId, reason: &'static str) {
+    fn record_lost_message(
+        &self,
+        key: Option<InFlightMessageKey>,
+        from: BrokerId,
+        reason: &'static str,
+    ) {
         if let Some(key) = key {
             self.wire.record_peer_lost(self.clock.now(), from, key, reason);
         }
@@ -303,8 +326,11 @@ impl LiveHostState {
         }
 
         let LiveFaults { faults, rng, .. } = &mut *self.lock_faults();
-        let applies = |chosen: &ChosenError| InjectedError::from(chosen).applies_to(broker, header.version, request);
-        let chosen = faults.take_error((broker.config().broker, header), applies, self.clock.now(), rng);
+        let applies = |chosen: &ChosenError| {
+            InjectedError::from(chosen).applies_to(broker, header.version, request)
+        };
+        let chosen =
+            faults.take_error((broker.config().broker, header), applies, self.clock.now(), rng);
         chosen.as_ref().map(InjectedError::from)
     }
 
@@ -314,12 +340,14 @@ impl LiveHostState {
 
     /// Whether a fault drops a client's request to a broker. If so, the fault counts it.
     pub(crate) fn take_request_drop(&self, receiver: BrokerId, api: &str) -> bool {
-        self.has_faults.load(Ordering::Acquire) && self.lock_faults().faults.take_drop(receiver, false, api)
+        self.has_faults.load(Ordering::Acquire)
+            && self.lock_faults().faults.take_drop(receiver, false, api)
     }
 
     /// Whether a fault drops a broker's response to a client. If so, the fault counts it.
     pub(crate) fn take_response_drop(&self, sender: BrokerId, api: &str) -> bool {
-        self.has_faults.load(Ordering::Acquire) && self.lock_faults().faults.take_drop(sender, true, api)
+        self.has_faults.load(Ordering::Acquire)
+            && self.lock_faults().faults.take_drop(sender, true, api)
     }
 
     /// When a frame of this size between a broker and a client arrives if it is sent now.
@@ -327,7 +355,8 @@ impl LiveHostState {
         let now = self.clock.now();
         let mut guard = self.lock_faults();
         let LiveFaults { links, rng, .. } = &mut *guard;
-        let arrives_at = links.reserve_arrival(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng);
+        let arrives_at =
+            links.reserve_arrival(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng);
         self.lock_client_errors().record_transit(link, now, arrives_at);
         arrives_at
     }
@@ -340,7 +369,8 @@ impl LiveHostState {
     /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
     pub(crate) fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
         let peers = self.peer_mailboxes();
-        let received: Vec<_> = peers.running.iter().map(|(to, mailbox)| (*to, mailbox.received_traffic())).collect();
+        let received: Vec<_> =
+            peers.running.iter().map(|(to, mailbox)| (*to, mailbox.received_traffic())).collect();
         drop(peers);
 
         let mut traffic = BTreeMap::new();
@@ -407,7 +437,9 @@ mod tests {
         };
         assert!(gets_link_down(), "it was never started");
         let edit = |edit: fn(Fault) -> FaultEdit| {
-            host.with_faults(|faults| faults.apply(&[edit(Fault::Link((two, one), LinkFault::Cut))], Instant::ZERO));
+            host.with_faults(|faults| {
+                faults.apply(&[edit(Fault::Link((two, one), LinkFault::Cut))], Instant::ZERO)
+            });
             host.apply_link_faults((two, one));
         };
         edit(FaultEdit::Set);

@@ -29,7 +29,8 @@ impl LiveCluster {
     pub fn create_initial_topics(&self) -> io::Result<InitialTopicsReport> {
         let brokers = i16::try_from(self.inner.broker_ids().len()).expect("a small number");
         let mut report = InitialTopicsReport::default();
-        for InitialTopic { name, partitions, replicas, config } in self.inner.options.topics.clone() {
+        for InitialTopic { name, partitions, replicas, config } in self.inner.options.topics.clone()
+        {
             let replicas = replicas.map(|count| count.min(brokers));
             let create = TopicCommand::Create {
                 name: name.clone(),
@@ -63,12 +64,22 @@ impl LiveCluster {
 }
 
 /// A warning for each difference between an existing topic and the command that would create it.
-fn compare_existing_topic(name: &str, create: &TopicCommand, transport: &mut TcpTransport) -> Vec<String> {
+fn compare_existing_topic(
+    name: &str,
+    create: &TopicCommand,
+    transport: &mut TcpTransport,
+) -> Vec<String> {
     let describe = |difference: &TopicDifference| {
-        format!("the topic {name} exists already, and has {difference}: {}", difference.remedy(name))
+        format!(
+            "the topic {name} exists already, and has {difference}: {}",
+            difference.remedy(name)
+        )
     };
     match find_topic_differences(create, transport) {
         Ok(differences) => differences.iter().map(describe).collect(),
-        Err(error) => vec![format!("the topic {name} exists already, and cannot be compared: {}", error.reason)],
+        Err(error) => vec![format!(
+            "the topic {name} exists already, and cannot be compared: {}",
+            error.reason
+        )],
     }
 }

@@ -59,7 +59,10 @@ impl LiveCluster {
     /// # Panics
     /// If there is one already.
     pub fn set_interceptor(&self, interceptor: Arc<dyn RequestInterceptor>) {
-        assert!(self.inner.host.interceptor.set(interceptor).is_ok(), "a cluster has one interceptor");
+        assert!(
+            self.inner.host.interceptor.set(interceptor).is_ok(),
+            "a cluster has one interceptor"
+        );
     }
 
     /// Offers the held requests to the interceptor again.

@@ -38,7 +38,9 @@ impl JwksCache {
 
     /// Requests a fetch if a new key could explain a refused login. A provider may keep the key id, or use none.
     pub(crate) fn on_login_error(&self, error: LoginError) {
-        if let (LoginError::UnknownKey | LoginError::WrongSignature, Some(refresh)) = (error, self.refresh.get()) {
+        if let (LoginError::UnknownKey | LoginError::WrongSignature, Some(refresh)) =
+            (error, self.refresh.get())
+        {
             // A full channel has a request already.
             let _ = refresh.try_send(());
         }
@@ -49,11 +51,16 @@ impl JwksCache {
 ///
 /// # Errors
 /// If they cannot be read, or none is supported.
-pub(crate) fn load_initial_keys(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
-    let refused = |reason| ClusterStartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
+pub(crate) fn load_initial_keys(
+    config: &ClusterConfig,
+) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
+    let refused =
+        |reason| ClusterStartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
     let keys = jwks::load_validator(config).map_err(refused)?;
     if keys.as_ref().is_some_and(JwtValidator::is_empty) {
-        return Err(refused("the JSON Web Key Set has no key of the types RSA, P-256, P-384 and Ed25519".to_owned()));
+        return Err(refused(
+            "the JSON Web Key Set has no key of the types RSA, P-256, P-384 and Ed25519".to_owned(),
+        ));
     }
     Ok(keys.map(Arc::new))
 }
@@ -67,7 +74,10 @@ pub(crate) fn start_refresh(
     config: &ClusterConfig,
     warn: impl Fn(String) + Send + 'static,
 ) -> io::Result<()> {
-    let refresh_ms = config.properties.get("sasl.oauthbearer.jwks.endpoint.refresh.ms").and_then(|ms| ms.parse().ok());
+    let refresh_ms = config
+        .properties
+        .get("sasl.oauthbearer.jwks.endpoint.refresh.ms")
+        .and_then(|ms| ms.parse().ok());
     let interval = Duration::from_millis(refresh_ms.unwrap_or(REFRESH_MS));
     let backoff = MIN_INTERVAL.min(interval);
 
@@ -81,11 +91,13 @@ pub(crate) fn start_refresh(
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
             match (jwks::load_validator(&config), keys.upgrade()) {
                 (Ok(loaded), Some(keys)) => {
-                    *keys.latest.lock().unwrap_or_else(PoisonError::into_inner) = loaded.map(Arc::new);
+                    *keys.latest.lock().unwrap_or_else(PoisonError::into_inner) =
+                        loaded.map(Arc::new);
                 }
                 (Err(reason), Some(_)) => {
                     // The URL may contain a password.
-                    let reason = reason.replace(&config.properties[jwks::JWKS_URL_KEY], jwks::JWKS_URL_KEY);
+                    let reason =
+                        reason.replace(&config.properties[jwks::JWKS_URL_KEY], jwks::JWKS_URL_KEY);
                     warn(format!("the keys of the identity provider are not refreshed: {reason}"));
                 }
                 (_, None) => return,

@@ -51,7 +51,10 @@ impl LiveCluster {
     }
 
     /// Reads the metadata of a broker that serves. `None`: it does not answer. This costs far less than asking all brokers for snapshots.
-    fn query_metadata<T: Send + 'static>(&self, query: impl FnOnce(&MetadataImage) -> T + Send + 'static) -> Option<T> {
+    fn query_metadata<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&MetadataImage) -> T + Send + 'static,
+    ) -> Option<T> {
         let (reply, response) = channel();
         let respond = move |broker: &Broker, _: &BrokerStore| {
             // The caller may have given up.
@@ -59,7 +62,12 @@ impl LiveCluster {
         };
         let mailbox = {
             let slots = self.inner.lock_brokers();
-            Arc::clone(&slots.values().find(|slot| slot.status.is_serving() && slot.address.is_some())?.mailbox)
+            Arc::clone(
+                &slots
+                    .values()
+                    .find(|slot| slot.status.is_serving() && slot.address.is_some())?
+                    .mailbox,
+            )
         };
 
         if !mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(respond))) {
@@ -95,24 +103,28 @@ impl LiveCluster {
     fn poll_broker_ended(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        events.iter().any(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded { .. })))
+        events.iter().any(|event| {
+            matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded { .. }))
+        })
     }
 
     /// Asks the controller to elect the preferred leaders of partitions. Returns whether it was asked for all of them.
     fn request_preferred_election(&self, partitions: &[PartitionArg]) -> bool {
         let elect = |partitions: &[PartitionArg]| {
-            let command = Command::Elect(ElectCommand::Preferred { partitions: partitions.to_vec() });
-            self.clone()
-                .new_transport()
-                .is_ok_and(|mut transport| kafkarium_admin::run(&command, &mut *transport).is_some())
+            let command =
+                Command::Elect(ElectCommand::Preferred { partitions: partitions.to_vec() });
+            self.clone().new_transport().is_ok_and(|mut transport| {
+                kafkarium_admin::run(&command, &mut *transport).is_some()
+            })
         };
         partitions.chunks(ELECTION_BATCH_SIZE).all(elect)
     }
 
     /// Requests the election if every replica is in sync and time runs. Returns whether it was requested.
     fn try_restore_preferred_leaders(&self) -> bool {
-        let imbalanced =
-            self.query_metadata(|image| is_fully_in_sync(image).then(|| imbalanced_partitions(image))).flatten();
+        let imbalanced = self
+            .query_metadata(|image| is_fully_in_sync(image).then(|| imbalanced_partitions(image)))
+            .flatten();
         let Some(partitions) = imbalanced else { return false };
         !self.inner.host.clock.is_paused() && self.request_preferred_election(&partitions)
     }
@@ -129,6 +141,9 @@ fn is_fully_in_sync(image: &MetadataImage) -> bool {
 
 /// The partitions without their preferred leader.
 fn imbalanced_partitions(image: &MetadataImage) -> Vec<PartitionArg> {
-    let others = image.partitions().filter(|(_, _, state)| state.leader != state.replicas.first().copied());
-    others.map(|(id, topic, _)| PartitionArg { topic: topic.name.clone(), partition: id.partition }).collect()
+    let others =
+        image.partitions().filter(|(_, _, state)| state.leader != state.replicas.first().copied());
+    others
+        .map(|(id, topic, _)| PartitionArg { topic: topic.name.clone(), partition: id.partition })
+        .collect()
 }

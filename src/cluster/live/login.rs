@@ -37,7 +37,10 @@ pub(crate) struct BrokerConnectionSaslState {
 impl BrokerConnectionSaslState {
     /// The state of a new connection; `is_required`: its listener has SASL.
     pub(crate) fn new(is_required: bool) -> BrokerConnectionSaslState {
-        BrokerConnectionSaslState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
+        BrokerConnectionSaslState {
+            is_pending: AtomicBool::new(is_required),
+            is_raw: AtomicBool::new(false),
+        }
     }
 
     /// Whether the client still has to log in.
@@ -60,11 +63,25 @@ impl BrokerConnectionSaslState {
     ///
     /// # Errors
     /// If the frame is no request that is served.
-    pub(crate) fn decode_request(&self, frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
+    pub(crate) fn decode_request(
+        &self,
+        frame: Bytes,
+    ) -> Result<(RequestHeader, Request), RequestDecodeError> {
         if self.expects_raw_sasl() {
             let api = ApiKey::SaslAuthenticate;
-            let header = RequestHeader { api, version: 0, correlation_id: 0, client_id: None, client_host: None };
-            return Ok((header, Request::SaslAuthenticate(SaslAuthenticateRequest::default().with_auth_bytes(frame))));
+            let header = RequestHeader {
+                api,
+                version: 0,
+                correlation_id: 0,
+                client_id: None,
+                client_host: None,
+            };
+            return Ok((
+                header,
+                Request::SaslAuthenticate(
+                    SaslAuthenticateRequest::default().with_auth_bytes(frame),
+                ),
+            ));
         }
 
         let (header, request) = decode_request(frame)?;

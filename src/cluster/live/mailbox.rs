@@ -19,7 +19,9 @@ use kafkarium_faults::estimated_size;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::peer::{CausalEventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{
+    CausalEventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse,
+};
 use kafkarium_storage::{BrokerStore, StorageThreadEvent};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -246,7 +248,12 @@ impl BrokerMailbox {
     }
 
     /// Adds a peer's message, after delayed inputs that are due.
-    pub(crate) fn push_peer_message(&self, from: BrokerId, message: PeerMessage, clock: &LiveClock) {
+    pub(crate) fn push_peer_message(
+        &self,
+        from: BrokerId,
+        message: PeerMessage,
+        clock: &LiveClock,
+    ) {
         let mut inner = self.lock();
         if inner.is_closed {
             return;
@@ -309,7 +316,9 @@ impl BrokerMailbox {
         let mut inner = self.lock();
         let mut taken = Vec::new();
         // The heap is ordered by `Reverse`, so its sorted form begins with the latest arrival.
-        for Reverse(delayed) in std::mem::take(&mut inner.delayed).into_sorted_vec().into_iter().rev() {
+        for Reverse(delayed) in
+            std::mem::take(&mut inner.delayed).into_sorted_vec().into_iter().rev()
+        {
             match delayed.item {
                 BrokerMailboxItem::Peer { from, message } if from == peer => taken.push(message),
                 _ => inner.delayed.push(Reverse(delayed)),
@@ -349,7 +358,12 @@ impl BrokerMailbox {
 
     /// Waits for inputs, and moves them into `items`, which has to be empty. Returns without any when `wake_at` has come,
     /// or there is a control message.
-    pub(crate) fn receive(&self, items: &mut Vec<BrokerMailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
+    pub(crate) fn receive(
+        &self,
+        items: &mut Vec<BrokerMailboxItem>,
+        wake_at: Option<Instant>,
+        clock: &LiveClock,
+    ) {
         let mut inner = self.lock();
         loop {
             if !inner.controls.is_empty() {
@@ -471,6 +485,8 @@ mod tests {
         mailbox.set_suspended(false);
         assert_eq!(taken(&mailbox, &clock), [1]);
         mailbox.close();
-        assert!(!mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Kill)));
+        assert!(
+            !mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Kill))
+        );
     }
 }

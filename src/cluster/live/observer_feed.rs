@@ -7,7 +7,9 @@
 
 use crate::client_processes::ClientProcessResolver;
 use crate::clock::LiveClock;
-use crate::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory};
+use crate::history::{
+    BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory,
+};
 use crate::socket_server::SocketServer;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
@@ -18,13 +20,16 @@ use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as B
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
-use kafkarium_observer::observation::{ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults};
+use kafkarium_observer::observation::{
+    ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults,
+};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::inspect_closed_store;
 use kafkarium_view::cluster_api::ClusterReportScope;
 use kafkarium_view::{
-    BrokerState, ClusterView, PartitionDetailRequest, PartitionDetailView, TimelineEventKind, ViewRequest, ViewTimeMode,
+    BrokerState, ClusterView, PartitionDetailRequest, PartitionDetailView, TimelineEventKind,
+    ViewRequest, ViewTimeMode,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -99,14 +104,20 @@ impl LiveObserver {
         } else {
             ViewTimeMode::Live { speed_permille: clock.speed_permille() }
         };
-        let moment = ClusterTime { at_ms: clock.now().as_millis(), wall_ms: clock.wall_time(0).0, clock: mode };
+        let moment = ClusterTime {
+            at_ms: clock.now().as_millis(),
+            wall_ms: clock.wall_time(0).0,
+            clock: mode,
+        };
         self.observer.set_real_time(moment);
 
         let (mut events, has_gap) = history.events_after(self.last_event);
         if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
             let known = self.observer.metadata_image();
             match newest {
-                Some(newest) if (newest.epoch, newest.end_offset) > (known.epoch, known.end_offset) => {
+                Some(newest)
+                    if (newest.epoch, newest.end_offset) > (known.epoch, known.end_offset) =>
+                {
                     self.observer.set_metadata_image(Arc::clone(newest));
                 }
                 Some(_) => {}
@@ -120,7 +131,12 @@ impl LiveObserver {
         for event in events {
             self.last_event = event.number;
             if let BrokerOrHostEvent::Broker(kind) = event.kind {
-                self.observer.apply_event(&BrokerEvent { id: event.id, cause: event.cause, at: event.at, kind });
+                self.observer.apply_event(&BrokerEvent {
+                    id: event.id,
+                    cause: event.cause,
+                    at: event.at,
+                    kind,
+                });
             }
         }
     }
@@ -128,7 +144,8 @@ impl LiveObserver {
     /// Whether an event is about a topic that the observer does not know.
     fn has_unknown_topic(&self, event: &ClusterEvent) -> bool {
         let BrokerOrHostEvent::Broker(
-            BrokerEventKind::LeaderElected { partition, .. } | BrokerEventKind::IsrChanged { partition, .. },
+            BrokerEventKind::LeaderElected { partition, .. }
+            | BrokerEventKind::IsrChanged { partition, .. },
         ) = &event.kind
         else {
             return false;
@@ -143,7 +160,8 @@ impl LiveObserver {
         let previous = std::mem::take(&mut self.reported_dead_logs);
         for (id, logs) in dead_logs {
             let is_known = previous.iter().any(|reported| {
-                Arc::ptr_eq(&reported.logs, &logs) && reported.metadata_end_offset == metadata_end_offset
+                Arc::ptr_eq(&reported.logs, &logs)
+                    && reported.metadata_end_offset == metadata_end_offset
             });
             if !is_known {
                 self.observer.apply_stored_log_offsets(id, &logs);
@@ -153,8 +171,14 @@ impl LiveObserver {
     }
 
     /// Records an event of the host, and returns its id.
-    pub(crate) fn on_host_event(&mut self, event: &HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
-        let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
+    pub(crate) fn on_host_event(
+        &mut self,
+        event: &HostHistoryEvent,
+        cause: Option<CausalEventId>,
+    ) -> CausalEventId {
+        let mut state = |broker: BrokerId, state: BrokerState| {
+            self.observer.set_broker_state(broker, state, cause)
+        };
         match event {
             HostHistoryEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
             HostHistoryEvent::BrokerRunning { broker } | HostHistoryEvent::Resumed { broker } => {
@@ -162,7 +186,9 @@ impl LiveObserver {
             }
             HostHistoryEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
             HostHistoryEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
-            HostHistoryEvent::BrokerEnded { broker, reason } => state(*broker, state_after_exit(reason)),
+            HostHistoryEvent::BrokerEnded { broker, reason } => {
+                state(*broker, state_after_exit(reason))
+            }
             HostHistoryEvent::Wiped { broker } => self.observer.record_disk_replacement(*broker),
             HostHistoryEvent::DiskFull { broker, .. } => {
                 let text = format!("broker {broker}'s disk is full");
@@ -199,9 +225,12 @@ impl LiveObserver {
             HostHistoryEvent::Note { text } => {
                 self.record_host_note(TimelineEventKind::Mark, text.clone(), None, cause)
             }
-            HostHistoryEvent::Warning { text } => {
-                self.record_host_note(TimelineEventKind::Mark, format!("warning: {text}"), None, cause)
-            }
+            HostHistoryEvent::Warning { text } => self.record_host_note(
+                TimelineEventKind::Mark,
+                format!("warning: {text}"),
+                None,
+                cause,
+            ),
         }
     }
 
@@ -212,7 +241,13 @@ impl LiveObserver {
         broker: Option<BrokerId>,
         cause: Option<CausalEventId>,
     ) -> CausalEventId {
-        self.observer.record_host_event(HostEventDescription { kind, text, broker, cause, is_ongoing: false })
+        self.observer.record_host_event(HostEventDescription {
+            kind,
+            text,
+            broker,
+            cause,
+            is_ongoing: false,
+        })
     }
 }
 
@@ -253,7 +288,10 @@ impl Supervisor {
     }
 
     /// The replicas of a partition in detail. A copy of the observer gets them, so that a console keeps its own selection.
-    pub(super) fn read_partition_detail(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
+    pub(super) fn read_partition_detail(
+        &self,
+        request: &PartitionDetailRequest,
+    ) -> Option<Box<PartitionDetailView>> {
         self.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         let mut observer = self.host.lock_observer().observer.clone_for_recording();
         observer.select_partition_for_report(request);
@@ -291,14 +329,20 @@ impl Supervisor {
         if directory.exists()
             && let Err(error) = inspect_closed_store(&directory, self.config.log_dirs, inspect)
         {
-            self.emit(HostHistoryEvent::Warning { text: format!("the logs of broker {id} cannot be read: {error}") });
+            self.emit(HostHistoryEvent::Warning {
+                text: format!("the logs of broker {id} cannot be read: {error}"),
+            });
         }
     }
 
     /// Brings the observer up to date. `scope` chooses what the snapshot of each broker contains.
-    fn refresh_snapshots_with(&self, scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope) {
+    fn refresh_snapshots_with(
+        &self,
+        scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope,
+    ) {
         // This lock is held to the end, so there is one refresh at a time.
-        let mut client_processes = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut client_processes =
+            self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
 
         // The observer is not locked while the brokers answer, because their threads may need that lock.
         let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
@@ -308,11 +352,13 @@ impl Supervisor {
         };
         let snapshots = self.fetch_snapshots(&scopes);
         let activity = self.take_client_activity(&mut client_processes);
-        self.external_clients.store(self.count_external_clients(&client_processes), Ordering::Relaxed);
+        self.external_clients
+            .store(self.count_external_clients(&client_processes), Ordering::Relaxed);
         let stores = self.store_states();
         self.observe_process_faults();
         let traffic = self.host.link_traffic();
-        let links = self.host.with_link_faults(|links| active_faults::link_reports(links, &traffic));
+        let links =
+            self.host.with_link_faults(|links| active_faults::link_reports(links, &traffic));
         let ledger = self.workload.ledger_report();
         let own_clients = self.workload.own_clients();
 
@@ -324,7 +370,9 @@ impl Supervisor {
             observed.observer.apply_snapshot(snapshot);
         }
 
-        observed.observer.apply_client_counts(&activity, |connection| client_processes.process_of(connection));
+        observed
+            .observer
+            .apply_client_counts(&activity, |connection| client_processes.process_of(connection));
         observed.observer.set_client_errors(self.host.lock_client_errors().clone());
 
         observed.report_dead_logs(stores.dead_logs);
@@ -354,15 +402,22 @@ impl Supervisor {
     }
 
     fn store_states(&self) -> StoreStates {
-        let limit = self.memory_limit_per_broker().filter(|_| self.options.durability == Durability::Memory);
+        let limit = self
+            .memory_limit_per_broker()
+            .filter(|_| self.options.durability == Durability::Memory);
         let mut states = StoreStates::default();
         for (id, slot) in self.lock_brokers().iter() {
-            if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) && !slot.logs.is_empty() {
+            if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
+                && !slot.logs.is_empty()
+            {
                 states.dead_logs.push((*id, Arc::clone(&slot.logs)));
             }
             if let Some(store) = slot.status.storage_fault_control() {
-                let usage =
-                    DiskUsage { bytes: store.store_size_bytes(), limit, is_full: store.disk_shortage().is_some() };
+                let usage = DiskUsage {
+                    bytes: store.store_size_bytes(),
+                    limit,
+                    is_full: store.disk_shortage().is_some(),
+                };
                 states.disks.push((*id, usage));
             }
         }
@@ -376,7 +431,10 @@ impl Supervisor {
     }
 
     /// What clients did since the last call, once their processes were searched.
-    fn take_client_activity(&self, client_processes: &mut ClientProcessResolver) -> Vec<ConnectionTrafficReport> {
+    fn take_client_activity(
+        &self,
+        client_processes: &mut ClientProcessResolver,
+    ) -> Vec<ConnectionTrafficReport> {
         let services = self.socket_servers();
         let mut activity = Vec::new();
         for (service, _) in &services {

@@ -47,7 +47,8 @@ pub(crate) fn reserve_port(address: SocketAddr) -> Option<ReservedPort> {
     if !cfg!(target_os = "linux") {
         return None;
     }
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP)).ok()?;
+    let socket =
+        Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP)).ok()?;
     socket.set_reuse_address(true).ok()?;
     socket.bind(&address.into()).ok()?;
     let address = socket.local_addr().ok()?.as_socket()?;

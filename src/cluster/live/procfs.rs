@@ -23,7 +23,8 @@ pub struct ProcSocketEntry {
 
 /// All sockets of IPv4 and IPv6.
 pub fn tcp_sockets() -> Vec<ProcSocketEntry> {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| fs::read_to_string(path).unwrap_or_default());
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"]
+        .map(|path| fs::read_to_string(path).unwrap_or_default());
     tables.iter().flat_map(|table| table.lines().skip(1)).filter_map(parse_socket_line).collect()
 }
 
@@ -63,7 +64,8 @@ pub(crate) fn canonical_address(address: SocketAddr) -> SocketAddr {
 /// The ids of all processes, the highest first.
 pub fn process_ids() -> Vec<u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut pids: Vec<u32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    let mut pids: Vec<u32> =
+        entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
     pids.sort_by(|one, other| other.cmp(one));
     pids
 }
@@ -95,10 +97,20 @@ mod tests {
             parse_socket_line(line),
             Some(ProcSocketEntry { local, remote, is_listening: false, inode: 48_213 })
         );
-        assert!(parse_socket_line(&line.replace(" 01 ", " 0A ")).is_some_and(|socket| socket.is_listening));
+        assert!(
+            parse_socket_line(&line.replace(" 01 ", " 0A "))
+                .is_some_and(|socket| socket.is_listening)
+        );
         let six = "00000000000000000000000001000000:2384";
         assert_eq!(parse_hex_address(six), Some(SocketAddr::from((Ipv6Addr::LOCALHOST, 0x2384))));
-        assert_eq!(parse_hex_address("0000000000000000FFFF00000100007F:2384"), Some(remote), "IPv4 in IPv6");
-        assert_eq!([parse_hex_address(""), parse_hex_address("x:1"), parse_hex_address("0100007F")], [None; 3]);
+        assert_eq!(
+            parse_hex_address("0000000000000000FFFF00000100007F:2384"),
+            Some(remote),
+            "IPv4 in IPv6"
+        );
+        assert_eq!(
+            [parse_hex_address(""), parse_hex_address("x:1"), parse_hex_address("0100007F")],
+            [None; 3]
+        );
     }
 }

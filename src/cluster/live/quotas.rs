@@ -75,7 +75,8 @@ impl ConnectionRateLimiter {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.quotas = Arc::clone(quotas);
         state.windows = windows;
-        self.is_limited.store(quotas.has_quota_of_type(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
+        self.is_limited
+            .store(quotas.has_quota_of_type(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
     }
 
     /// An address has opened a connection. How long it is held before it is closed; `None`: it is served.

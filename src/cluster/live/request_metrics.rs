@@ -46,7 +46,9 @@ impl LatencyHistogram {
     fn rotate(&self, window: u64) {
         let newest = self.newest.fetch_max(window, Ordering::Relaxed);
         for started in (newest + 1..=window).rev().take(2) {
-            self.windows[(started % 2) as usize].iter().for_each(|bucket| bucket.store(0, Ordering::Relaxed));
+            self.windows[(started % 2) as usize]
+                .iter()
+                .for_each(|bucket| bucket.store(0, Ordering::Relaxed));
         }
     }
 
@@ -63,11 +65,16 @@ impl LatencyHistogram {
         self.rotate(window);
         let [even, odd] = &self.windows;
         let load = |bucket: &AtomicU32| u64::from(bucket.load(Ordering::Relaxed));
-        let counts: Vec<u64> = even.iter().zip(odd).map(|(even, odd)| load(even) + load(odd)).collect();
+        let counts: Vec<u64> =
+            even.iter().zip(odd).map(|(even, odd)| load(even) + load(odd)).collect();
 
-        let quantiles =
-            QUANTILES.into_iter().filter_map(|(name, permille)| Some((name, quantile_ms(&counts, permille)?)));
-        ResponseLatency { count: self.count.load(Ordering::Relaxed), quantiles: quantiles.collect() }
+        let quantiles = QUANTILES
+            .into_iter()
+            .filter_map(|(name, permille)| Some((name, quantile_ms(&counts, permille)?)));
+        ResponseLatency {
+            count: self.count.load(Ordering::Relaxed),
+            quantiles: quantiles.collect(),
+        }
     }
 }
 
@@ -117,7 +124,11 @@ pub(crate) struct RequestMetrics {
 impl Default for RequestMetrics {
     fn default() -> RequestMetrics {
         let latencies = [const { OnceLock::new() }; API_KEYS];
-        RequestMetrics { counts: [const { AtomicU64::new(0) }; API_KEYS], latencies, started_at: Instant::now() }
+        RequestMetrics {
+            counts: [const { AtomicU64::new(0) }; API_KEYS],
+            latencies,
+            started_at: Instant::now(),
+        }
     }
 }
 
@@ -131,19 +142,25 @@ impl RequestMetrics {
     pub(crate) fn record_response(&self, api: ApiKey, received_at: Instant) {
         let now = Instant::now();
         let window = (now - self.started_at).as_secs() / WINDOW_S;
-        self.latencies[api as usize].get_or_init(|| LatencyHistogram::new(window)).record(now - received_at, window);
+        self.latencies[api as usize]
+            .get_or_init(|| LatencyHistogram::new(window))
+            .record(now - received_at, window);
     }
 
     /// The number of requests of each API, if any.
     pub(crate) fn counts_by_api(&self) -> BTreeMap<&'static str, u64> {
-        let counted = ApiKey::ALL.iter().map(|api| (api.name(), self.counts[*api as usize].load(Ordering::Relaxed)));
+        let counted = ApiKey::ALL
+            .iter()
+            .map(|api| (api.name(), self.counts[*api as usize].load(Ordering::Relaxed)));
         counted.filter(|(_, count)| *count > 0).collect()
     }
 
     /// The response times of each API.
     pub(crate) fn latency_by_api(&self) -> BTreeMap<&'static str, ResponseLatency> {
         let window = self.started_at.elapsed().as_secs() / WINDOW_S;
-        let latency = |api: &ApiKey| Some((api.name(), self.latencies[*api as usize].get()?.quantiles(window)));
+        let latency = |api: &ApiKey| {
+            Some((api.name(), self.latencies[*api as usize].get()?.quantiles(window)))
+        };
         ApiKey::ALL.iter().filter_map(latency).collect()
     }
 }
@@ -159,9 +176,16 @@ mod tests {
         requests.record_request(ApiKey::Produce);
         requests.record_response(ApiKey::Fetch, Instant::now());
         let reported = requests.counts_by_api();
-        assert_eq!((reported.len(), reported["Produce"], reported["Fetch"]), (ApiKey::ALL.len(), 2, 1));
         assert_eq!(
-            requests.latency_by_api().into_iter().map(|(api, latency)| (api, latency.count)).collect::<Vec<_>>(),
+            (reported.len(), reported["Produce"], reported["Fetch"]),
+            (ApiKey::ALL.len(), 2, 1)
+        );
+        assert_eq!(
+            requests
+                .latency_by_api()
+                .into_iter()
+                .map(|(api, latency)| (api, latency.count))
+                .collect::<Vec<_>>(),
             [("Fetch", 1)]
         );
     }
@@ -186,11 +210,21 @@ mod tests {
         (0..10).for_each(|_| times.record(Duration::from_millis(500), 1));
         let quantile = |latency: &ResponseLatency, name: &str| latency.quantiles.get(name).copied();
         let latency = times.quantiles(1);
-        assert!(quantile(&latency, "0.50").is_some_and(|ms| (1.0..1.2).contains(&ms)), "{latency:?}");
-        assert!(quantile(&latency, "0.95").is_some_and(|ms| (500.0..563.0).contains(&ms)), "{latency:?}");
+        assert!(
+            quantile(&latency, "0.50").is_some_and(|ms| (1.0..1.2).contains(&ms)),
+            "{latency:?}"
+        );
+        assert!(
+            quantile(&latency, "0.95").is_some_and(|ms| (500.0..563.0).contains(&ms)),
+            "{latency:?}"
+        );
         let later = times.quantiles(2);
         assert!(quantile(&later, "0.50").is_some_and(|ms| ms >= 500.0), "{later:?}");
         let much_later = times.quantiles(9);
-        assert_eq!((much_later.count, much_later.quantiles.len()), (100, 0), "nothing was asked lately");
+        assert_eq!(
+            (much_later.count, much_later.quantiles.len()),
+            (100, 0),
+            "nothing was asked lately"
+        );
     }
 }

@@ -74,10 +74,19 @@ impl StoredClusterRoster {
     ///
     /// # Errors
     /// If the options have fewer log directories.
-    fn apply_options(&mut self, options: &ClusterOptions, rng: &mut Prng) -> Result<(), ClusterManifestError> {
+    fn apply_options(
+        &mut self,
+        options: &ClusterOptions,
+        rng: &mut Prng,
+    ) -> Result<(), ClusterManifestError> {
         for id in missing_brokers(self, options) {
             let rack = Racks::least_used(self.brokers.iter().map(|member| member.rack.as_ref()));
-            self.brokers.push(ManifestBroker { id, port: 0, directory: DirectoryId(rng.uuid()), rack });
+            self.brokers.push(ManifestBroker {
+                id,
+                port: 0,
+                directory: DirectoryId(rng.uuid()),
+                rack,
+            });
         }
         self.brokers.sort_by_key(|member| member.id);
 
@@ -144,15 +153,20 @@ impl ClusterMembershipFile {
         let mut contents = found.clone().unwrap_or_else(|| new_manifest(options, rng));
         contents.apply_options(options, rng)?;
 
-        let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
+        let voters =
+            contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
         let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_backup(&path);
-        let earlier_brokers = found.iter().flat_map(|found| &found.brokers).map(|member| member.id).collect();
+        let earlier_brokers =
+            found.iter().flat_map(|found| &found.brokers).map(|member| member.id).collect();
         let path = keeps_files.then_some(path);
-        let mut manifest = ClusterMembershipFile { path, contents, voters, is_stored, earlier_brokers };
+        let mut manifest =
+            ClusterMembershipFile { path, contents, voters, is_stored, earlier_brokers };
 
         // A marker shows that the replacement of a disk was interrupted.
-        let members = manifest.contents.brokers.iter().chain(manifest.controllers()).map(|member| member.id);
-        let interrupted: Vec<_> = members.filter(|id| keeps_files && wipe_marker_path(folder, *id).exists()).collect();
+        let members =
+            manifest.contents.brokers.iter().chain(manifest.controllers()).map(|member| member.id);
+        let interrupted: Vec<_> =
+            members.filter(|id| keeps_files && wipe_marker_path(folder, *id).exists()).collect();
         for id in interrupted {
             manifest.replace_disk(id, DirectoryId(rng.uuid()))?;
         }
@@ -250,7 +264,11 @@ impl ClusterMembershipFile {
     ///
     /// # Errors
     /// If the files cannot be removed, or the manifest cannot be written.
-    pub(crate) fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), ClusterManifestError> {
+    pub(crate) fn replace_disk(
+        &mut self,
+        id: BrokerId,
+        directory: DirectoryId,
+    ) -> Result<(), ClusterManifestError> {
         let Some(path) = self.path.clone() else {
             return self.update_broker(id, |member| member.directory = directory);
         };
@@ -258,7 +276,9 @@ impl ClusterMembershipFile {
         let marker = wipe_marker_path(folder, id);
         let failed = |error| ClusterManifestError::Io { path: marker.clone(), error };
 
-        DataFile::open_or_create(&marker).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
+        DataFile::open_or_create(&marker)
+            .and_then(|_| files::sync_folder(folder))
+            .map_err(failed)?;
         files::remove_all(&broker_directory(folder, id)).map_err(failed)?;
         self.update_broker(id, |member| member.directory = directory)?;
 
@@ -316,9 +336,11 @@ fn default_ids(options: &ClusterOptions) -> Vec<BrokerId> {
 
 /// The brokers to add, so that a cluster has as many as the options ask for. Only the number counts: a user may have removed a broker.
 fn missing_brokers(contents: &StoredClusterRoster, options: &ClusterOptions) -> Vec<BrokerId> {
-    let is_missing =
-        |id: &BrokerId| contents.brokers.iter().chain(&contents.controllers).all(|member| member.id != *id);
-    let wanted_count = if options.is_broker_count_default { 0 } else { usize::from(options.brokers) };
+    let is_missing = |id: &BrokerId| {
+        contents.brokers.iter().chain(&contents.controllers).all(|member| member.id != *id)
+    };
+    let wanted_count =
+        if options.is_broker_count_default { 0 } else { usize::from(options.brokers) };
     let count = wanted_count.saturating_sub(contents.brokers.len());
     if !contents.has_imported_ids && options.broker_ids.is_empty() {
         return default_ids(options).into_iter().filter(is_missing).take(count).collect();
@@ -336,14 +358,23 @@ fn missing_brokers(contents: &StoredClusterRoster, options: &ClusterOptions) -> 
 }
 
 fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster {
-    let ids = if options.broker_ids.is_empty() { default_ids(options) } else { options.broker_ids.clone() };
-    let mut member =
-        |id: &BrokerId| ManifestBroker { id: *id, port: 0, directory: DirectoryId(rng.uuid()), rack: None };
+    let ids = if options.broker_ids.is_empty() {
+        default_ids(options)
+    } else {
+        options.broker_ids.clone()
+    };
+    let mut member = |id: &BrokerId| ManifestBroker {
+        id: *id,
+        port: 0,
+        directory: DirectoryId(rng.uuid()),
+        rack: None,
+    };
     let brokers: Vec<ManifestBroker> = ids.iter().map(&mut member).collect();
 
     // A voter that is no broker is a dedicated controller.
     let voter_ids = options.initial_voter_ids(&ids);
-    let controllers: Vec<ManifestBroker> = voter_ids.iter().filter(|id| !ids.contains(id)).map(member).collect();
+    let controllers: Vec<ManifestBroker> =
+        voter_ids.iter().filter(|id| !ids.contains(id)).map(member).collect();
     let voters = brokers.iter().chain(&controllers).filter(|member| voter_ids.contains(&member.id));
     let voters = voters.map(|member| (member.id.0, member.directory)).collect();
 
@@ -362,7 +393,8 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
 /// An id as Kafka writes it: 22 letters for 16 bytes.
 fn format_cluster_id(id: uuid::Uuid) -> String {
     let number = id.as_u128();
-    let letter = |six_bits: u128| char::from(ALPHABET[usize::try_from(six_bits).expect("six bits")]);
+    let letter =
+        |six_bits: u128| char::from(ALPHABET[usize::try_from(six_bits).expect("six bits")]);
 
     // 21 letters hold the upper 126 bits. The last letter holds the other two, padded with zeros.
     let upper = (0..21).map(|index| letter((number >> (122 - 6 * index)) & 0b11_1111));
@@ -388,15 +420,21 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let with_brokers = |brokers| ClusterOptions { brokers, ..ClusterOptions::default() };
-        let ids =
-            |manifest: ClusterMembershipFile| manifest.brokers().iter().map(|member| member.id.0).collect::<Vec<_>>();
+        let ids = |manifest: ClusterMembershipFile| {
+            manifest.brokers().iter().map(|member| member.id.0).collect::<Vec<_>>()
+        };
 
         start(folder.path(), &with_brokers(1), &mut rng).expect("made");
-        ClusterMembershipFile::open(folder.path(), true, &with_brokers(5), &mut rng).expect("read, and then refused");
-        let without_number = ClusterOptions { is_broker_count_default: true, ..ClusterOptions::default() };
+        ClusterMembershipFile::open(folder.path(), true, &with_brokers(5), &mut rng)
+            .expect("read, and then refused");
+        let without_number =
+            ClusterOptions { is_broker_count_default: true, ..ClusterOptions::default() };
         assert_eq!(ids(start(folder.path(), &without_number, &mut rng).expect("read")), [1]);
 
-        start(folder.path(), &with_brokers(4), &mut rng).expect("grown").remove(BrokerId(2)).expect("removed");
+        start(folder.path(), &with_brokers(4), &mut rng)
+            .expect("grown")
+            .remove(BrokerId(2))
+            .expect("removed");
         assert_eq!(ids(start(folder.path(), &with_brokers(3), &mut rng).expect("read")), [1, 3, 4]);
     }
 
@@ -408,22 +446,43 @@ mod tests {
         let mut first = start(folder.path(), &options, &mut rng).expect("made");
         first.set_port(BrokerId(2), 4_711);
         let mut again = start(folder.path(), &options, &mut rng).expect("read");
-        assert_eq!((again.contents.clone(), again.initial_voters().len()), (first.contents.clone(), 3));
+        assert_eq!(
+            (again.contents.clone(), again.initial_voters().len()),
+            (first.contents.clone(), 3)
+        );
         let directory = DirectoryId(rng.uuid());
         again.replace_disk(BrokerId(1), directory).expect("written");
         let options = ClusterOptions { brokers: 4, first_port: 9_092, ..options };
         let grown = start(folder.path(), &options, &mut rng).expect("read");
-        assert_eq!(grown.brokers().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
+        assert_eq!(
+            grown.brokers().iter().map(|member| member.port).collect::<Vec<_>>(),
+            [9_092, 9_093, 9_094, 9_095]
+        );
         assert_eq!((grown.brokers()[0].directory, grown.initial_voters().len()), (directory, 3));
         assert!(grown.brokers().iter().all(|member| member.rack.is_none()));
         let racks = |options: &ClusterOptions| {
             let manifest = start(folder.path(), options, &mut Prng::new(2)).expect("read");
-            manifest.brokers().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
+            manifest
+                .brokers()
+                .iter()
+                .map(|member| member.rack.clone().unwrap_or_default())
+                .collect::<String>()
         };
-        assert_eq!(racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }), "abca");
-        assert_eq!(racks(&ClusterOptions { brokers: 5, ..options.clone() }), "abcab", "they are kept");
+        assert_eq!(
+            racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }),
+            "abca"
+        );
+        assert_eq!(
+            racks(&ClusterOptions { brokers: 5, ..options.clone() }),
+            "abcab",
+            "they are kept"
+        );
         assert_eq!(racks(&ClusterOptions { racks: Some(Racks::default()), ..options }), "");
-        assert_ne!(grown.initial_voters()[&BrokerId(1)], directory, "the first voters never change");
+        assert_ne!(
+            grown.initial_voters()[&BrokerId(1)],
+            directory,
+            "the first voters never change"
+        );
     }
 
     #[test]
@@ -431,7 +490,8 @@ mod tests {
         let open = |folder: &Path, brokers: u8, ids: &[i32]| {
             let broker_ids = ids.iter().copied().map(BrokerId).collect();
             let ports = vec![19_092, 29_092];
-            let options = ClusterOptions { brokers, broker_ids, ports, ..ClusterOptions::default() };
+            let options =
+                ClusterOptions { brokers, broker_ids, ports, ..ClusterOptions::default() };
             let manifest = start(folder, &options, &mut Prng::new(1)).expect("opened");
             manifest.brokers().iter().map(|member| (member.id.0, member.port)).collect::<Vec<_>>()
         };
@@ -448,10 +508,15 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |log_dirs| {
             let options = ClusterOptions { log_dirs, ..ClusterOptions::default() };
-            start(folder.path(), &options, &mut Prng::new(1)).map(|manifest| manifest.log_dir_count())
+            start(folder.path(), &options, &mut Prng::new(1))
+                .map(|manifest| manifest.log_dir_count())
         };
         let text = || std::fs::read_to_string(folder.path().join(MANIFEST_FILE)).expect("there");
-        assert_eq!((open(None).expect("made"), text().contains("log_dirs")), (1, false), "the file is as before");
+        assert_eq!(
+            (open(None).expect("made"), text().contains("log_dirs")),
+            (1, false),
+            "the file is as before"
+        );
         assert_eq!(
             (open(Some(3)).expect("more"), open(None).expect("kept"), text().contains("log_dirs")),
             (3, 3, true)

@@ -8,7 +8,9 @@ use crate::history::HostHistoryEvent;
 use crate::supervisor::Supervisor;
 use kafkarium_cluster::execute::CommandError;
 use kafkarium_command::ClientLibrary;
-use kafkarium_config::security::cert_resolver::{CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth};
+use kafkarium_config::security::cert_resolver::{
+    CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth,
+};
 use kafkarium_config::security::{client_files, users};
 use kafkarium_faults::{FaultCategory, LoginFault};
 use kafkarium_net::address::format_host_port;
@@ -33,12 +35,17 @@ impl Supervisor {
     /// `HOST:PORT,…` of the listener that the settings are for: the first with the cluster's CA, and with a login if there are users.
     /// `None`: there is none.
     pub(crate) fn secure_bootstrap_servers(&self) -> Option<String> {
-        let has_users = self.security.as_ref().is_some_and(|security| !security.passwords.is_empty());
+        let has_users =
+            self.security.as_ref().is_some_and(|security| !security.passwords.is_empty());
         let protocol = |listener: &ExtraListener| {
-            listener.options().filter(|options| options.stores.is_empty()).map(|options| options.protocol)
+            listener
+                .options()
+                .filter(|options| options.stores.is_empty())
+                .map(|options| options.protocol)
         };
         let required = if has_users { SecurityProtocol::SaslSsl } else { SecurityProtocol::Ssl };
-        let listener = self.extra_listeners.iter().find(|listener| protocol(listener) == Some(required))?;
+        let listener =
+            self.extra_listeners.iter().find(|listener| protocol(listener) == Some(required))?;
 
         let addresses: Vec<String> = self
             .broker_ids()
@@ -50,7 +57,8 @@ impl Supervisor {
 
     /// A client of the brokers' plain listener.
     pub(super) fn connect_plaintext(&self) -> Result<TcpTransport, String> {
-        TcpTransport::new(&self.internal_bootstrap_servers(), "kafkarium").map_err(|error| error.to_string())
+        TcpTransport::new(&self.internal_bootstrap_servers(), "kafkarium")
+            .map_err(|error| error.to_string())
     }
 
     /// Writes the files for clients.
@@ -59,7 +67,12 @@ impl Supervisor {
         let Some(servers) = self.secure_bootstrap_servers() else {
             return client_files::write_ca_files(&security.folder, &security.authority);
         };
-        client_files::write_user_files(&security.folder, &servers, &security.authority, &security.passwords)?;
+        client_files::write_user_files(
+            &security.folder,
+            &servers,
+            &security.authority,
+            &security.passwords,
+        )?;
         self.host.lock_observer().observer.set_settings_dir(&security.folder);
         Ok(())
     }
@@ -76,10 +89,18 @@ impl LiveCluster {
     /// # Errors
     /// If the cluster has no such user.
     pub fn set_workload_user(&self, user: &str) -> Result<(), String> {
-        let (_, folder) = self.secure_bootstrap_and_config_dir().ok_or_else(|| CommandError::NotSecured.to_string())?;
-        let settings = ClientProperties::from_file(&folder.join(user).join(ClientLibrary::Java.settings_file_name()))?;
-        let options =
-            ClientConfigOverrides { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
+        let (_, folder) = self
+            .secure_bootstrap_and_config_dir()
+            .ok_or_else(|| CommandError::NotSecured.to_string())?;
+        let settings = ClientProperties::from_file(
+            &folder.join(user).join(ClientLibrary::Java.settings_file_name()),
+        )?;
+        let options = ClientConfigOverrides {
+            servers: None,
+            fallback_servers: None,
+            client_id: "kafkarium",
+            is_insecure: false,
+        };
         self.inner.workload.set_connection_config(settings.connection_config(options)?);
         Ok(())
     }
@@ -88,9 +109,19 @@ impl LiveCluster {
     pub fn https_config(&self) -> Option<HttpsConfig> {
         let authority = Arc::clone(self.inner.security.as_ref()?.authority());
         let trusted = authority.certificate().clone();
-        let hosts = self.inner.extra_listeners.iter().find_map(|listener| listener.certificate_host_names())?.to_vec();
-        let resolver =
-            CertResolver::new(authority, "kafkarium".to_owned(), hosts, SslClientAuth::None, ListenerStores::default());
+        let hosts = self
+            .inner
+            .extra_listeners
+            .iter()
+            .find_map(|listener| listener.certificate_host_names())?
+            .to_vec();
+        let resolver = CertResolver::new(
+            authority,
+            "kafkarium".to_owned(),
+            hosts,
+            SslClientAuth::None,
+            ListenerStores::default(),
+        );
         Some(HttpsConfig { config: resolver.server_config(), trusted })
     }
 
@@ -106,8 +137,11 @@ impl LiveCluster {
             return Ok(());
         }
         let admitted = self.inner.connect_plaintext().and_then(|mut transport| {
-            generated.map_or(Ok(()), |passwords| users::provision_users(passwords, &mut transport))?;
-            configured.iter().try_for_each(|(user, password)| users::set_credentials(user, password, &mut transport))
+            generated
+                .map_or(Ok(()), |passwords| users::provision_users(passwords, &mut transport))?;
+            configured.iter().try_for_each(|(user, password)| {
+                users::set_credentials(user, password, &mut transport)
+            })
         });
         admitted.map_err(|reason| {
             let text = format!("users cannot log in: {reason}");
@@ -131,7 +165,9 @@ impl Supervisor {
         let is_expired = self.host.with_faults(|faults| faults.is_cert_expired(id));
         let status = if is_expired { CertExpiryStatus::Expired } else { CertExpiryStatus::Valid };
         let resolvers: Vec<_> = (self.extra_listeners.iter())
-            .filter(|listener| listener.options().is_some_and(|options| options.stores.uses_issued_certificates()))
+            .filter(|listener| {
+                listener.options().is_some_and(|options| options.stores.uses_issued_certificates())
+            })
             .filter_map(|listener| listener.ensure_cert_resolver(id))
             .collect();
         if resolvers.is_empty() {
@@ -147,9 +183,12 @@ impl Supervisor {
     /// If there is no such user, or the brokers refuse.
     pub(super) fn update_credentials(&self, name: &str) -> Result<(), CommandError> {
         let passwords = self.security.as_ref().map(|security| &security.passwords);
-        let passwords = passwords.filter(|passwords| !passwords.is_empty()).ok_or(CommandError::NoUsers)?;
+        let passwords =
+            passwords.filter(|passwords| !passwords.is_empty()).ok_or(CommandError::NoUsers)?;
         let known = || passwords.keys().cloned().collect::<Vec<_>>().join(", ");
-        let own = passwords.get(name).ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
+        let own = passwords
+            .get(name)
+            .ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
         let transport = &mut self.connect_plaintext()?;
         match self.host.with_faults(|faults| faults.login_fault(name)) {
             Some(LoginFault::Locked) => {
@@ -157,7 +196,9 @@ impl Supervisor {
                 users::set_credentials(name, &users::generate_password(), transport)?;
                 users::delete_credentials(name, transport)?;
             }
-            Some(LoginFault::PasswordChanged) => users::set_credentials(name, &users::generate_password(), transport)?,
+            Some(LoginFault::PasswordChanged) => {
+                users::set_credentials(name, &users::generate_password(), transport)?
+            }
             None => users::set_credentials(name, own, transport)?,
         }
         Ok(())

@@ -26,7 +26,8 @@ const LOGIN_FRAME_BYTES: usize = 512 * 1024;
 
 /// The splitter for the frames of a client that has not logged in.
 pub(crate) fn login_frame_splitter(config: &ClusterConfig) -> FrameSplitter {
-    let limit = config.properties.get("sasl.server.max.receive.size").and_then(|bytes| bytes.parse().ok());
+    let limit =
+        config.properties.get("sasl.server.max.receive.size").and_then(|bytes| bytes.parse().ok());
     FrameSplitter::new(limit.unwrap_or(LOGIN_FRAME_BYTES))
 }
 
@@ -92,13 +93,18 @@ impl SocketServer {
     }
 
     /// The connections, to look at or change.
-    pub(crate) fn lock_connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
+    pub(crate) fn lock_connections(
+        &self,
+    ) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds what its clients did.
     pub(crate) fn add_client_reports(&self, mut client_reports: Vec<ConnectionTrafficReport>) {
-        self.client_reports.lock().unwrap_or_else(PoisonError::into_inner).append(&mut client_reports);
+        self.client_reports
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .append(&mut client_reports);
     }
 
     /// What its clients did since the last call.

@@ -12,7 +12,8 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 /// The pauses after which a connection that waits is checked again. A table of sockets that changes while it is read can lack a row.
-const RECHECK_DELAYS: [Duration; 3] = [Duration::from_millis(20), Duration::from_millis(200), Duration::from_secs(2)];
+const RECHECK_DELAYS: [Duration; 3] =
+    [Duration::from_millis(20), Duration::from_millis(200), Duration::from_secs(2)];
 
 /// Decides whether a broker reads the requests of a new connection. It is open by default.
 #[derive(Debug, Default)]
@@ -26,7 +27,8 @@ impl StartupGate {
     pub(crate) fn close(&self) {
         let own: Vec<u64> = procfs::sockets_of_process(std::process::id()).collect();
         // If the process cannot even find its own ports, it could not recognise its own clients either.
-        let can_identify_sockets = procfs::tcp_sockets().iter().any(|socket| own.contains(&socket.inode));
+        let can_identify_sockets =
+            procfs::tcp_sockets().iter().any(|socket| own.contains(&socket.inode));
         if can_identify_sockets {
             self.admitted.send_replace(Some([std::process::id(); 2]));
         }
@@ -55,13 +57,19 @@ impl StartupGate {
         let mut delays = RECHECK_DELAYS.into_iter();
         loop {
             let Some(pids) = *changes.borrow_and_update() else { return };
-            let (Ok(client), Ok(broker)) = (stream.peer_addr(), stream.local_addr()) else { return };
-            if tokio::task::spawn_blocking(move || is_connection_of(pids, client, broker)).await.unwrap_or(true) {
+            let (Ok(client), Ok(broker)) = (stream.peer_addr(), stream.local_addr()) else {
+                return;
+            };
+            if tokio::task::spawn_blocking(move || is_connection_of(pids, client, broker))
+                .await
+                .unwrap_or(true)
+            {
                 return;
             }
 
             // Both results lead to another check.
-            let _ = tokio::time::timeout(delays.next().unwrap_or(Duration::MAX), changes.changed()).await;
+            let _ = tokio::time::timeout(delays.next().unwrap_or(Duration::MAX), changes.changed())
+                .await;
         }
     }
 }
@@ -69,7 +77,8 @@ impl StartupGate {
 /// Whether one of the processes has the client's end of a connection.
 fn is_connection_of(pids: [u32; 2], client: SocketAddr, broker: SocketAddr) -> bool {
     let ends = (canonical_address(client), canonical_address(broker));
-    let socket = procfs::tcp_sockets().into_iter().find(|socket| (socket.local, socket.remote) == ends);
+    let socket =
+        procfs::tcp_sockets().into_iter().find(|socket| (socket.local, socket.remote) == ends);
     let Some(socket) = socket else { return false };
     pids.into_iter().flat_map(procfs::sockets_of_process).any(|inode| inode == socket.inode)
 }

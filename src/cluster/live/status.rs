@@ -72,7 +72,9 @@ impl SharedBrokerStatus {
     /// It runs, is not fenced and not suspended.
     pub(crate) fn is_serving(&self) -> bool {
         let inner = self.lock();
-        inner.phase == BrokerThreadLifecycleState::Running && !inner.is_fenced && !inner.is_suspended
+        inner.phase == BrokerThreadLifecycleState::Running
+            && !inner.is_fenced
+            && !inner.is_suspended
     }
 
     /// Marks it as suspended, or not.

@@ -18,7 +18,9 @@ use crate::connection::CloseMode;
 use crate::extra_listener::ExtraListener;
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
-use crate::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
+use crate::mailbox::{
+    BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage,
+};
 use crate::roster::{self, ClusterMembershipFile, ManifestBroker};
 use crate::socket_server::{SocketServer, login_frame_splitter};
 use crate::start_error::ClusterStartError;
@@ -32,7 +34,9 @@ use kafkarium_command::racks::Racks;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
-use kafkarium_config::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user};
+use kafkarium_config::security::state::{
+    ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user,
+};
 use kafkarium_engine::access::jwt::JwtValidator;
 use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::controller::timeouts::align_timeouts;
@@ -130,12 +134,16 @@ impl Supervisor {
     ///
     /// # Errors
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
-    pub fn start(mut options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, ClusterStartError> {
+    pub fn start(
+        mut options: ClusterOptions,
+        mut data: DataDir,
+    ) -> Result<Arc<Supervisor>, ClusterStartError> {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
 
         let keeps_files = options.durability != Durability::Memory;
         data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;
-        let mut manifest = ClusterMembershipFile::open(data.folder(), keeps_files, &options, &mut rng)?;
+        let mut manifest =
+            ClusterMembershipFile::open(data.folder(), keeps_files, &options, &mut rng)?;
         if keeps_files && !manifest.controllers().is_empty() {
             data.upgrade_for_dedicated_controllers()?;
         }
@@ -148,14 +156,16 @@ impl Supervisor {
         let retention = manifest.retention().apply(&mut options);
 
         let mut config = cluster_config(&options, &manifest)?;
-        let security = ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
+        let security =
+            ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
         let token_key = security.as_ref().and_then(ClusterSecrets::token_key);
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
         let jwt_validator = jwks::load_initial_keys(&config)?;
         config.clients.random_key = login::random_key();
 
         let authority = security.as_ref().map(ClusterSecrets::authority);
-        let extra_listeners = ExtraListener::from_options(&options, &manifest.port_order(), authority);
+        let extra_listeners =
+            ExtraListener::from_options(&options, &manifest.port_order(), authority);
         let (sockets, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
         // Only now: a start that is refused must not add a broker, or change what the next one deletes.
         manifest.record_start(retention, owners)?;
@@ -248,7 +258,9 @@ impl Supervisor {
     /// Waits for [`TICK_INTERVAL`]. Returns false as soon as the ticker has to end.
     fn wait_for_tick(&self) -> bool {
         let is_stopped = self.is_ticker_stopped.lock().unwrap_or_else(PoisonError::into_inner);
-        let waited = self.ticker_wake.wait_timeout_while(is_stopped, TICK_INTERVAL, |is_stopped| !*is_stopped);
+        let waited = self
+            .ticker_wake
+            .wait_timeout_while(is_stopped, TICK_INTERVAL, |is_stopped| !*is_stopped);
         let (is_stopped, _) = waited.unwrap_or_else(PoisonError::into_inner);
         !*is_stopped
     }
@@ -259,7 +271,9 @@ impl Supervisor {
 
         // The ticker itself may drop the last handle, and a thread cannot join itself.
         let ticker = self.ticker.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(ticker) = ticker.filter(|ticker| ticker.thread().id() != std::thread::current().id()) {
+        if let Some(ticker) =
+            ticker.filter(|ticker| ticker.thread().id() != std::thread::current().id())
+        {
             drop(ticker.join());
         }
     }
@@ -284,7 +298,11 @@ impl Supervisor {
     }
 
     /// Adds a node to this host, and starts it. A dedicated controller has no ports.
-    fn register_and_spawn_broker(&self, mut member: ManifestBroker, ports: Option<BrokerSockets>) -> io::Result<()> {
+    fn register_and_spawn_broker(
+        &self,
+        mut member: ManifestBroker,
+        ports: Option<BrokerSockets>,
+    ) -> io::Result<()> {
         let address = ports.as_ref().map(|ports| ports.first.local_addr()).transpose()?;
         member.port = address.map_or(0, |address| address.port());
         self.lock_manifest().set_port(member.id, member.port);
@@ -296,8 +314,12 @@ impl Supervisor {
             mailbox: Arc::default(),
             service: None,
             thread: None,
-            memory: (self.options.durability == Durability::Memory).then(|| MemoryStore::new(limit)),
-            seqs: WriteAndEventSequences { persist: 0, event: CausalEventId::initial_seq(member.id) },
+            memory: (self.options.durability == Durability::Memory)
+                .then(|| MemoryStore::new(limit)),
+            seqs: WriteAndEventSequences {
+                persist: 0,
+                event: CausalEventId::initial_seq(member.id),
+            },
             skew_ms: Arc::default(),
             since: self.host.clock.now(),
             logs: Arc::default(),
@@ -307,7 +329,11 @@ impl Supervisor {
         let id = slot.member.id;
         match self.client_address(&slot) {
             Some((_, port)) => self.host.lock_observer().observer.add_broker(id, port),
-            None => self.host.lock_observer().observer.add_controller_only_node(id, slot.member.rack.clone()),
+            None => self
+                .host
+                .lock_observer()
+                .observer
+                .add_controller_only_node(id, slot.member.rack.clone()),
         }
 
         let mut slots = self.lock_brokers();
@@ -316,7 +342,11 @@ impl Supervisor {
     }
 
     /// Starts a broker's thread.
-    fn spawn_broker(&self, slot: &mut BrokerHandle, ports: Option<BrokerSockets>) -> io::Result<()> {
+    fn spawn_broker(
+        &self,
+        slot: &mut BrokerHandle,
+        ports: Option<BrokerSockets>,
+    ) -> io::Result<()> {
         let id = slot.member.id;
         let cause = self.host.emit(HostHistoryEvent::BrokerStarting { broker: id });
         // Nothing that the previous run has left in these may reach the new one.
@@ -329,7 +359,14 @@ impl Supervisor {
         let host = Arc::clone(&self.host);
         let mailbox = Arc::clone(&slot.mailbox);
         let idle_limit = idle_timeout(&self.config);
-        let service = Arc::new(SocketServer::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_limit));
+        let service = Arc::new(SocketServer::new(
+            host,
+            mailbox,
+            link,
+            REQUEST_MEMORY_BYTES,
+            splitter,
+            idle_limit,
+        ));
         service.read_gate.set_closed(self.host.clock.is_paused());
         slot.service = Some(Arc::clone(&service));
         slot.since = self.host.clock.now();
@@ -374,8 +411,10 @@ impl Supervisor {
 
     /// `HOST:PORT,…` as a client wants it.
     pub fn bootstrap_servers(&self) -> String {
-        let addresses: Vec<_> = self.lock_brokers().values().filter_map(|slot| self.client_address(slot)).collect();
-        let servers: Vec<_> = addresses.iter().map(|(host, port)| format_host_port(host, *port)).collect();
+        let addresses: Vec<_> =
+            self.lock_brokers().values().filter_map(|slot| self.client_address(slot)).collect();
+        let servers: Vec<_> =
+            addresses.iter().map(|(host, port)| format_host_port(host, *port)).collect();
         servers.join(",")
     }
 
@@ -384,13 +423,16 @@ impl Supervisor {
         let own = slot.address?;
 
         let plain = self.extra_listeners.iter().filter(|listener| !listener.is_secured());
-        let is_local =
-            |listener: &ExtraListener| listener.options().is_some_and(|options| options.advertises_loopback());
+        let is_local = |listener: &ExtraListener| {
+            listener.options().is_some_and(|options| options.advertises_loopback())
+        };
         // The first that advertises loopback, or else the first.
         let preferred = plain.min_by_key(|listener| !is_local(listener));
 
         match preferred.filter(|_| self.options.is_plain_listener_internal) {
-            Some(listener) => Some((listener.host.clone(), listener.advertised_port_of(slot.member.id))),
+            Some(listener) => {
+                Some((listener.host.clone(), listener.advertised_port_of(slot.member.id)))
+            }
             None => Some((self.options.advertised_host(), own.port())),
         }
     }
@@ -402,9 +444,16 @@ impl Supervisor {
 
     /// The same, with one broker first: a broker that is cut off could return old metadata.
     pub(super) fn internal_bootstrap_preferring(&self, first: Option<BrokerId>) -> String {
-        let ip = if self.options.listen.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { self.options.listen };
-        let mut ports: Vec<(BrokerId, u16)> =
-            self.lock_brokers().iter().filter_map(|(id, slot)| Some((*id, slot.address?.port()))).collect();
+        let ip = if self.options.listen.is_unspecified() {
+            Ipv4Addr::LOCALHOST.into()
+        } else {
+            self.options.listen
+        };
+        let mut ports: Vec<(BrokerId, u16)> = self
+            .lock_brokers()
+            .iter()
+            .filter_map(|(id, slot)| Some((*id, slot.address?.port())))
+            .collect();
         ports.sort_by_key(|(id, _)| Some(*id) != first);
 
         let addresses = ports.into_iter().map(|(_, port)| SocketAddr::new(ip, port).to_string());
@@ -426,7 +475,10 @@ impl Supervisor {
             incarnation: rng.uuid(),
             host: self.options.advertised_host(),
             port: member.port,
-            is_dedicated_controller: manifest.controllers().iter().any(|controller| controller.id == member.id),
+            is_dedicated_controller: manifest
+                .controllers()
+                .iter()
+                .any(|controller| controller.id == member.id),
             rack: member.rack.clone(),
             initial_voters: manifest.initial_voters().clone(),
             jwt_validator: self.jwt_validator.clone(),
@@ -439,7 +491,8 @@ impl Supervisor {
         StoreOptions {
             durability: self.options.durability,
             log_dirs: self.config.log_dirs,
-            brokers_on_disk: u8::try_from(manifest.brokers().len() + manifest.controllers().len()).unwrap_or(u8::MAX),
+            brokers_on_disk: u8::try_from(manifest.brokers().len() + manifest.controllers().len())
+                .unwrap_or(u8::MAX),
             data_folder: Some(self.data.folder().to_owned()),
             cold_read_bytes: Arc::clone(&self.host.cold_read_bytes),
             ..StoreOptions::default()
@@ -462,12 +515,17 @@ impl Supervisor {
             }
             Err(_) => {
                 let message = "its thread ended without a result".to_owned();
-                slot.status.set_phase(BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }));
+                slot.status.set_phase(BrokerThreadLifecycleState::Ended(
+                    BrokerExitReason::Crashed { message },
+                ));
             }
         }
 
         // A client that connects after the command is refused. Without power, the port stays open and silent.
-        let has_power = !matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(BrokerExitReason::PowerLost));
+        let has_power = !matches!(
+            slot.status.phase(),
+            BrokerThreadLifecycleState::Ended(BrokerExitReason::PowerLost)
+        );
         if let Some(service) = slot.service.as_ref().filter(|_| has_power) {
             service.wait_ports_closed();
         }
@@ -487,9 +545,16 @@ impl Supervisor {
     }
 
     /// Ends a broker without a controlled shutdown, and waits for its thread. False if it is down.
-    fn end_broker(&self, id: BrokerId, mode: BrokerTerminationRequest, reason: BrokerExitReason) -> bool {
+    fn end_broker(
+        &self,
+        id: BrokerId,
+        mode: BrokerTerminationRequest,
+        reason: BrokerExitReason,
+    ) -> bool {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot)) else { return false };
+        let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot)) else {
+            return false;
+        };
         let cause = self.host.emit(HostHistoryEvent::BrokerEnded { broker: id, reason });
 
         // Clients and other brokers are cut off from here, because the broker's thread may be in a long step.
@@ -513,7 +578,9 @@ impl Supervisor {
     pub(crate) fn stop_broker(&self, id: BrokerId) -> bool {
         let status = {
             let slots = self.lock_brokers();
-            let Some(slot) = slots.get(&id).filter(|slot| is_broker_alive(slot)) else { return false };
+            let Some(slot) = slots.get(&id).filter(|slot| is_broker_alive(slot)) else {
+                return false;
+            };
             let cause = self.host.emit(HostHistoryEvent::BrokerStopping { broker: id });
             slot.mailbox.push(BrokerMailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
@@ -525,7 +592,9 @@ impl Supervisor {
         }
 
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
-        if let Some(slot) = self.lock_brokers().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
+        if let Some(slot) =
+            self.lock_brokers().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status))
+        {
             self.join_thread(slot);
         }
         true
@@ -534,7 +603,9 @@ impl Supervisor {
     /// Suspends a broker. False if it is down or suspended.
     pub(crate) fn suspend_broker(&self, id: BrokerId) -> bool {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && !slot.status.is_suspended()) else {
+        let Some(slot) =
+            slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && !slot.status.is_suspended())
+        else {
             return false;
         };
 
@@ -551,7 +622,9 @@ impl Supervisor {
     /// Resumes a suspended broker. False if it is not suspended.
     pub(crate) fn resume_broker(&self, id: BrokerId) -> bool {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && slot.status.is_suspended()) else {
+        let Some(slot) =
+            slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && slot.status.is_suspended())
+        else {
             return false;
         };
 
@@ -572,7 +645,9 @@ impl Supervisor {
     pub(crate) fn start_stopped_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.lock_brokers();
         let port_count = self.broker_ids().len();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else {
+            return Ok(false);
+        };
 
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
@@ -586,7 +661,8 @@ impl Supervisor {
             self.spawn_broker(slot, None)?;
             return Ok(true);
         };
-        let first = ports::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
+        let first =
+            ports::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
         let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
         self.spawn_broker(slot, Some(BrokerSockets { first, others }))?;
         Ok(true)
@@ -626,13 +702,21 @@ impl Supervisor {
     pub(crate) fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
         let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
 
-        let last = self.lock_brokers().values().filter_map(|slot| Some((slot.member.id, slot.address?.port()))).max();
+        let last = self
+            .lock_brokers()
+            .values()
+            .filter_map(|slot| Some((slot.member.id, slot.address?.port())))
+            .max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
         // A dedicated controller may have the next id.
-        let unused = (last_id.0..=i32::MAX).skip(1).map(BrokerId).find(|id| !self.lock_brokers().contains_key(id));
+        let unused = (last_id.0..=i32::MAX)
+            .skip(1)
+            .map(BrokerId)
+            .find(|id| !self.lock_brokers().contains_key(id));
         let id = unused.ok_or_else(|| io::Error::other("there is no higher broker id"))?;
         if self.broker_ids().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
-            let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
+            let reason =
+                format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
             return Err(ClusterStartError::Thread(io::Error::other(reason)));
         }
 
@@ -641,7 +725,9 @@ impl Supervisor {
         let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
         let ports = BrokerSockets { first, others };
 
-        let rack = Racks::least_used(self.lock_manifest().brokers().iter().map(|member| member.rack.as_ref()));
+        let rack = Racks::least_used(
+            self.lock_manifest().brokers().iter().map(|member| member.rack.as_ref()),
+        );
         let member = ManifestBroker { id, port: ports.first.local_addr()?.port(), directory, rack };
         self.lock_manifest().add(member.clone())?;
 
@@ -671,7 +757,9 @@ impl Supervisor {
     /// If the files cannot be removed.
     pub(crate) fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else {
+            return Ok(false);
+        };
 
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
@@ -701,8 +789,8 @@ impl Supervisor {
 
         for slot in self.lock_brokers().values() {
             // Resuming time must not let a broker read that is suspended or without power.
-            let is_halted =
-                matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) || slot.status.is_suspended();
+            let is_halted = matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
+                || slot.status.is_suspended();
             if let Some(service) = slot.service.as_ref().filter(|_| !is_halted) {
                 service.read_gate.set_closed(is_paused);
             }
@@ -737,7 +825,10 @@ impl Supervisor {
     }
 
     /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
-    pub(super) fn fetch_snapshots(&self, scopes: &BTreeMap<BrokerId, BrokerSnapshotScope>) -> Vec<BrokerSnapshot> {
+    pub(super) fn fetch_snapshots(
+        &self,
+        scopes: &BTreeMap<BrokerId, BrokerSnapshotScope>,
+    ) -> Vec<BrokerSnapshot> {
         let mut receivers: Vec<Receiver<BrokerSnapshot>> = Vec::new();
         for (id, slot) in self.lock_brokers().iter() {
             if slot.status.phase() != BrokerThreadLifecycleState::Running {
@@ -753,7 +844,10 @@ impl Supervisor {
         // All brokers share one timeout.
         let until = std::time::Instant::now() + SNAPSHOT_TIMEOUT;
         let time_left = || until.saturating_duration_since(std::time::Instant::now());
-        receivers.into_iter().filter_map(|receiver| receiver.recv_timeout(time_left()).ok()).collect()
+        receivers
+            .into_iter()
+            .filter_map(|receiver| receiver.recv_timeout(time_left()).ok())
+            .collect()
     }
 
     /// Waits until a condition holds, and checks it after every change. Returns whether it holds in time.
@@ -784,11 +878,13 @@ impl Supervisor {
 
         // This works while time is paused, too. All are ended at once, then each is waited for.
         for slot in self.lock_brokers().values() {
-            slot.mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
+            slot.mailbox
+                .send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
         }
         for slot in self.lock_brokers().values_mut() {
             // It may have started since.
-            slot.mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
+            slot.mailbox
+                .send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
             self.join_thread(slot);
             if let Some(service) = slot.service.take() {
                 service.shut_down(CloseMode::Graceful);
@@ -833,23 +929,28 @@ fn cluster_config(
     options: &ClusterOptions,
     manifest: &ClusterMembershipFile,
 ) -> Result<ClusterConfig, ClusterStartError> {
-    let mut config = ClusterConfig::for_timing(options.timing, manifest.cluster_id(), manifest.brokers().len());
+    let mut config =
+        ClusterConfig::for_timing(options.timing, manifest.cluster_id(), manifest.brokers().len());
     config.streams.is_on = true;
     config.log_dirs = manifest.log_dir_count();
     // With racks, consumers read from the replica in theirs.
     config.clients.selects_by_rack = manifest.brokers().iter().any(|member| member.rack.is_some());
 
     let secure_defaults = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
-    let secure_defaults =
-        secure_defaults.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
+    let secure_defaults = secure_defaults
+        .iter()
+        .map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
     for setting in secure_defaults.chain(options.settings.iter().cloned()) {
-        set_static_config(&mut config, &setting.key, &setting.value)
-            .map_err(|error| ClusterStartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
+        set_static_config(&mut config, &setting.key, &setting.value).map_err(|error| {
+            ClusterStartError::Setting { name: setting.key.clone(), reason: error.to_string() }
+        })?;
     }
 
-    add_anonymous_super_user(options, &mut config.access.super_users).map_err(ClusterStartError::Settings)?;
+    add_anonymous_super_user(options, &mut config.access.super_users)
+        .map_err(ClusterStartError::Settings)?;
     let is_set = |name: &str| options.settings.iter().any(|setting| setting.key.trim() == name);
-    align_timeouts(&mut config, is_set).map_err(|error| ClusterStartError::Settings(error.to_string()))?;
+    align_timeouts(&mut config, is_set)
+        .map_err(|error| ClusterStartError::Settings(error.to_string()))?;
     Ok(config)
 }
 
@@ -882,7 +983,10 @@ fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> Observed
 
 /// `connections.max.idle.ms`: ten minutes by default, and no limit if it is negative.
 fn idle_timeout(config: &ClusterConfig) -> Option<Duration> {
-    let configured = config.properties.get("connections.max.idle.ms").and_then(|value| value.parse::<i64>().ok());
+    let configured = config
+        .properties
+        .get("connections.max.idle.ms")
+        .and_then(|value| value.parse::<i64>().ok());
     let idle_max_ms = u64::try_from(configured.unwrap_or(IDLE_MAX_MS)).ok()?;
     Some(Duration::from_millis(idle_max_ms.max(1)))
 }

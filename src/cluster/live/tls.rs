@@ -85,7 +85,11 @@ impl TlsSession {
     ///
     /// # Errors
     /// Of the socket; `WouldBlock` if the buffer is full.
-    pub(crate) fn try_write_vectored(&self, stream: &TcpStream, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+    pub(crate) fn try_write_vectored(
+        &self,
+        stream: &TcpStream,
+        pieces: &[IoSlice<'_>],
+    ) -> io::Result<usize> {
         let mut session = self.lock();
         let encrypted = session.writer().write_vectored(pieces)?;
         let is_flushed = flush_tls(&mut session, stream)?;
@@ -136,13 +140,17 @@ struct Decrypted {
 }
 
 /// Decrypts input, and appends it to `buffer`.
-fn decrypt(session: &mut ServerConnection, mut input: &[u8], buffer: &mut BytesMut) -> io::Result<Decrypted> {
+fn decrypt(
+    session: &mut ServerConnection,
+    mut input: &[u8],
+    buffer: &mut BytesMut,
+) -> io::Result<Decrypted> {
     let before = buffer.len();
     while !input.is_empty() {
         session.read_tls(&mut input)?;
-        session
-            .process_new_packets()
-            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, describe_tls_error(&error)))?;
+        session.process_new_packets().map_err(|error| {
+            io::Error::new(io::ErrorKind::InvalidData, describe_tls_error(&error))
+        })?;
 
         let mut reader = session.reader();
         // An error: the input has no more data.
@@ -181,7 +189,9 @@ fn describe_tls_error(error: &Error) -> String {
         },
         Error::InvalidMessage(_) => "it speaks no TLS on a port of TLS".to_owned(),
         Error::NoCertificatesPresented => {
-            format!("it shows no certificate, and this listener requires one, with a key of {SUPPORTED_KEYS}")
+            format!(
+                "it shows no certificate, and this listener requires one, with a key of {SUPPORTED_KEYS}"
+            )
         }
         Error::InvalidCertificate(reason) => x509::explain_unsupported_certificate(reason)
             .unwrap_or_else(|| format!("its certificate is not accepted ({reason})")),

@@ -12,7 +12,8 @@
 use kafkarium_base::time::Instant;
 use kafkarium_faults::estimated_size;
 use kafkarium_observer::messages::{
-    CapturedMessageBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing, RpcDirection,
+    CapturedMessageBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing,
+    RpcDirection,
 };
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
@@ -30,7 +31,11 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// What happened to a message.
 enum CaptureEventKind {
-    Sent { from: CapturedMessageEndpoint, to: CapturedMessageEndpoint, body: Box<CapturedMessageBody> },
+    Sent {
+        from: CapturedMessageEndpoint,
+        to: CapturedMessageEndpoint,
+        body: Box<CapturedMessageBody>,
+    },
     Held,
     Arrived,
     Lost(&'static str),
@@ -111,7 +116,8 @@ impl WireRecorder {
     }
 
     fn push(&self, broker: BrokerId, event: WireCaptureEvent) {
-        let queue = self.queues.read().unwrap_or_else(PoisonError::into_inner).get(&broker).cloned();
+        let queue =
+            self.queues.read().unwrap_or_else(PoisonError::into_inner).get(&broker).cloned();
         let queue = queue.unwrap_or_else(|| {
             let mut queues = self.queues.write().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(queues.entry(broker).or_default())
@@ -120,7 +126,13 @@ impl WireRecorder {
     }
 
     /// A broker sends a message to another. Call only while [`WireRecorder::is_enabled`].
-    pub(crate) fn record_peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+    pub(crate) fn record_peer_sent(
+        &self,
+        at: Instant,
+        from: BrokerId,
+        to: BrokerId,
+        message: &PeerMessage,
+    ) {
         let body = match estimated_size(message) {
             0..=BODY_BYTES_MAX_U64 => CapturedMessageBody::Peer(message.clone()),
             size => CapturedMessageBody::Outline(CapturedMessageHeader::from_peer(message, size)),
@@ -134,7 +146,13 @@ impl WireRecorder {
     }
 
     /// A broker's message is lost.
-    pub(crate) fn record_peer_lost(&self, at: Instant, from: BrokerId, key: InFlightMessageKey, reason: &'static str) {
+    pub(crate) fn record_peer_lost(
+        &self,
+        at: Instant,
+        from: BrokerId,
+        key: InFlightMessageKey,
+        reason: &'static str,
+    ) {
         self.push(from, WireCaptureEvent { at, key, kind: CaptureEventKind::Lost(reason) });
     }
 
@@ -144,7 +162,13 @@ impl WireRecorder {
     }
 
     /// A broker receives a message of another one.
-    pub(crate) fn record_peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+    pub(crate) fn record_peer_arrived(
+        &self,
+        at: Instant,
+        from: BrokerId,
+        to: BrokerId,
+        message: &PeerMessage,
+    ) {
         let key = peer_message_key(from, to, message);
         self.push(to, WireCaptureEvent { at, key, kind: CaptureEventKind::Arrived });
     }
@@ -163,7 +187,9 @@ impl WireRecorder {
         let bytes = request_record_bytes(request);
         let body = match bytes {
             0..=BODY_BYTES_MAX => CapturedMessageBody::Request(header.clone(), request.clone()),
-            _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(header, false, bytes)),
+            _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(
+                header, false, bytes,
+            )),
         };
 
         let kind = CaptureEventKind::Sent {
@@ -189,7 +215,9 @@ impl WireRecorder {
         let bytes = response_record_bytes(response);
         let body = match bytes {
             0..=BODY_BYTES_MAX => CapturedMessageBody::Response(header.clone(), response.clone()),
-            _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(header, true, bytes)),
+            _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(
+                header, true, bytes,
+            )),
         };
 
         let kind = CaptureEventKind::Sent {
@@ -215,8 +243,7 @@ impl WireRecorder {
         captured.apply_queued_events(&queues);
 
         // A message to a broker that has ended never arrives.
-        let has_ended =
-            |to: &CapturedMessageEndpoint| matches!(to, CapturedMessageEndpoint::Broker(id) if !running.contains(id));
+        let has_ended = |to: &CapturedMessageEndpoint| matches!(to, CapturedMessageEndpoint::Broker(id) if !running.contains(id));
         captured.ring.drop_in_flight(now, has_ended);
 
         let mut view = captured.ring.messages_view(request, is_paused);
@@ -247,7 +274,9 @@ impl CapturedMessages {
 
         // A message is sent before it arrives, also within the same moment.
         let mut numbered: Vec<(usize, WireCaptureEvent)> = events.into_iter().enumerate().collect();
-        numbered.sort_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureEventKind::Sent { .. })));
+        numbered.sort_by_key(|(_, event)| {
+            (event.at, !matches!(event.kind, CaptureEventKind::Sent { .. }))
+        });
 
         for (number, event) in numbered {
             let is_retry = number < retry_count;
@@ -291,7 +320,11 @@ pub(crate) struct CapturedResponse<'a> {
 }
 
 /// Names a message between brokers.
-pub(crate) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
+pub(crate) fn peer_message_key(
+    from: BrokerId,
+    to: BrokerId,
+    message: &PeerMessage,
+) -> InFlightMessageKey {
     let direction = if matches!(message.body, PeerMessageBody::Response(_)) {
         RpcDirection::Response
     } else {
@@ -300,15 +333,25 @@ pub(crate) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessa
     InFlightMessageKey::Peer(from, to, message.correlation_id, direction)
 }
 
-fn client_message_key(connection: ConnectionId, header: &RequestHeader, direction: RpcDirection) -> InFlightMessageKey {
-    InFlightMessageKey::Client(connection, u64::from(header.correlation_id.cast_unsigned()), direction)
+fn client_message_key(
+    connection: ConnectionId,
+    header: &RequestHeader,
+    direction: RpcDirection,
+) -> InFlightMessageKey {
+    InFlightMessageKey::Client(
+        connection,
+        u64::from(header.correlation_id.cast_unsigned()),
+        direction,
+    )
 }
 
 fn client_endpoint(connection: ConnectionId, header: &RequestHeader) -> CapturedMessageEndpoint {
-    CapturedMessageEndpoint::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
-        Some(name) => name.into(),
-        None => format!("client {}", connection.0).into(),
-    })
+    CapturedMessageEndpoint::Client(
+        match header.client_id.as_deref().filter(|name| !name.is_empty()) {
+            Some(name) => name.into(),
+            None => format!("client {}", connection.0).into(),
+        },
+    )
 }
 
 fn delivery_kind(is_lost: bool) -> CaptureEventKind {
@@ -333,13 +376,21 @@ mod tests {
     use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest};
 
     fn message(number: u64) -> PeerMessage {
-        let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) });
+        let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest {
+            epoch: 1,
+            leader: BrokerId(1),
+        });
         PeerMessage::new(number, PeerMessageBody::Request(request))
     }
 
     fn wire_view(recorder: &WireRecorder, running: &[i32]) -> NetworkMessagesView {
         let running = running.iter().map(|id| BrokerId(*id)).collect();
-        recorder.view(&NetworkMessagesRequest::default(), Instant::from_millis(5_000), false, &running)
+        recorder.view(
+            &NetworkMessagesRequest::default(),
+            Instant::from_millis(5_000),
+            false,
+            &running,
+        )
     }
 
     #[test]
@@ -353,7 +404,8 @@ mod tests {
         recorder.record_peer_sent(Instant::from_millis(1), one, two, &message(7));
         recorder.record_peer_sent(Instant::from_millis(3), one, two, &message(8));
         let view = wire_view(&recorder, &[1, 2]);
-        let states: Vec<_> = view.messages.iter().map(|message| message.state.is_in_flight()).collect();
+        let states: Vec<_> =
+            view.messages.iter().map(|message| message.state.is_in_flight()).collect();
         assert_eq!((states, view.lost), (vec![false, true], 0));
         // The receiver has ended.
         let view = wire_view(&recorder, &[1]);
@@ -368,7 +420,12 @@ mod tests {
         recorder.add_watcher();
         let count = QUEUE_MAX as u64 + 20;
         for number in 0..count {
-            recorder.record_peer_sent(Instant::from_millis(number), BrokerId(1), BrokerId(2), &message(number));
+            recorder.record_peer_sent(
+                Instant::from_millis(number),
+                BrokerId(1),
+                BrokerId(2),
+                &message(number),
+            );
         }
         let view = wire_view(&recorder, &[1, 2]);
         assert_eq!(view.lost, 20);

@@ -10,8 +10,8 @@ use kafkarium_command::predicate::{
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{
-    BrokerSelector, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, LinkFaultCommand,
-    ProduceOrStopCommand, Reply, TopicCommand, TransactionCommand,
+    BrokerSelector, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand,
+    LinkFaultCommand, ProduceOrStopCommand, Reply, TopicCommand, TransactionCommand,
 };
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
 use std::time::{Duration, Instant};
@@ -22,21 +22,29 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 /// Kafka's default of `group.min.session.timeout.ms`.
 const MIN_SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 /// States of groups that last as long as a few requests.
-const TRANSIENT_STATES: [&str; 4] = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
+const TRANSIENT_STATES: [&str; 4] =
+    ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
 
 fn awaits_share_deliveries(command: &Command) -> bool {
     use GroupMetric::{Acknowledged, Acquired, Archived, Available};
     matches!(
         command,
         Command::Wait {
-            predicate: ClusterPredicate::GroupMetric { metric: Available | Acquired | Acknowledged | Archived, .. },
+            predicate: ClusterPredicate::GroupMetric {
+                metric: Available | Acquired | Acknowledged | Archived,
+                ..
+            },
             ..
         }
     )
 }
 
 /// Why a lesson cannot be played on an attached cluster with this many brokers; `None`: it can.
-pub fn unplayable_reason(lesson: &Lesson, brokers: usize, node_command: Option<&NodeCommand>) -> Option<String> {
+pub fn unplayable_reason(
+    lesson: &Lesson,
+    brokers: usize,
+    node_command: Option<&NodeCommand>,
+) -> Option<String> {
     if lesson.plan.is_some() {
         return Some("it is a run of the simulator".to_owned());
     }
@@ -58,7 +66,10 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, node_command: Option<&
     };
     let step = commands_of(lesson).find_map(cannot);
     let needs = usize::from(lesson.brokers);
-    step.or_else(|| (needs != brokers).then(|| format!("it needs {needs} brokers, and the cluster has {brokers}")))
+    step.or_else(|| {
+        (needs != brokers)
+            .then(|| format!("it needs {needs} brokers, and the cluster has {brokers}"))
+    })
 }
 
 fn commands_of(lesson: &Lesson) -> impl Iterator<Item = &Command> {
@@ -75,12 +86,17 @@ fn check_setting_limit(cluster: &AttachedCluster, limit: &KeyValueArg) -> Result
 
     for broker in cluster.responding_brokers() {
         let entity = ConfigResourceArg::Broker(BrokerSelector::Ids(vec![broker]));
-        let settings = match cluster.execute_command(Command::Config(ConfigCommand::Describe { entity, all: true })) {
+        let settings = match cluster
+            .execute_command(Command::Config(ConfigCommand::Describe { entity, all: true }))
+        {
             Reply::Done { data, .. } => data,
-            Reply::Failed { reason, .. } => return Err(format!("{needs}, and the value is unknown: {reason}")),
+            Reply::Failed { reason, .. } => {
+                return Err(format!("{needs}, and the value is unknown: {reason}"));
+            }
         };
 
-        let setting = settings.as_array().into_iter().flatten().find(|setting| setting["name"] == *limit.key);
+        let setting =
+            settings.as_array().into_iter().flatten().find(|setting| setting["name"] == *limit.key);
         match setting.and_then(|setting| setting["value"].as_str()?.parse::<i64>().ok()) {
             Some(value) if value <= highest => {}
             Some(value) => return Err(format!("{needs}, and broker {broker} has {value}")),
@@ -105,9 +121,14 @@ impl AttachedLessonHost {
     ///
     /// # Errors
     /// If the lesson cannot hold on that cluster, or its text shows that it would change something that the user has not allowed.
-    pub fn new(cluster: AttachedCluster, lesson: &Lesson) -> Result<AttachedLessonHost, LessonRefusal> {
+    pub fn new(
+        cluster: AttachedCluster,
+        lesson: &Lesson,
+    ) -> Result<AttachedLessonHost, LessonRefusal> {
         let counts_partitions = commands_of(lesson).any(|command| match command {
-            Command::Wait { predicate, .. } | Command::Expect { predicate } => is_exact_partition_count(predicate),
+            Command::Wait { predicate, .. } | Command::Expect { predicate } => {
+                is_exact_partition_count(predicate)
+            }
             _ => false,
         });
         if counts_partitions && cluster.topic_count() > 0 {
@@ -141,8 +162,16 @@ impl AttachedLessonHost {
             return None;
         };
 
-        let is_follower = ClusterPredicate::Leader { partition: partition.clone(), negated: true, broker: *broker };
-        if !self.cluster.execute_command(Command::Expect { predicate: is_follower.clone() }).is_success() {
+        let is_follower = ClusterPredicate::Leader {
+            partition: partition.clone(),
+            negated: true,
+            broker: *broker,
+        };
+        if !self
+            .cluster
+            .execute_command(Command::Expect { predicate: is_follower.clone() })
+            .is_success()
+        {
             return None;
         }
         let comparison = match comparison {
@@ -197,11 +226,16 @@ fn with_any_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
         ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, comparison, value, .. }
         | ClusterPredicate::Committed { comparison, value, .. }
         | ClusterPredicate::PartitionMetric {
-            metric: PartitionMetric::LogStartOffset | PartitionMetric::LogEndOffset | PartitionMetric::HighWatermark,
+            metric:
+                PartitionMetric::LogStartOffset
+                | PartitionMetric::LogEndOffset
+                | PartitionMetric::HighWatermark,
             comparison,
             value,
             ..
-        } if *comparison == ComparisonOp::Equal && *value > 0 => (*comparison, *value) = (ComparisonOp::Greater, 0),
+        } if *comparison == ComparisonOp::Equal && *value > 0 => {
+            (*comparison, *value) = (ComparisonOp::Greater, 0)
+        }
         _ => {}
     }
     predicate
@@ -211,7 +245,10 @@ fn with_any_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
 fn equals_ignoring_numbers(output: &str, expected: &str) -> bool {
     let without = |text: &str| -> Vec<String> {
         let token = |token: &str| {
-            token.split(|ch: char| ch.is_ascii_digit() || "/-".contains(ch)).filter(|part| !part.is_empty()).collect()
+            token
+                .split(|ch: char| ch.is_ascii_digit() || "/-".contains(ch))
+                .filter(|part| !part.is_empty())
+                .collect()
         };
         text.split_whitespace().map(token).collect()
     };
@@ -255,7 +292,8 @@ impl LessonHost for AttachedLessonHost {
         }
 
         // In the lesson, a broker that is cut off from all others also loses the controller. This cluster may have dedicated ones.
-        if let Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Heal { link }) = &mut command
+        if let Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Heal { link }) =
+            &mut command
             && link.from.len() == 1
             && Some(link.to.len() + 1) == self.combined_nodes
             && link.to.len() > 1
@@ -265,7 +303,8 @@ impl LessonHost for AttachedLessonHost {
 
         let topic = match &command {
             Command::Topic(
-                TopicCommand::Create { name, partitions, .. } | TopicCommand::Alter { name, partitions, .. },
+                TopicCommand::Create { name, partitions, .. }
+                | TopicCommand::Alter { name, partitions, .. },
             ) => Some((name.clone(), *partitions)),
             _ => None,
         };
@@ -285,7 +324,8 @@ impl LessonHost for AttachedLessonHost {
     }
 
     fn check_predicate(&mut self, condition: &ClusterPredicate) -> PredicateResult {
-        let predicate = if self.has_load { with_any_record_count(condition) } else { condition.clone() };
+        let predicate =
+            if self.has_load { with_any_record_count(condition) } else { condition.clone() };
         let predicate = self.observable_predicate(&predicate).unwrap_or(predicate);
         match self.cluster.execute_command(Command::Expect { predicate }) {
             Reply::Done { text, .. } => {
@@ -304,7 +344,9 @@ impl LessonHost for AttachedLessonHost {
     }
 
     fn output_matches(&self, line: &LessonScriptLine, output: &str, expected: &str) -> bool {
-        let LessonScriptAction::Command(command) = &line.action else { return is_same_output(output, expected) };
+        let LessonScriptAction::Command(command) = &line.action else {
+            return is_same_output(output, expected);
+        };
         let is_of_group = matches!(**command, Command::Group(_));
         let is_of_transaction = matches!(**command, Command::Transaction(_));
         let is_list = matches!(
@@ -338,8 +380,14 @@ mod tests {
     fn outputs_that_differ_in_numbers_or_isr_order_are_equal() {
         assert!(equals_ignoring_numbers("orders/0   105  ann", "orders/1 7   ann"));
         assert!(!equals_ignoring_numbers("orders/0   105  ann", "orders/0   105  ben"));
-        assert!(!equals_ignoring_numbers("app: 2 members", "app: 2 members\nwithout a partition: dan"));
-        assert_eq!(with_sorted_isr("orders-0 · isr 2,3,1 · replicas 2,3,1"), "orders-0 · isr 1,2,3 · replicas 2,3,1");
+        assert!(!equals_ignoring_numbers(
+            "app: 2 members",
+            "app: 2 members\nwithout a partition: dan"
+        ));
+        assert_eq!(
+            with_sorted_isr("orders-0 · isr 2,3,1 · replicas 2,3,1"),
+            "orders-0 · isr 1,2,3 · replicas 2,3,1"
+        );
     }
 
     #[test]
@@ -354,20 +402,31 @@ mod tests {
     fn an_unplayable_lesson_is_left_out_with_the_step_at_fault() {
         let processes: NodeCommand = "node {verb} {id}".parse().expect("a node command");
         let links: NodeCommand = "node {verb} {id} {peer}".parse().expect("a node command");
-        let reason =
-            |name: &str, brokers, command| unplayable_reason(&parse_builtin(name).expect("a lesson"), brokers, command);
+        let reason = |name: &str, brokers, command| {
+            unplayable_reason(&parse_builtin(name).expect("a lesson"), brokers, command)
+        };
 
         assert_eq!(reason("crash-and-shutdown", 3, Some(&processes)), None);
         assert_eq!(
             reason("crash-and-shutdown", 5, Some(&processes)).expect("too many"),
             "it needs 3 brokers, and the cluster has 5"
         );
-        assert!(reason("leader-failover", 3, Some(&processes)).is_some_and(|reason| reason.starts_with("`link cut")));
+        assert!(
+            reason("leader-failover", 3, Some(&processes))
+                .is_some_and(|reason| reason.starts_with("`link cut"))
+        );
         assert_eq!(reason("leader-failover", 3, Some(&links)), None);
 
-        let played =
-            |command| lessons().iter().filter(|lesson| unplayable_reason(lesson, 3, command).is_none()).count();
+        let played = |command| {
+            lessons()
+                .iter()
+                .filter(|lesson| unplayable_reason(lesson, 3, command).is_none())
+                .count()
+        };
         let counts = [played(None), played(Some(&processes)), played(Some(&links))];
-        assert!(0 < counts[0] && counts[0] < counts[1] && 20 <= counts[1] && counts[1] < counts[2], "{counts:?}");
+        assert!(
+            0 < counts[0] && counts[0] < counts[1] && 20 <= counts[1] && counts[1] < counts[2],
+            "{counts:?}"
+        );
     }
 }

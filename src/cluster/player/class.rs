@@ -111,7 +111,12 @@ impl ClassIncident {
         cluster.set_interceptor(Arc::clone(&publisher) as _);
         let progress = Some(IncidentProgress::new(player.clone(), IncidentRole::Teacher));
         let page = Arc::new(Mutex::new(ClassPage { progress, ..ClassPage::default() }));
-        let checker = RepairChecker { player, baseline, cluster: cluster.clone(), publisher: Arc::clone(&publisher) };
+        let checker = RepairChecker {
+            player,
+            baseline,
+            cluster: cluster.clone(),
+            publisher: Arc::clone(&publisher),
+        };
         let handle = Arc::downgrade(&page);
         let cluster = cluster.clone();
         thread::Builder::new().name("measurements".to_owned()).spawn(move || {
@@ -136,7 +141,11 @@ impl ClassIncident {
         thread::Builder::new().name("incident".to_owned()).spawn(move || {
             while handle.strong_count() > 0 {
                 refresh_student_page(&cluster, &handle);
-                thread::sleep(if cluster.runs_incident() { REFRESH_INTERVAL } else { DETECTION_INTERVAL });
+                thread::sleep(if cluster.runs_incident() {
+                    REFRESH_INTERVAL
+                } else {
+                    DETECTION_INTERVAL
+                });
             }
         })?;
         Ok(ClassIncident { page, checker: None })
@@ -145,7 +154,9 @@ impl ClassIncident {
     fn start_check(&self, page: &mut ClassPage, checker: RepairChecker) {
         let shared = Arc::clone(&self.page);
         let check = move || {
-            let result = checker.player.check_repair(&checker.baseline, &mut LiveLessonHost::new(checker.cluster));
+            let result = checker
+                .player
+                .check_repair(&checker.baseline, &mut LiveLessonHost::new(checker.cluster));
             lock(&checker.publisher.0).is_solved = result.is_ok();
             let mut page = lock(&shared);
             page.is_checking = false;
@@ -173,13 +184,15 @@ fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>
     };
     if !page.progress.as_ref().is_some_and(is_known) {
         // Only its texts are used: a student's console runs none of its commands.
-        let lesson =
-            parse_lesson(&published.name, &published.source).and_then(|one| reseed_incident(&one, published.seed));
+        let lesson = parse_lesson(&published.name, &published.source)
+            .and_then(|one| reseed_incident(&one, published.seed));
         let player = lesson.ok().and_then(|lesson| IncidentPlayer::new(&Arc::new(lesson)));
         page.progress = player.map(|player| IncidentProgress::new(player, IncidentRole::Student));
         page.has_changed = true;
     }
-    if published.is_solved && page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause()) {
+    if published.is_solved
+        && page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause())
+    {
         page.update(|progress| progress.end_check(Ok(())));
     }
 }
@@ -189,7 +202,8 @@ impl ClusterLesson for ClassIncident {
         let mut page = lock(&self.page);
         page.has_changed = false;
         let view = page.progress.as_ref()?.view();
-        let state = if page.is_checking { LessonState::Running("check".to_owned()) } else { view.state };
+        let state =
+            if page.is_checking { LessonState::Running("check".to_owned()) } else { view.state };
         Some(LessonView { state, ..view })
     }
 
@@ -199,7 +213,8 @@ impl ClusterLesson for ClassIncident {
 
     fn conceals_cause(&self) -> bool {
         let page = lock(&self.page);
-        page.is_starting || page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause())
+        page.is_starting
+            || page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause())
     }
 
     fn handle_action(&self, action: &LessonReaderAction) {

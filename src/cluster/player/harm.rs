@@ -33,17 +33,28 @@ pub(super) struct RecordHarm {
 
 impl RecordHarm {
     /// The harm between two moments, as far as `checks` cover it.
-    pub(super) fn between(before: &ClusterInventory, now: &ClusterInventory, checks: &[StandardCheck]) -> RecordHarm {
+    pub(super) fn between(
+        before: &ClusterInventory,
+        now: &ClusterInventory,
+        checks: &[StandardCheck],
+    ) -> RecordHarm {
         let audit = &now.workload.audit;
         let gone = |state: &ClusterInventory| state.lost + state.workload.audit.deleted_with_topics;
         let deleted = now.log_starts.iter().map(|(partition, log_start)| {
-            audit.count_acked(partition, before.log_starts.get(partition).copied().unwrap_or(0)..*log_start)
+            audit.count_acked(
+                partition,
+                before.log_starts.get(partition).copied().unwrap_or(0)..*log_start,
+            )
         });
         let skipped = before.committed.iter().flat_map(|(group, offsets_before)| {
             // Without a background consumer, the group's application is a job that a command runs.
             let is_job = consumers_of(before, group).next().is_none();
             now.committed.get(group).into_iter().flatten().map(move |(partition, committed)| {
-                let first = offsets_before.get(partition).max(now.log_starts.get(partition)).copied().unwrap_or(0);
+                let first = offsets_before
+                    .get(partition)
+                    .max(now.log_starts.get(partition))
+                    .copied()
+                    .unwrap_or(0);
                 audit.count_unread(group, partition, first..*committed, is_job)
             })
         });
@@ -72,7 +83,10 @@ impl RecordHarm {
         ];
         let found = kinds.into_iter().filter(|(_, count, _)| *count > 0);
         found.map(|(check, count, fate)| {
-            let records = format_counted_noun(usize::try_from(count).unwrap_or(usize::MAX), "acknowledged record");
+            let records = format_counted_noun(
+                usize::try_from(count).unwrap_or(usize::MAX),
+                "acknowledged record",
+            );
             (check, format!("{records} {fate}"))
         })
     }
@@ -81,16 +95,25 @@ impl RecordHarm {
 /// What the business notices if a check fails.
 pub(super) fn consequence(check: StandardCheck) -> &'static str {
     match check {
-        StandardCheck::Records | StandardCheck::Retention => "Customers have confirmations for records that are gone.",
+        StandardCheck::Records | StandardCheck::Retention => {
+            "Customers have confirmations for records that are gone."
+        }
         StandardCheck::Offsets => "Customers wait for records that no application will process.",
-        StandardCheck::Applications => "Part of the business stands still, or runs with weaker guarantees.",
-        StandardCheck::Settings => "The next failure of a broker, or the next pause of a consumer, can lose records.",
+        StandardCheck::Applications => {
+            "Part of the business stands still, or runs with weaker guarantees."
+        }
+        StandardCheck::Settings => {
+            "The next failure of a broker, or the next pause of a consumer, can lose records."
+        }
         StandardCheck::Replicas => "The next failure of a broker does more damage.",
     }
 }
 
 /// The first partition that has fewer replicas than before, in a clause.
-pub(super) fn missing_replicas(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
+pub(super) fn missing_replicas(
+    before: &ClusterInventory,
+    now: &ClusterInventory,
+) -> Option<String> {
     now.replica_counts.iter().find_map(|(partition, count)| {
         let earlier = before.replica_counts.get(partition).filter(|earlier| *earlier > count)?;
         Some(format!("{partition} has {count} of its {earlier} replicas"))
@@ -119,14 +142,17 @@ pub(super) fn weakened_setting(
     now: &ClusterInventory,
     incident: &Incident,
 ) -> Option<String> {
-    let lines = incident.other_solutions.iter().chain([&incident.solution]).flat_map(|block| &block.lines);
+    let lines =
+        incident.other_solutions.iter().chain([&incident.solution]).flat_map(|block| &block.lines);
     let changes = lines.filter_map(|line| match &line.action {
         LessonScriptAction::Command(command) => command.config_changes(),
         _ => None,
     });
     let needed = Vec::from_iter(changes.flat_map(|(_, set, _)| set));
     now.configs.iter().find_map(|(topic, config)| {
-        let mut pairs = protective_settings(before.configs.get(topic)?).into_iter().zip(protective_settings(config));
+        let mut pairs = protective_settings(before.configs.get(topic)?)
+            .into_iter()
+            .zip(protective_settings(config));
         pairs.find_map(|((key, earlier), (_, value))| {
             // The name of a broker's default ends in the topic's name.
             let mut allowed = needed
@@ -142,12 +168,18 @@ pub(super) fn weakened_setting(
 }
 
 /// The first application that no longer runs as it did, in a clause.
-pub(super) fn missing_applications(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
+pub(super) fn missing_applications(
+    before: &ClusterInventory,
+    now: &ClusterInventory,
+) -> Option<String> {
     missing_producers(before, now).or_else(|| missing_consumers(before, now))
 }
 
 /// Lets time pass until the applications have their earlier throughput. Returns the one that has not, in a clause.
-pub(super) fn missing_throughput(before: &ClusterInventory, host: &mut dyn LessonHost) -> Option<String> {
+pub(super) fn missing_throughput(
+    before: &ClusterInventory,
+    host: &mut dyn LessonHost,
+) -> Option<String> {
     let mut start = host.inventory();
     let mut shortfall = None;
     for _ in 0..WINDOWS_MAX {
@@ -160,7 +192,9 @@ pub(super) fn missing_throughput(before: &ClusterInventory, host: &mut dyn Lesso
 }
 
 /// The producers that never end by themselves, with their acknowledged records.
-fn lasting_producers(state: &ClusterInventory) -> impl Iterator<Item = &(ProduceRecordsCommandArgs, u64)> {
+fn lasting_producers(
+    state: &ClusterInventory,
+) -> impl Iterator<Item = &(ProduceRecordsCommandArgs, u64)> {
     state.workload.producers.iter().filter(|(producer, _)| producer.records.count.is_none())
 }
 
@@ -172,11 +206,20 @@ fn offered_per_s(state: &ClusterInventory, like: &ProduceRecordsCommandArgs) -> 
             && one.records.acks >= like.records.acks
             && (like.records.no_idempotence || !one.records.no_idempotence)
     });
-    similar.filter_map(|one| one.records.rate).fold(0.0, |sum, rate| sum + rate.interval().as_secs_f64().recip())
+    similar
+        .filter_map(|one| one.records.rate)
+        .fold(0.0, |sum, rate| sum + rate.interval().as_secs_f64().recip())
 }
 
-fn consumers_of<'a>(state: &'a ClusterInventory, group: &'a str) -> impl Iterator<Item = &'a BackgroundConsumerSpec> {
-    state.workload.consumers.iter().filter(move |one| one.consume.membership.group.as_deref() == Some(group))
+fn consumers_of<'a>(
+    state: &'a ClusterInventory,
+    group: &'a str,
+) -> impl Iterator<Item = &'a BackgroundConsumerSpec> {
+    state
+        .workload
+        .consumers
+        .iter()
+        .filter(move |one| one.consume.membership.group.as_deref() == Some(group))
 }
 
 fn missing_producers(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
@@ -195,7 +238,8 @@ fn missing_consumers(before: &ClusterInventory, now: &ClusterInventory) -> Optio
     before.workload.consumers.iter().find_map(|earlier| {
         let group = earlier.consume.membership.group.as_deref()?;
         let topic = &earlier.consume.topic;
-        let is_read_committed = |state| consumers_of(state, group).all(|one| one.consume.read_committed);
+        let is_read_committed =
+            |state| consumers_of(state, group).all(|one| one.consume.read_committed);
         if !consumers_of(now, group).any(|one| one.consume.topic == *topic) {
             return Some(format!("no consumer of {group} reads {topic}"));
         }
@@ -205,14 +249,22 @@ fn missing_consumers(before: &ClusterInventory, now: &ClusterInventory) -> Optio
 }
 
 /// Compares the acknowledged and committed records of a window with the earlier rates.
-fn throughput_shortfall(before: &ClusterInventory, start: &ClusterInventory, end: &ClusterInventory) -> Option<String> {
+fn throughput_shortfall(
+    before: &ClusterInventory,
+    start: &ClusterInventory,
+    end: &ClusterInventory,
+) -> Option<String> {
     lasting_producers(before).find_map(|(producer, _)| {
         let topic = &producer.topic;
         let expected = offered_per_s(before, producer) * WINDOW.as_secs_f64();
         // A producer that sends less than a record in a window may send none.
         let is_low = |count: f64| count < (expected * THROUGHPUT_SHARE).floor();
-        let acked =
-            |state| lasting_producers(state).filter(|(one, _)| one.topic == *topic).map(|(_, acked)| acked).sum();
+        let acked = |state| {
+            lasting_producers(state)
+                .filter(|(one, _)| one.topic == *topic)
+                .map(|(_, acked)| acked)
+                .sum()
+        };
         let written = u64::saturating_sub(acked(end), acked(start));
         if is_low(written as f64) {
             return Some(format!("{topic} has acknowledged {written} of {expected:.0} records"));
@@ -223,8 +275,11 @@ fn throughput_shortfall(before: &ClusterInventory, start: &ClusterInventory, end
             let from = start.committed.get(group)?;
             let to = end.committed.get(group).filter(|to| !to.is_empty())?;
             let of_topic = to.iter().filter(|(partition, _)| partition.topic == *topic);
-            let read: i64 = of_topic.map(|(partition, offset)| offset - from.get(partition).unwrap_or(&0)).sum();
-            is_low(read as f64).then(|| format!("{group} has processed {read} of {expected:.0} new records"))
+            let read: i64 = of_topic
+                .map(|(partition, offset)| offset - from.get(partition).unwrap_or(&0))
+                .sum();
+            is_low(read as f64)
+                .then(|| format!("{group} has processed {read} of {expected:.0} new records"))
         })
     })
 }

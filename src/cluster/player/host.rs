@@ -67,10 +67,15 @@ pub fn lesson_racks(lesson: &Lesson) -> Racks {
 /// The simulated run in which a lesson starts.
 pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
     let mut run = match &lesson.plan {
-        Some(plan) => FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
+        Some(plan) => {
+            FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run()
+        }
         None => SimRun::interactive_with_config(
             lesson.seed,
-            NodeCounts { brokers: lesson.brokers.into(), dedicated_controllers: lesson.dedicated_controllers },
+            NodeCounts {
+                brokers: lesson.brokers.into(),
+                dedicated_controllers: lesson.dedicated_controllers,
+            },
             lesson.timing,
             &lesson_racks(lesson),
             |config| {
@@ -79,7 +84,9 @@ pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
                         .expect("settings that were read with their demo");
                 }
                 // A lesson may show what happens with timeouts that contradict each other.
-                let _ = align_timeouts(config, |name| lesson.settings.iter().any(|setting| setting.key == name));
+                let _ = align_timeouts(config, |name| {
+                    lesson.settings.iter().any(|setting| setting.key == name)
+                });
             },
         ),
     };
@@ -92,8 +99,9 @@ pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
 /// The simulated cluster at the start of a lesson.
 pub fn initial_timeline(lesson: &Lesson) -> SimTimeline {
     // An observer makes a run slower.
-    let is_diagnosis =
-        |command: &Command| matches!(command, Command::Status { why: true } | Command::Broker(BrokerCommand::Metrics));
+    let is_diagnosis = |command: &Command| {
+        matches!(command, Command::Status { why: true } | Command::Broker(BrokerCommand::Metrics))
+    };
     let needs_observer = lesson
         .command_lines()
         .any(|line| matches!(&line.action, LessonScriptAction::Command(command) if is_diagnosis(command)));
@@ -140,7 +148,10 @@ impl LessonHost for SimTimeline {
 pub fn is_same_output(output: &str, expected: &str) -> bool {
     // A user's lesson may have a group's table from a version that wrote a slash before the partition.
     let is_table = output.lines().any(|line| line.starts_with("PARTITION "));
-    let lines =
-        |text: &str| Vec::from_iter(text.lines().map(|line| line.trim_end().replacen('/', "-", usize::from(is_table))));
+    let lines = |text: &str| {
+        Vec::from_iter(
+            text.lines().map(|line| line.trim_end().replacen('/', "-", usize::from(is_table))),
+        )
+    };
     lines(output) == lines(expected)
 }

@@ -36,9 +36,10 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
         Command::Rewind { .. } | Command::Branch | Command::Step { .. } => {
             Some("an operator cannot go back in time: g on screen 9 starts the incident again")
         }
-        Command::Chaos { .. } | Command::Plant { .. } | Command::Demo | Command::Elect(ElectCommand::Align) => {
-            Some("an operator has no such command")
-        }
+        Command::Chaos { .. }
+        | Command::Plant { .. }
+        | Command::Demo
+        | Command::Elect(ElectCommand::Align) => Some("an operator has no such command"),
         _ => None,
     }
 }
@@ -56,7 +57,11 @@ pub struct UnmetRepairRequirement {
 }
 
 impl UnmetRepairRequirement {
-    fn of_block(check: &IncidentRepairRequirement, observed: String, is_final: bool) -> UnmetRepairRequirement {
+    fn of_block(
+        check: &IncidentRepairRequirement,
+        observed: String,
+        is_final: bool,
+    ) -> UnmetRepairRequirement {
         let requirement = check.requirement.clone();
         let consequence = check.consequence.clone();
         UnmetRepairRequirement { requirement, consequence, observed, is_final }
@@ -102,7 +107,11 @@ impl IncidentPlayer {
         self.lesson.incident.as_ref().expect("`new` has checked it")
     }
 
-    fn play_block(&self, block: &LessonCommandBlock, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
+    fn play_block(
+        &self,
+        block: &LessonCommandBlock,
+        host: &mut dyn LessonHost,
+    ) -> Result<(), LessonMismatch> {
         LessonPlayer::new(Arc::clone(&self.lesson)).play_block(block, host)
     }
 
@@ -126,8 +135,16 @@ impl IncidentPlayer {
     }
 
     /// The harm to records so far.
-    pub(super) fn record_harm(&self, baseline: &IncidentBaseline, host: &mut dyn LessonHost) -> RecordHarm {
-        RecordHarm::between(&baseline.inventory, &host.inventory(), &self.incident().standard_checks)
+    pub(super) fn record_harm(
+        &self,
+        baseline: &IncidentBaseline,
+        host: &mut dyn LessonHost,
+    ) -> RecordHarm {
+        RecordHarm::between(
+            &baseline.inventory,
+            &host.inventory(),
+            &self.incident().standard_checks,
+        )
     }
 
     /// Checks a repair.
@@ -160,7 +177,11 @@ impl IncidentPlayer {
         let now = host.inventory();
         let mut constraints = incident.constraints.iter().zip(&baseline.constraint_faults);
         if let Some((ended, _)) = constraints.find(|(_, lasting)| !lasting.is_subset(&now.faults)) {
-            return Err(UnmetRepairRequirement::of_block(ended, "a command has ended that".to_owned(), true));
+            return Err(UnmetRepairRequirement::of_block(
+                ended,
+                "a command has ended that".to_owned(),
+                true,
+            ));
         }
         let standard = |check, observed: Option<String>| match observed {
             Some(observed) if incident.standard_checks.contains(&check) => {
@@ -210,10 +231,13 @@ impl IncidentPlayer {
             },
             _ => None,
         });
-        let commands = Vec::from_iter(played().filter_map(LessonScriptLine::typed_command)).join("; ");
+        let commands =
+            Vec::from_iter(played().filter_map(LessonScriptLine::typed_command)).join("; ");
         let observed = match (condition, commands.is_empty()) {
             (Some(condition), true) => format!("it is not true that {}", condition.to_sentence()),
-            (Some(condition), false) => format!("after “{commands}”, it is not true that {}", condition.to_sentence()),
+            (Some(condition), false) => {
+                format!("after “{commands}”, it is not true that {}", condition.to_sentence())
+            }
             (None, true) => mismatch.actual,
             (None, false) => format!("“{commands}” gives: {}", mismatch.actual),
         };
@@ -233,10 +257,20 @@ impl IncidentPlayer {
         }
         if host.is_deterministic() || incident.symptom.is_some() {
             let unmet = self.check_repair(&baseline, host).err().map(|unmet| unmet.requirement);
-            if unmet.is_none() || incident.symptom.iter().any(|symptom| Some(&symptom.requirement) != unmet.as_ref()) {
-                let actual =
-                    unmet.map_or("every check passes".to_owned(), |other| format!("another one fails: {other}"));
-                return Err(self.mismatch(&incident.cause, "doing nothing leaves the symptom".to_owned(), actual));
+            if unmet.is_none()
+                || incident
+                    .symptom
+                    .iter()
+                    .any(|symptom| Some(&symptom.requirement) != unmet.as_ref())
+            {
+                let actual = unmet.map_or("every check passes".to_owned(), |other| {
+                    format!("another one fails: {other}")
+                });
+                return Err(self.mismatch(
+                    &incident.cause,
+                    "doing nothing leaves the symptom".to_owned(),
+                    actual,
+                ));
             }
         }
         for wrong in &incident.wrong_repairs {
@@ -275,7 +309,8 @@ impl IncidentPlayer {
         for Shortcut { name, check, lines } in shortcuts(&repaired.inventory()) {
             let mut copy = repaired.clone_without_history();
             let is_done = |line: &String| {
-                let is_done = parse_line(line).is_ok_and(|command| copy.execute(command).is_success());
+                let is_done =
+                    parse_line(line).is_ok_and(|command| copy.execute(command).is_success());
                 copy.advance_time(REACTION_TIME);
                 is_done
             };
@@ -284,13 +319,18 @@ impl IncidentPlayer {
             }
             // The incident itself, or one of its solutions, may have such a setting.
             if check == StandardCheck::Settings
-                && harm::weakened_setting(&baseline.inventory, &copy.inventory(), incident).is_none()
+                && harm::weakened_setting(&baseline.inventory, &copy.inventory(), incident)
+                    .is_none()
             {
                 continue;
             }
             if self.run_checks(baseline, &mut copy, &mut Vec::new()).is_ok() {
                 let expected = format!("the shortcut “{name}” fails a check: {}", lines.join("; "));
-                return Err(self.mismatch(&incident.solution, expected, "every check passes".to_owned()));
+                return Err(self.mismatch(
+                    &incident.solution,
+                    expected,
+                    "every check passes".to_owned(),
+                ));
             }
             refused.push(name);
         }
@@ -298,7 +338,11 @@ impl IncidentPlayer {
     }
 
     /// Plays a repair, which may only have commands that a learner has.
-    fn repair(&self, block: &LessonCommandBlock, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
+    fn repair(
+        &self,
+        block: &LessonCommandBlock,
+        host: &mut dyn LessonHost,
+    ) -> Result<(), LessonMismatch> {
         let refusal = block.lines.iter().find_map(|line| match &line.action {
             LessonScriptAction::Command(command) => Some((line, refusal_in_incident(command)?)),
             _ => None,
@@ -309,8 +353,19 @@ impl IncidentPlayer {
         }
     }
 
-    fn mismatch(&self, block: &LessonCommandBlock, expected: String, actual: String) -> LessonMismatch {
+    fn mismatch(
+        &self,
+        block: &LessonCommandBlock,
+        expected: String,
+        actual: String,
+    ) -> LessonMismatch {
         let line = block.lines.first().map_or(1, |line| line.number);
-        LessonMismatch { file: self.lesson.file.clone(), line, expected, actual, seed: Some(self.lesson.seed) }
+        LessonMismatch {
+            file: self.lesson.file.clone(),
+            line,
+            expected,
+            actual,
+            seed: Some(self.lesson.seed),
+        }
     }
 }

@@ -10,7 +10,8 @@ use super::incident::{IncidentPlayer, UnmetRepairRequirement};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_view::incident_model::{EvidenceKind, EvidenceSubject};
 use kafkarium_view::lesson_model::{
-    LessonFocus, LessonScriptAction, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion, ShownLessonPart,
+    LessonFocus, LessonScriptAction, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
+    ShownLessonPart,
 };
 use kafkarium_view::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
@@ -38,7 +39,9 @@ impl IncidentRole {
             #[cfg(not(target_family = "wasm"))]
             IncidentRole::Teacher => (label, text),
             #[cfg(not(target_family = "wasm"))]
-            IncidentRole::Student => ("Now propose a repair.", "The teacher runs it, and checks it."),
+            IncidentRole::Student => {
+                ("Now propose a repair.", "The teacher runs it, and checks it.")
+            }
         }
     }
 }
@@ -85,7 +88,9 @@ impl IncidentProgress {
     pub(super) fn handle_action(&mut self, action: &LessonReaderAction) {
         use IncidentPhase::{Diagnosing, Locating, Repairing};
         match (action, self.phase) {
-            (LessonReaderAction::Choose(choice), Locating | Diagnosing) if *choice < self.question().choices.len() => {
+            (LessonReaderAction::Choose(choice), Locating | Diagnosing)
+                if *choice < self.question().choices.len() =>
+            {
                 self.chosen = Some(*choice);
                 self.feedback = None;
             }
@@ -96,7 +101,10 @@ impl IncidentProgress {
                 self.feedback = None;
             }
             (LessonReaderAction::Next, Locating | Diagnosing) => match self.chosen {
-                None => self.feedback = Some(Paragraph::labelled("Choose an answer first:", "press its letter.")),
+                None => {
+                    self.feedback =
+                        Some(Paragraph::labelled("Choose an answer first:", "press its letter."))
+                }
                 Some(chosen) if self.phase == Locating => self.answer_evidence(chosen),
                 Some(chosen) => self.answer_cause(chosen),
             },
@@ -120,13 +128,17 @@ impl IncidentProgress {
     }
 
     fn evidence_kinds(&self) -> Vec<EvidenceKind> {
-        self.subjects().chunk_by(|one, next| one.kind == next.kind).map(|same| same[0].kind).collect()
+        self.subjects()
+            .chunk_by(|one, next| one.kind == next.kind)
+            .map(|same| same[0].kind)
+            .collect()
     }
 
     fn answer_evidence(&mut self, chosen: usize) {
         match self.evidence_kind {
             None => (self.evidence_kind, self.chosen) = (Some(self.evidence_kinds()[chosen]), None),
-            Some(kind) => self.point_at(self.subjects().partition_point(|subject| subject.kind < kind) + chosen),
+            Some(kind) => self
+                .point_at(self.subjects().partition_point(|subject| subject.kind < kind) + chosen),
         }
     }
 
@@ -139,7 +151,10 @@ impl IncidentProgress {
             return self.begin_phase(IncidentPhase::Diagnosing);
         }
         self.wrong_answers += 1;
-        self.feedback = Some(Paragraph::labelled("Look again.", &format!("The cause is not at {}.", subject.label)));
+        self.feedback = Some(Paragraph::labelled(
+            "Look again.",
+            &format!("The cause is not at {}.", subject.label),
+        ));
     }
 
     fn answer_cause(&mut self, chosen: usize) {
@@ -155,26 +170,34 @@ impl IncidentProgress {
     pub(super) fn begin_check(&mut self) {
         let text = match self.role == IncidentRole::Learner {
             true => "on a copy of the cluster. This can take some seconds.",
-            false => "on the running cluster. This can take a minute, and can kill and start brokers.",
+            false => {
+                "on the running cluster. This can take a minute, and can kill and start brokers."
+            }
         };
         self.feedback = Some(Paragraph::labelled("Checking the repair", text));
     }
 
     pub(super) fn end_check(&mut self, result: Result<(), UnmetRepairRequirement>) {
-        let Err(UnmetRepairRequirement { requirement, consequence, observed, is_final }) = result else {
+        let Err(UnmetRepairRequirement { requirement, consequence, observed, is_final }) = result
+        else {
             return self.begin_phase(IncidentPhase::Solved);
         };
         self.failed_checks += 1;
-        let advice = if is_final { " No command takes that back: start the incident again." } else { "" };
+        let advice =
+            if is_final { " No command takes that back: start the incident again." } else { "" };
         let observed = observed.trim_end_matches('.');
-        let text = format!("{consequence} This has to hold: {requirement} Found: {observed}.{advice}");
+        let text =
+            format!("{consequence} This has to hold: {requirement} Found: {observed}.{advice}");
         self.feedback = Some(Paragraph::labelled("Not repaired yet.", text.trim_start()));
     }
 
     /// The learner has given up an attempt that did this harm.
     pub(super) fn restart(&mut self, harm: RecordHarm) {
         self.harm = self.harm.plus(harm);
-        self.feedback = Some(Paragraph::labelled("The incident starts again.", "Your commands are taken back."));
+        self.feedback = Some(Paragraph::labelled(
+            "The incident starts again.",
+            "Your commands are taken back.",
+        ));
     }
 
     /// The hints of the present phase, and how many of them are shown.
@@ -190,12 +213,16 @@ impl IncidentProgress {
     fn question(&self) -> QuizQuestion {
         let (text, choices): (String, Vec<String>) = match (self.phase, self.evidence_kind) {
             (IncidentPhase::Locating, None) => {
-                let kinds = self.evidence_kinds().into_iter().map(|kind| format!("At a {}", kind.name()));
+                let kinds =
+                    self.evidence_kinds().into_iter().map(|kind| format!("At a {}", kind.name()));
                 ("Where is the cause?".to_owned(), kinds.collect())
             }
             (IncidentPhase::Locating, Some(kind)) => {
                 let of_kind = self.subjects().iter().filter(|subject| subject.kind == kind);
-                (format!("At which {}?", kind.name()), of_kind.map(|subject| subject.label.clone()).collect())
+                (
+                    format!("At which {}?", kind.name()),
+                    of_kind.map(|subject| subject.label.clone()).collect(),
+                )
             }
             _ => return self.player.incident().question.clone(),
         };
@@ -211,7 +238,8 @@ impl IncidentProgress {
             spans: [LessonTextSpan::Strong(label)].into_iter().chain(text.spans.clone()).collect(),
             ..text.clone()
         };
-        let mut texts: Vec<Paragraph> = self.player.lesson().scenes[0].paragraphs().cloned().collect();
+        let mut texts: Vec<Paragraph> =
+            self.player.lesson().scenes[0].paragraphs().cloned().collect();
         let right = incident.question.choices.iter().find(|choice| choice.is_right);
         if let Some(right) = right.filter(|_| self.phase == IncidentPhase::Repairing) {
             let (label, instruction) = self.role.repair_instruction();
@@ -226,15 +254,28 @@ impl IncidentProgress {
             ));
         }
         let shown = (1..).zip(&hints[..hints_shown]);
-        texts.extend(shown.map(|(number, hint)| labelled(format!("Hint {number} of {}:", hints.len()), hint)));
-        let question = (self.phase < IncidentPhase::Repairing).then(|| ShownLessonPart::Question(self.question()));
-        texts.into_iter().chain(self.feedback.clone()).map(ShownLessonPart::Text).chain(question).collect()
+        texts
+            .extend(shown.map(|(number, hint)| {
+                labelled(format!("Hint {number} of {}:", hints.len()), hint)
+            }));
+        let question = (self.phase < IncidentPhase::Repairing)
+            .then(|| ShownLessonPart::Question(self.question()));
+        texts
+            .into_iter()
+            .chain(self.feedback.clone())
+            .map(ShownLessonPart::Text)
+            .chain(question)
+            .collect()
     }
 
     /// The hints used, the wrong answers, the failed checks and the harm done.
     fn result(&self) -> Paragraph {
         let hints = self.hints_shown.iter().sum();
-        let counts = [(hints, "hint"), (self.wrong_answers, "wrong answer"), (self.failed_checks, "failed check")];
+        let counts = [
+            (hints, "hint"),
+            (self.wrong_answers, "wrong answer"),
+            (self.failed_checks, "failed check"),
+        ];
         let counts = counts.map(|(count, noun)| format_counted_noun(count, noun)).join(", ");
         let harm: Vec<String> = self.harm.findings().map(|(_, found)| found).collect();
         let harm = if harm.is_empty() { "none".to_owned() } else { harm.join(", ") };
@@ -254,23 +295,41 @@ impl IncidentProgress {
         use IncidentPhase::{Diagnosing, Locating, Repairing, Replayed, Replaying, Solved};
         let lesson = self.player.lesson();
         let is_concealed = self.phase.conceals_cause();
-        let explanation = || lesson.scenes[1..].iter().flat_map(|scene| scene.paragraphs().cloned());
+        let explanation =
+            || lesson.scenes[1..].iter().flat_map(|scene| scene.paragraphs().cloned());
         let (parts, state) = match self.phase {
             Locating | Diagnosing => (self.investigation_parts(), LessonState::Asking),
             Repairing => (self.investigation_parts(), LessonState::Waiting),
             Solved => {
-                let parts = [self.result()].into_iter().chain(explanation()).map(ShownLessonPart::Text).collect();
+                let parts = [self.result()]
+                    .into_iter()
+                    .chain(explanation())
+                    .map(ShownLessonPart::Text)
+                    .collect();
                 // Only a simulated cluster has a replay.
-                (parts, if self.role == IncidentRole::Learner { LessonState::Waiting } else { LessonState::Finished })
+                (
+                    parts,
+                    if self.role == IncidentRole::Learner {
+                        LessonState::Waiting
+                    } else {
+                        LessonState::Finished
+                    },
+                )
             }
             // The console shows `w` instead, and at the end the sentence to remember.
             Replaying => (Vec::new(), LessonState::Running("replay".to_owned())),
-            Replayed => (explanation().last().map(ShownLessonPart::Text).into_iter().collect(), LessonState::Finished),
+            Replayed => (
+                explanation().last().map(ShownLessonPart::Text).into_iter().collect(),
+                LessonState::Finished,
+            ),
         };
         LessonView {
             lesson: Arc::clone(lesson),
             scene: usize::from(!is_concealed),
-            pages: parts.into_iter().map(|part| LessonPage { part, chosen: self.chosen, is_revealed: false }).collect(),
+            pages: parts
+                .into_iter()
+                .map(|part| LessonPage { part, chosen: self.chosen, is_revealed: false })
+                .collect(),
             state,
             progress: (self.phase as usize, Replayed as usize),
             score: if is_concealed { (0, 0) } else { (u32::from(self.wrong_answers == 0), 1) },

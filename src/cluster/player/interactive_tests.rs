@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 fn sim() -> InteractiveSim {
-    let lesson = lessons().iter().find(|lesson| lesson.name == "leader-failover").expect("it ships");
+    let lesson =
+        lessons().iter().find(|lesson| lesson.name == "leader-failover").expect("it ships");
     build_interactive_sim(Arc::clone(lesson))
 }
 
@@ -63,7 +64,10 @@ fn after_time_travel_the_lesson_resumes_where_it_stopped() {
     assert!(!execute_line(&mut sim, "kill 1"), "the world is the lesson's");
     sim.handle_lesson_action(&LessonReaderAction::Next);
     assert_eq!(fingerprint(&sim), there);
-    assert!(sim.view(&ViewRequest::default()).lesson.clone().expect("a lesson").is_waiting(), "it waits as before");
+    assert!(
+        sim.view(&ViewRequest::default()).lesson.clone().expect("a lesson").is_waiting(),
+        "it waits as before"
+    );
 }
 
 #[test]
@@ -82,12 +86,16 @@ fn the_readers_changes_are_discarded_when_the_lesson_continues() {
         sim.handle_lesson_action(&LessonReaderAction::Next);
         run_until_paused(&mut sim);
     }
-    assert_eq!(sim.view(&ViewRequest::default()).lesson.clone().expect("a lesson").state, LessonState::Finished);
+    assert_eq!(
+        sim.view(&ViewRequest::default()).lesson.clone().expect("a lesson").state,
+        LessonState::Finished
+    );
 }
 
 #[test]
 fn a_script_without_text_plays_without_a_key() {
-    let script = crate::parse_lesson("script.md", "```kafkarium\nrun 1s\nkill 1\n```\n").expect("a script");
+    let script =
+        crate::parse_lesson("script.md", "```kafkarium\nrun 1s\nkill 1\n```\n").expect("a script");
     let mut sim = build_interactive_sim(Arc::new(script));
     run_until_paused(&mut sim);
     assert_eq!(sim.lesson_view().expect("a lesson").state, LessonState::Finished);

@@ -17,9 +17,10 @@ use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope,
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction,
-    LessonView, NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId,
-    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview,
+    LessonReaderAction, LessonView, NewScramCredential, PredictedCommandEffect, SaveRecordsRequest,
+    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest,
 };
 use serde_json::Value;
 use std::hash::{BuildHasher, RandomState};
@@ -187,7 +188,8 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
 
     fn switch_api(&self, to: Option<Arc<dyn ClusterApi>>) {
         if let Some((base, current)) = &self.apis {
-            *current.write().unwrap_or_else(PoisonError::into_inner) = to.unwrap_or_else(|| Arc::clone(base));
+            *current.write().unwrap_or_else(PoisonError::into_inner) =
+                to.unwrap_or_else(|| Arc::clone(base));
         }
     }
 
@@ -195,7 +197,11 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn open_lesson(&mut self, lesson: Arc<Lesson>, allows_changes: bool) -> std::io::Result<()> {
+    pub fn open_lesson(
+        &mut self,
+        lesson: Arc<Lesson>,
+        allows_changes: bool,
+    ) -> std::io::Result<()> {
         let mut sim = build_interactive_sim(lesson);
         if allows_changes {
             sim.handle_lesson_action(&LessonReaderAction::TryOut);
@@ -252,7 +258,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
         if let Some(page) = self.shown_cluster_lesson().and_then(ClusterLesson::take_view) {
             let view = Arc::make_mut(&mut view);
             // Only the teacher changes the cluster of a class.
-            view.host.attached.iter_mut().for_each(|attached| attached.may_change &= page.incident.is_none());
+            view.host
+                .attached
+                .iter_mut()
+                .for_each(|attached| attached.may_change &= page.incident.is_none());
             view.lesson = Some(page);
         }
         if self.conceals_cause() {
@@ -262,12 +271,14 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
     }
 
     fn poll_change(&mut self) -> ViewChangeLevel {
-        let has_changed = self.has_switched || self.shown_cluster_lesson().is_some_and(ClusterLesson::has_changed);
+        let has_changed = self.has_switched
+            || self.shown_cluster_lesson().is_some_and(ClusterLesson::has_changed);
         if has_changed { ViewChangeLevel::State } else { self.active_backend_mut().poll_change() }
     }
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
-        let refusal = self.conceals_cause().then(|| refusal_in_incident(&parse_line(line).ok()?)).flatten();
+        let refusal =
+            self.conceals_cause().then(|| refusal_in_incident(&parse_line(line).ok()?)).flatten();
         let Some(reason) = refusal else { return self.active_backend_mut().submit_command(line) };
         self.push_error_reply(line.to_owned(), reason.to_owned());
         SubmittedCommandId(0)
@@ -287,8 +298,11 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         // A forecast names the faults that a command ends or meets.
-        let is_shown = |effect: &PredictedCommandEffect| effect.severity == CommandEffectSeverity::Refused;
-        self.active_backend().predict_effect(line).filter(|effect| is_shown(effect) || !self.conceals_cause())
+        let is_shown =
+            |effect: &PredictedCommandEffect| effect.severity == CommandEffectSeverity::Refused;
+        self.active_backend()
+            .predict_effect(line)
+            .filter(|effect| is_shown(effect) || !self.conceals_cause())
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
@@ -370,8 +384,11 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
     fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         match action {
             LessonReaderAction::Open(name) => {
-                let opened = builtin_with_seed(&name, self.incident_seed.unwrap_or_else(new_incident_seed))
-                    .and_then(|lesson| self.open_lesson(lesson, false).map_err(|error| error.to_string()));
+                let opened =
+                    builtin_with_seed(&name, self.incident_seed.unwrap_or_else(new_incident_seed))
+                        .and_then(|lesson| {
+                            self.open_lesson(lesson, false).map_err(|error| error.to_string())
+                        });
                 if let Err(reason) = opened {
                     self.push_error_reply(format!("learn {name}"), reason);
                 }
@@ -381,7 +398,9 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
                 self.switch_api(None);
                 self.has_switched = true;
             }
-            LessonReaderAction::Leave if self.cluster_lesson.take_if(|lesson| lesson.can_be_left()).is_some() => {
+            LessonReaderAction::Leave
+                if self.cluster_lesson.take_if(|lesson| lesson.can_be_left()).is_some() =>
+            {
                 self.has_switched = true
             }
             action => match self.shown_cluster_lesson() {
@@ -408,7 +427,10 @@ mod tests {
         backend.apply_lesson_action(LessonReaderAction::Open("leader-failover".into()));
         assert_eq!(backend.poll_change(), ViewChangeLevel::State);
         let lesson = backend.view(&request);
-        assert_eq!((lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)), (3, Some(0)));
+        assert_eq!(
+            (lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)),
+            (3, Some(0))
+        );
         backend.apply_lesson_action(LessonReaderAction::Leave);
         assert_eq!(backend.view(&request), before);
         backend.apply_lesson_action(LessonReaderAction::Open("nothing".into()));

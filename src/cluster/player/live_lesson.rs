@@ -75,9 +75,13 @@ impl LiveLesson {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn open(lesson: Arc<Lesson>, mut host: impl LessonHost + Send + 'static) -> std::io::Result<LiveLesson> {
+    pub fn open(
+        lesson: Arc<Lesson>,
+        mut host: impl LessonHost + Send + 'static,
+    ) -> std::io::Result<LiveLesson> {
         let progress = LessonSession::new(lesson);
-        let shared_view = Arc::new(Mutex::new(SharedLessonView { view: progress.view(), is_new: true }));
+        let shared_view =
+            Arc::new(Mutex::new(SharedLessonView { view: progress.view(), is_new: true }));
         let (actions, receiver) = channel();
         let thread_view = Arc::clone(&shared_view);
         std::thread::Builder::new()
@@ -158,7 +162,11 @@ fn run_lesson(
 }
 
 /// Executes the next lines and shows the text after them, up to the next stop.
-fn play_until_stop(progress: &mut LessonSession, host: &mut dyn LessonHost, show: &impl Fn(&LessonSession)) {
+fn play_until_stop(
+    progress: &mut LessonSession,
+    host: &mut dyn LessonHost,
+    show: &impl Fn(&LessonSession),
+) {
     loop {
         while progress.begin_line().is_some() {
             show(progress);

@@ -23,14 +23,19 @@ pub fn fill_in_outputs(file: &str, text: &str) -> Result<String, String> {
     }
     let mut text = player.updated_source();
     let alive = (0..=u32::from(u8::MAX)).map(|count| format!("alive = {count}"));
-    let mut holds =
-        |line: &String| line.parse::<ClusterPredicate>().is_ok_and(|claim| host.check_predicate(&claim).holds);
+    let mut holds = |line: &String| {
+        line.parse::<ClusterPredicate>().is_ok_and(|claim| host.check_predicate(&claim).holds)
+    };
     let claims: Vec<String> = alive.filter(&mut holds).take(1).collect();
-    let claims: Vec<String> =
-        claims.into_iter().chain(FINAL_EXPECTATIONS.iter().map(|line| (*line).to_owned()).filter(&mut holds)).collect();
+    let claims: Vec<String> = claims
+        .into_iter()
+        .chain(FINAL_EXPECTATIONS.iter().map(|line| (*line).to_owned()).filter(&mut holds))
+        .collect();
     if !claims.is_empty() {
         text.push_str("\nIn the end:\n\n```kafkarium\n");
-        claims.iter().for_each(|claim| writeln!(text, "expect {claim}").expect("a string takes it"));
+        claims
+            .iter()
+            .for_each(|claim| writeln!(text, "expect {claim}").expect("a string takes it"));
         text.push_str("```\n");
     }
     Ok(text)
@@ -62,13 +67,19 @@ mod tests {
     }
 
     fn commands(text: &str) -> Vec<&str> {
-        let verbs = ["topic", "produce", "link", "kill", "start", "stop", "disk", "heal", "undo", "pause", "clock"];
-        text.lines().filter(|line| verbs.contains(&line.split(' ').next().unwrap_or_default())).collect()
+        let verbs = [
+            "topic", "produce", "link", "kill", "start", "stop", "disk", "heal", "undo", "pause",
+            "clock",
+        ];
+        text.lines()
+            .filter(|line| verbs.contains(&line.split(' ').next().unwrap_or_default()))
+            .collect()
     }
 
     fn check_lesson(text: &str) {
         let lesson = Arc::new(
-            kafkarium_lessons::parse_lesson("saved.md", text).unwrap_or_else(|error| panic!("{error}\n{text}")),
+            kafkarium_lessons::parse_lesson("saved.md", text)
+                .unwrap_or_else(|error| panic!("{error}\n{text}")),
         );
         let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::new(lesson);
@@ -77,25 +88,47 @@ mod tests {
         }
     }
 
-    const SET_UP: [&str; 2] = ["topic create orders --partitions 3 --replicas 3", "produce orders --rate 50/s"];
+    const SET_UP: [&str; 2] =
+        ["topic create orders --partitions 3 --replicas 3", "produce orders --rate 50/s"];
 
     #[test]
     #[ignore = "slow"]
     fn a_command_history_becomes_a_lesson_that_passes_its_check() {
-        let done =
-            ["link cut 1 to 2,3", "kill 3", "topic list", "disk slow 1 200ms", "undo", "undo", "clock skew 2 +5s"];
+        let done = [
+            "link cut 1 to 2,3",
+            "kill 3",
+            "topic list",
+            "disk slow 1 200ms",
+            "undo",
+            "undo",
+            "clock skew 2 +5s",
+        ];
         let history = history_of(&[&SET_UP[..], &done[..]].concat());
-        let text =
-            fill_in_outputs("saved.md", &kafkarium_lessons::lesson_from_history(&history, "saved").expect("faults"))
-                .expect("it can be played");
+        let text = fill_in_outputs(
+            "saved.md",
+            &kafkarium_lessons::lesson_from_history(&history, "saved").expect("faults"),
+        )
+        .expect("it can be played");
         let lines = commands(&text);
         assert_eq!(
             lines[2..],
-            ["link cut 1 to 2,3", "kill 3", "disk slow 1 200ms", "disk heal 1", "start 3", "clock skew 2 +5s"]
+            [
+                "link cut 1 to 2,3",
+                "kill 3",
+                "disk slow 1 200ms",
+                "disk heal 1",
+                "start 3",
+                "clock skew 2 +5s"
+            ]
         );
-        assert!(lines[0].starts_with("topic create orders") && lines[1].starts_with("produce orders"), "{text}");
         assert!(
-            text.contains("seed: 6") && text.contains("needs: 3 brokers") && !text.contains(OUTPUT_PLACEHOLDER),
+            lines[0].starts_with("topic create orders") && lines[1].starts_with("produce orders"),
+            "{text}"
+        );
+        assert!(
+            text.contains("seed: 6")
+                && text.contains("needs: 3 brokers")
+                && !text.contains(OUTPUT_PLACEHOLDER),
             "{text}"
         );
         // What broker 1 sends reaches no other broker, so whichever is the controller fences it.
@@ -123,7 +156,10 @@ mod tests {
         let text = "1. List them.\n   ```kafkarium\n   broker list\n   ----\n   ```\n2. Done.\n";
         let text = fill_in_outputs("list.md", text).expect("it can be played");
         assert!(
-            text.lines().skip(1).take_while(|line| *line != "2. Done.").all(|line| line.starts_with("   ")),
+            text.lines()
+                .skip(1)
+                .take_while(|line| *line != "2. Done.")
+                .all(|line| line.starts_with("   ")),
             "{text}"
         );
         check_lesson(&text);
@@ -142,7 +178,8 @@ mod tests {
     #[test]
     fn where_nothing_is_broken_there_is_nothing_to_save() {
         let refused = |lines: &[&str]| {
-            kafkarium_lessons::lesson_from_history(&history_of(lines), "a").expect_err("nothing to tell")
+            kafkarium_lessons::lesson_from_history(&history_of(lines), "a")
+                .expect_err("nothing to tell")
         };
         assert!(refused(&SET_UP).contains("nothing was broken yet"));
         assert!(refused(&[&SET_UP[..], &["heal"]].concat()).contains("nothing was broken yet"));
@@ -151,8 +188,10 @@ mod tests {
     #[test]
     #[ignore = "slow"]
     fn what_was_just_healed_can_still_be_saved() {
-        let history =
-            history_of(&[&SET_UP[..], &["disk slow 1 100ms", "heal", "kill 3", "link cut 1 2", "heal"]].concat());
+        let history = history_of(
+            &[&SET_UP[..], &["disk slow 1 100ms", "heal", "kill 3", "link cut 1 2", "heal"]]
+                .concat(),
+        );
         let text = kafkarium_lessons::lesson_from_history(&history, "healed").expect("a fault");
         assert_eq!(commands(&text)[2..], ["kill 3", "link cut 1 2", "heal"], "{text}");
         check_lesson(&fill_in_outputs("healed.md", &text).expect("it can be played"));
@@ -161,16 +200,26 @@ mod tests {
     /// A client has created the topics: the history lacks them.
     #[test]
     fn topics_created_by_other_clients_are_recreated() {
-        let lines =
-            ["topic create orders --partitions 3 --replicas 3 --config retention.ms=60000", "topic create more"];
+        let lines = [
+            "topic create orders --partitions 3 --replicas 3 --config retention.ms=60000",
+            "topic create more",
+        ];
         let later = ["produce orders --rate 50/s", "kill 3", "topic delete gone"];
         let mut history = history_of(&[&lines[..], &["topic create gone"], &later[..]].concat());
-        history.entries.retain(|entry| !matches!(entry.command, Command::Topic(TopicCommand::Create { .. })));
+        history
+            .entries
+            .retain(|entry| !matches!(entry.command, Command::Topic(TopicCommand::Create { .. })));
         let text = kafkarium_lessons::lesson_from_history(&history, "foreign").expect("a fault");
         let made = commands(&text);
         assert_eq!(made[0], lines[0], "{text}");
-        assert!(made[1].starts_with("topic create gone") && made[2].starts_with("topic create more"), "{text}");
-        assert!(made[3].starts_with("produce orders") && made[4..] == ["kill 3", "topic delete gone"], "{text}");
+        assert!(
+            made[1].starts_with("topic create gone") && made[2].starts_with("topic create more"),
+            "{text}"
+        );
+        assert!(
+            made[3].starts_with("produce orders") && made[4..] == ["kill 3", "topic delete gone"],
+            "{text}"
+        );
         check_lesson(&fill_in_outputs("foreign.md", &text).expect("it can be played"));
     }
 }

@@ -9,8 +9,8 @@
 use super::host::LessonHost;
 use kafkarium_command::{Command, Reply};
 use kafkarium_view::lesson_model::{
-    Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph,
-    ShownLessonPart,
+    Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction, LessonScriptLine,
+    LessonTextSpan, Paragraph, ShownLessonPart,
 };
 use std::fmt;
 use std::ops::Range;
@@ -100,16 +100,28 @@ impl LessonPlayer {
             for (part_at, part) in scene.parts.iter().enumerate() {
                 match part {
                     LessonSceneElement::Commands(block) => {
-                        steps.extend((0..block.lines.len()).map(|line| LessonStepIndex::Line(scene_at, part_at, line)));
+                        steps.extend(
+                            (0..block.lines.len())
+                                .map(|line| LessonStepIndex::Line(scene_at, part_at, line)),
+                        );
                     }
                     LessonSceneElement::Text(_) | LessonSceneElement::Question(_) => {
                         steps.push(LessonStepIndex::Part(scene_at, part_at))
                     }
-                    LessonSceneElement::HiddenCommands(_) => asides.push((steps.len(), scene_at, part_at)),
+                    LessonSceneElement::HiddenCommands(_) => {
+                        asides.push((steps.len(), scene_at, part_at))
+                    }
                 }
             }
         }
-        LessonPlayer { lesson, steps: steps.into(), asides, play_next: 0, records_outputs: false, outputs: Vec::new() }
+        LessonPlayer {
+            lesson,
+            steps: steps.into(),
+            asides,
+            play_next: 0,
+            records_outputs: false,
+            outputs: Vec::new(),
+        }
     }
 
     /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of comparing them.
@@ -142,14 +154,16 @@ impl LessonPlayer {
                 | LessonSceneElement::Commands(_)
                 | LessonSceneElement::HiddenCommands(_) => LessonStepKind::Text,
             },
-            LessonStepIndex::Line(scene, part, line) => match &self.lesson.scenes[scene].parts[part] {
-                LessonSceneElement::Commands(block) => LessonStepKind::Line(&block.lines[line]),
-                LessonSceneElement::Text(_)
-                | LessonSceneElement::Question(_)
-                | LessonSceneElement::HiddenCommands(_) => {
-                    unreachable!("only a block has lines")
+            LessonStepIndex::Line(scene, part, line) => {
+                match &self.lesson.scenes[scene].parts[part] {
+                    LessonSceneElement::Commands(block) => LessonStepKind::Line(&block.lines[line]),
+                    LessonSceneElement::Text(_)
+                    | LessonSceneElement::Question(_)
+                    | LessonSceneElement::HiddenCommands(_) => {
+                        unreachable!("only a block has lines")
+                    }
                 }
-            },
+            }
         }
     }
 
@@ -161,7 +175,9 @@ impl LessonPlayer {
     /// The index of the scene of the last played step.
     pub(crate) fn scene_index(&self) -> usize {
         match self.steps[self.play_next.saturating_sub(1)] {
-            LessonStepIndex::Scene(scene) | LessonStepIndex::Part(scene, _) | LessonStepIndex::Line(scene, ..) => scene,
+            LessonStepIndex::Scene(scene)
+            | LessonStepIndex::Part(scene, _)
+            | LessonStepIndex::Line(scene, ..) => scene,
         }
     }
 
@@ -199,15 +215,22 @@ impl LessonPlayer {
     ///
     /// # Errors
     /// If the cluster contradicts the lesson.
-    pub fn play_next(&mut self, host: &mut dyn LessonHost) -> Option<Result<ShownLessonPart, LessonMismatch>> {
+    pub fn play_next(
+        &mut self,
+        host: &mut dyn LessonHost,
+    ) -> Option<Result<ShownLessonPart, LessonMismatch>> {
         let step = *self.steps.get(self.play_next)?;
         self.play_next += 1;
         let lesson = Arc::clone(&self.lesson);
         let shown = match step {
-            LessonStepIndex::Scene(scene) => Ok(ShownLessonPart::LessonScene(lesson.scenes[scene].title.clone())),
+            LessonStepIndex::Scene(scene) => {
+                Ok(ShownLessonPart::LessonScene(lesson.scenes[scene].title.clone()))
+            }
             LessonStepIndex::Part(scene, part) => match &lesson.scenes[scene].parts[part] {
                 LessonSceneElement::Text(paragraph) => self.play_paragraph(paragraph, host),
-                LessonSceneElement::Question(question) => Ok(ShownLessonPart::Question(question.clone())),
+                LessonSceneElement::Question(question) => {
+                    Ok(ShownLessonPart::Question(question.clone()))
+                }
                 LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {
                     unreachable!("only text and questions")
                 }
@@ -230,7 +253,8 @@ impl LessonPlayer {
         let first = self.asides.partition_point(|(after, ..)| *after < self.play_next);
         let here = self.asides[first..].iter().take_while(|(after, ..)| *after == self.play_next);
         for (_, scene, part) in here.copied().collect::<Vec<(usize, usize, usize)>>() {
-            let LessonSceneElement::HiddenCommands(block) = &lesson.scenes[scene].parts[part] else {
+            let LessonSceneElement::HiddenCommands(block) = &lesson.scenes[scene].parts[part]
+            else {
                 unreachable!("only asides are kept")
             };
             let mut copy = host.fork();
@@ -257,7 +281,9 @@ impl LessonPlayer {
         host: &mut dyn LessonHost,
     ) -> Result<(), LessonMismatch> {
         (0..block.lines.len()).try_for_each(|at| {
-            self.play_line(block, at, host).and_then(|shown| self.fail_on_violation(shown, host)).map(drop)
+            self.play_line(block, at, host)
+                .and_then(|shown| self.fail_on_violation(shown, host))
+                .map(drop)
         })
     }
 
@@ -274,7 +300,13 @@ impl LessonPlayer {
         source
     }
 
-    fn build_mismatch(&self, line: usize, expected: String, actual: String, host: &dyn LessonHost) -> LessonMismatch {
+    fn build_mismatch(
+        &self,
+        line: usize,
+        expected: String,
+        actual: String,
+        host: &dyn LessonHost,
+    ) -> LessonMismatch {
         let seed = host.is_deterministic().then_some(self.lesson.seed);
         LessonMismatch { file: self.lesson.file.clone(), line, expected, actual, seed }
     }
@@ -294,7 +326,12 @@ impl LessonPlayer {
                 result = host.check_predicate(claim);
             }
             if !result.holds {
-                return Err(self.build_mismatch(paragraph.line, claim.to_string(), result.observed, host));
+                return Err(self.build_mismatch(
+                    paragraph.line,
+                    claim.to_string(),
+                    result.observed,
+                    host,
+                ));
             }
         }
         Ok(ShownLessonPart::Text(paragraph.clone()))
@@ -331,7 +368,9 @@ impl LessonPlayer {
             let mut output = String::new();
             match &line.action {
                 LessonScriptAction::Advance(time) => host.advance_time(*time),
-                LessonScriptAction::ExpectBroken(rule) => output = self.expect_broken_rule(line, rule, host)?,
+                LessonScriptAction::ExpectBroken(rule) => {
+                    output = self.expect_broken_rule(line, rule, host)?
+                }
                 _ => {}
             }
             return Ok(ShownLessonPart::Command { line: line.clone(), output });
@@ -349,17 +388,24 @@ impl LessonPlayer {
         let mut output = execute(host);
         let end = host.elapsed() + host.output_match_timeout();
         let is_expected = |output: &Result<String, String>, host: &dyn LessonHost| {
-            let agrees =
-                |output: &str| expected.is_none_or(|expected| host.output_matches(line, output, &expected.text));
+            let agrees = |output: &str| {
+                expected.is_none_or(|expected| host.output_matches(line, output, &expected.text))
+            };
             output.as_ref().is_ok_and(|output| agrees(output))
         };
-        while !host.is_deterministic() && command.is_query() && !is_expected(&output, host) && host.elapsed() < end {
+        while !host.is_deterministic()
+            && command.is_query()
+            && !is_expected(&output, host)
+            && host.elapsed() < end
+        {
             host.advance_time(RETRY_INTERVAL);
             output = execute(host);
         }
         let is_right = is_expected(&output, host);
         match (output, expected) {
-            (Err(reason), _) => Err(self.build_mismatch(line.number, line.text.clone(), reason, host)),
+            (Err(reason), _) => {
+                Err(self.build_mismatch(line.number, line.text.clone(), reason, host))
+            }
             (Ok(output), Some(expected)) if self.records_outputs => {
                 self.outputs.push((expected.range.clone(), output.clone()));
                 Ok(ShownLessonPart::Command { line: line.clone(), output })
@@ -410,7 +456,8 @@ mod tests {
 
     fn play(source: &str) -> (Vec<ShownLessonPart>, Option<LessonMismatch>, LessonPlayer) {
         let lesson = Arc::new(
-            kafkarium_lessons::parse_lesson("demos/a.md", source).unwrap_or_else(|mistake| panic!("{mistake}")),
+            kafkarium_lessons::parse_lesson("demos/a.md", source)
+                .unwrap_or_else(|mistake| panic!("{mistake}")),
         );
         let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::new(lesson);
@@ -427,21 +474,28 @@ mod tests {
     #[test]
     fn trailing_whitespace_is_ignored() {
         assert!(is_same_output("1 up\n2 up", "1 up  \n2 up\t"));
-        assert!(!is_same_output("1 up\n2 up", "1 up\n 2 up") && !is_same_output("1 up\n2 up", "1 up"));
+        assert!(
+            !is_same_output("1 up\n2 up", "1 up\n 2 up") && !is_same_output("1 up\n2 up", "1 up")
+        );
     }
 
     #[test]
     fn a_correct_lesson_plays_to_its_end_deterministically() {
         let (shown, mismatch, player) = play(LESSON);
         assert_eq!((mismatch, player.progress()), (None, (8, 8)));
-        assert!(matches!(&shown[0], ShownLessonPart::LessonScene(title) if title == "The leader dies"));
-        assert!(matches!(&shown[7], ShownLessonPart::Command { output, .. } if output == "alive is 2."));
+        assert!(
+            matches!(&shown[0], ShownLessonPart::LessonScene(title) if title == "The leader dies")
+        );
+        assert!(
+            matches!(&shown[7], ShownLessonPart::Command { output, .. } if output == "alive is 2.")
+        );
         assert_eq!(shown, play(LESSON).0);
     }
 
     #[test]
     fn a_wrong_claim_output_or_command_is_reported_with_line_and_seed() {
-        let (_, mismatch, _) = play(&LESSON.replace("under-replicated = 0", "under-replicated = 1"));
+        let (_, mismatch, _) =
+            play(&LESSON.replace("under-replicated = 0", "under-replicated = 1"));
         let shown = mismatch.expect("a claim that is not true").to_string();
         assert_eq!(
             shown,
@@ -450,8 +504,10 @@ mod tests {
         let (_, mismatch, _) = play(&LESSON.replace("alive is 2.", "alive is 3."));
         let mismatch = mismatch.expect("another answer");
         assert_eq!((mismatch.line, mismatch.actual.as_str()), (20, "alive is 2."));
-        let (_, mismatch, _) =
-            play(&LESSON.replace("expect alive = 2\n----\nalive is 2.", "! kill 7\n----\nthere is no broker 7"));
+        let (_, mismatch, _) = play(&LESSON.replace(
+            "expect alive = 2\n----\nalive is 2.",
+            "! kill 7\n----\nthere is no broker 7",
+        ));
         assert_eq!(mismatch, None, "what has to be refused is");
         let (_, mismatch, _) = play(&LESSON.replace("expect alive = 2", "! expect alive = 2"));
         assert_eq!(mismatch.expect("it is done").actual, "it was not refused: alive is 2.");
@@ -467,15 +523,26 @@ mod tests {
         let with_aside = LESSON.replace("```kafkarium\nkill leader", aside);
         let (shown, mismatch, player) = play(&with_aside);
         assert_eq!((mismatch, player.progress()), (None, (8, 8)));
-        let texts =
-            |shown: &[ShownLessonPart]| -> Vec<String> { shown.iter().map(|shown| format!("{shown:?}")).collect() };
-        let unnumbered = |shown: Vec<ShownLessonPart>| texts(&shown).iter().map(|text| text.len()).collect::<Vec<_>>();
-        assert_eq!(unnumbered(shown), unnumbered(play(LESSON).0), "a watched run has the same events");
+        let texts = |shown: &[ShownLessonPart]| -> Vec<String> {
+            shown.iter().map(|shown| format!("{shown:?}")).collect()
+        };
+        let unnumbered = |shown: Vec<ShownLessonPart>| {
+            texts(&shown).iter().map(|text| text.len()).collect::<Vec<_>>()
+        };
+        assert_eq!(
+            unnumbered(shown),
+            unnumbered(play(LESSON).0),
+            "a watched run has the same events"
+        );
         let (shown, mismatch, _) = play(&with_aside.replace("alive is 1.", "alive is 2."));
-        assert_eq!(mismatch.map(|mismatch| (mismatch.line, mismatch.actual)), Some((21, "alive is 1.".to_owned())));
+        assert_eq!(
+            mismatch.map(|mismatch| (mismatch.line, mismatch.actual)),
+            Some((21, "alive is 1.".to_owned()))
+        );
         assert_eq!(shown.len(), 4, "the step before it is not shown");
         let lesson = Arc::new(
-            kafkarium_lessons::parse_lesson("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"),
+            kafkarium_lessons::parse_lesson("a.md", &with_aside.replace("alive is 1.", "no"))
+                .expect("a demo"),
         );
         let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::without_asides(lesson);

@@ -10,7 +10,9 @@ use super::play::{LessonMismatch, LessonPlayer, LessonStepKind};
 use kafkarium_command::{BrokerSelector, Command, ProduceOrStopCommand, TopicCommand};
 use kafkarium_sim::world::chunked_list::ChunkedList;
 use kafkarium_view::is_internal;
-use kafkarium_view::lesson_model::{Lesson, LessonFocus, LessonScriptAction, LessonScriptLine, ShownLessonPart};
+use kafkarium_view::lesson_model::{
+    Lesson, LessonFocus, LessonScriptAction, LessonScriptLine, ShownLessonPart,
+};
 use kafkarium_view::{LessonPage, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
@@ -157,7 +159,12 @@ impl LessonSession {
     /// The view of it on a cluster that is paused for its reader.
     pub fn view(&self) -> LessonView {
         let scene = self.pages.last().map_or(0, |(scene, _)| *scene);
-        let pages = self.pages.iter().filter(|(of, _)| *of == scene).map(|(_, page)| page.clone()).collect();
+        let pages = self
+            .pages
+            .iter()
+            .filter(|(of, _)| *of == scene)
+            .map(|(_, page)| page.clone())
+            .collect();
         LessonView {
             lesson: Arc::clone(self.player.lesson()),
             scene,
@@ -184,7 +191,9 @@ fn initial_focus(lesson: &Lesson) -> LessonFocus {
     let partition = lesson.command_lines().find_map(|line| {
         let LessonScriptAction::Command(command) = &line.action else { return None };
         let partition = match &**command {
-            Command::Wait { predicate, .. } | Command::Expect { predicate } => predicate.partition()?,
+            Command::Wait { predicate, .. } | Command::Expect { predicate } => {
+                predicate.partition()?
+            }
             Command::Kill { who: BrokerSelector::LeaderOf(partition) } => partition,
             _ => return None,
         };

@@ -33,18 +33,25 @@ impl RunLinkReplay {
         let builtin = |name| parse_builtin(name).expect("the link names a built-in lesson");
         let sim = match &link.origin {
             SimOrigin::Cluster { seed, brokers, dedicated_controllers, racks, log_dirs } => {
-                let counts = NodeCounts { brokers: (*brokers).into(), dedicated_controllers: *dedicated_controllers };
-                InteractiveSim::new(SimRun::interactive_in_racks(*seed, counts, racks, *log_dirs), *seed)
+                let counts = NodeCounts {
+                    brokers: (*brokers).into(),
+                    dedicated_controllers: *dedicated_controllers,
+                };
+                InteractiveSim::new(
+                    SimRun::interactive_in_racks(*seed, counts, racks, *log_dirs),
+                    *seed,
+                )
             }
             SimOrigin::RandomFaults { seed } => {
                 InteractiveSim::new(SimRun::new(SimOptions::for_seed(*seed), None), *seed)
             }
-            SimOrigin::Lesson { name, text: Some(text), .. } => {
-                build_interactive_sim(Arc::new(crate::parse_lesson(name, text).expect("the link has a valid lesson")))
-            }
+            SimOrigin::Lesson { name, text: Some(text), .. } => build_interactive_sim(Arc::new(
+                crate::parse_lesson(name, text).expect("the link has a valid lesson"),
+            )),
             SimOrigin::Lesson { name, .. } => build_interactive_sim(Arc::new(builtin(name))),
             SimOrigin::Incident { name, seed } => {
-                let incident = reseed_incident(&builtin(name), *seed).expect("a built-in incident takes every seed");
+                let incident = reseed_incident(&builtin(name), *seed)
+                    .expect("a built-in incident takes every seed");
                 build_interactive_sim(Arc::new(incident))
             }
         };
@@ -64,7 +71,10 @@ impl RunLinkReplay {
             return false;
         }
         let Some((moment, command)) = self.link.commands.get(self.done) else {
-            return self.link.until.is_none_or(|until| self.sim.timeline_mut().run_towards(until, ROUND_EVENTS_MAX));
+            return self
+                .link
+                .until
+                .is_none_or(|until| self.sim.timeline_mut().run_towards(until, ROUND_EVENTS_MAX));
         };
         if self.sim.timeline_mut().run_towards(*moment, ROUND_EVENTS_MAX) {
             // A command that fails has also failed in the original run.
@@ -77,7 +87,9 @@ impl RunLinkReplay {
     fn turn_page(&mut self, page: usize) -> bool {
         match self.sim.lesson_view().map(|lesson| lesson.state) {
             Some(LessonState::Running(_)) => {}
-            Some(LessonState::Waiting | LessonState::Asking) if self.done + 1 < page => self.done += 1,
+            Some(LessonState::Waiting | LessonState::Asking) if self.done + 1 < page => {
+                self.done += 1
+            }
             _ => return true,
         }
         self.sim.handle_lesson_action(&LessonReaderAction::Next);
@@ -90,7 +102,10 @@ impl RunLinkReplay {
         let (done, total) = match self.link.origin {
             SimOrigin::Lesson { page, .. } => (self.done as u64, page as u64),
             SimOrigin::Incident { .. } => (self.done as u64, self.link.inputs.len() as u64),
-            _ => (self.sim.timeline().now().as_millis(), last.map_or(0, |moment| moment.at.as_millis())),
+            _ => (
+                self.sim.timeline().now().as_millis(),
+                last.map_or(0, |moment| moment.at.as_millis()),
+            ),
         };
         (100 * done / total.max(1)).min(100)
     }
@@ -145,13 +160,25 @@ mod tests {
             "faults=2".into(),
         ] {
             let mut sim = open(&start);
-            let lines =
-                ["kill 2", "kill 9", "step 7", "link cut 1 3", "run 700ms", "rewind 900ms", "suspend 1", "step 3"];
+            let lines = [
+                "kill 2",
+                "kill 9",
+                "step 7",
+                "link cut 1 3",
+                "run 700ms",
+                "rewind 900ms",
+                "suspend 1",
+                "step 3",
+            ];
             for line in lines {
                 sim.advance(Duration::from_nanos(333_333_333));
                 execute(&mut sim, line);
                 let opened = reopen(&mut sim);
-                assert_eq!((state(&opened), opened.is_paused()), (state(&sim), true), "{start}: {line}");
+                assert_eq!(
+                    (state(&opened), opened.is_paused()),
+                    (state(&sim), true),
+                    "{start}: {line}"
+                );
             }
         }
     }
@@ -170,7 +197,10 @@ mod tests {
     fn a_link_restores_the_page_of_a_lesson_and_the_seed_of_an_incident() {
         let mut sim = open("lesson=what-kafka-is-for&page=4");
         let origin = sim.run_link().map(|link| link.origin);
-        assert_eq!(origin, Ok(SimOrigin::Lesson { name: "what-kafka-is-for".into(), text: None, page: 4 }));
+        assert_eq!(
+            origin,
+            Ok(SimOrigin::Lesson { name: "what-kafka-is-for".into(), text: None, page: 4 })
+        );
         let opened = reopen(&mut sim);
         assert_eq!((state(&opened), opened.lesson_view()), (state(&sim), sim.lesson_view()));
         let last = open("lesson=what-kafka-is-for&page=1000").lesson_view();
@@ -178,19 +208,25 @@ mod tests {
 
         let mut sim = open(&format!("incident={}&seed=5", kafkarium_lessons::incidents()[0].name));
         let opened = reopen(&mut sim);
-        assert_eq!((state(&opened), opened.lesson_view().map(|view| view.lesson.seed)), (state(&sim), Some(5)));
+        assert_eq!(
+            (state(&opened), opened.lesson_view().map(|view| view.lesson.seed)),
+            (state(&sim), Some(5))
+        );
     }
 
     #[test]
     fn the_link_of_a_file_does_not_open_the_built_in_lesson_of_its_name() {
-        let lesson = crate::parse_lesson("leader-failover.md", "```kafkarium\nkill 1\n```\n").expect("a lesson");
+        let lesson = crate::parse_lesson("leader-failover.md", "```kafkarium\nkill 1\n```\n")
+            .expect("a lesson");
         let opened = reopen(&mut build_interactive_sim(Arc::new(lesson.clone())));
         assert_eq!(opened.lesson_view().expect("a lesson").lesson.source, lesson.source);
     }
 
     #[test]
     fn a_link_holds_a_lesson_of_the_user_within_its_limits() {
-        let link = |command: &str| format!("text=%3Cb%3EMine%0A%0A```kafkarium%0A{command}%0A```%0ADone.&page=9");
+        let link = |command: &str| {
+            format!("text=%3Cb%3EMine%0A%0A```kafkarium%0A{command}%0A```%0ADone.&page=9")
+        };
         let mut opened = reopen(&mut open(&link("kill+2")));
         assert!(opened.lesson_view().is_some_and(|view| view.lesson.source.starts_with("<b>Mine")));
         assert!(execute(&mut opened, "expect alive = 2").is_success());

@@ -122,13 +122,18 @@ impl SimLessonDriver for SimIncidentSession {
 
     fn on_real_time(&mut self, real: Duration, timeline: &mut SimTimeline) -> bool {
         self.check_timer = match self.check_timer {
-            RepairCheckTimer::Before(left) if left > real => RepairCheckTimer::Before(left.saturating_sub(real)),
+            RepairCheckTimer::Before(left) if left > real => {
+                RepairCheckTimer::Before(left.saturating_sub(real))
+            }
             RepairCheckTimer::Before(_) => {
-                self.progress.end_check(self.progress.player.check_repair(&self.baseline, timeline));
+                self.progress
+                    .end_check(self.progress.player.check_repair(&self.baseline, timeline));
                 self.check_timer = RepairCheckTimer::After(KEY_DELAY);
                 return true;
             }
-            RepairCheckTimer::After(left) if left > real => RepairCheckTimer::After(left.saturating_sub(real)),
+            RepairCheckTimer::After(left) if left > real => {
+                RepairCheckTimer::After(left.saturating_sub(real))
+            }
             RepairCheckTimer::After(_) | RepairCheckTimer::Idle => RepairCheckTimer::Idle,
         };
         false

@@ -101,8 +101,12 @@ pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
 pub fn build_forward_only_sim(lesson: Arc<Lesson>) -> InteractiveSim {
     InteractiveSim::with_lesson(initial_sim_run(&lesson), lesson.seed, |timeline| {
         Box::new(
-            SimLesson { keeps_checkpoints: false, awaits_screenshots: true, ..SimLesson::new(lesson, timeline) }
-                .start(timeline),
+            SimLesson {
+                keeps_checkpoints: false,
+                awaits_screenshots: true,
+                ..SimLesson::new(lesson, timeline)
+            }
+            .start(timeline),
         )
     })
 }
@@ -135,7 +139,10 @@ impl SimLesson {
 
     fn save_checkpoint(&mut self, timeline: &SimTimeline) {
         if self.keeps_checkpoints {
-            self.checkpoints.push(LessonRewindPoint { cluster: timeline.savepoint(), progress: self.progress.clone() });
+            self.checkpoints.push(LessonRewindPoint {
+                cluster: timeline.savepoint(),
+                progress: self.progress.clone(),
+            });
         }
     }
 
@@ -149,7 +156,10 @@ impl SimLesson {
 
     /// Repeats the last step that did something.
     fn replay_last_step(&mut self, timeline: &mut SimTimeline) {
-        let Some(last) = self.checkpoints.iter().rposition(|stop| *stop.progress.state() == LessonState::Waiting)
+        let Some(last) = self
+            .checkpoints
+            .iter()
+            .rposition(|stop| *stop.progress.state() == LessonState::Waiting)
         else {
             return;
         };
@@ -179,10 +189,12 @@ impl SimLesson {
         let started_at = timeline.now();
         let interval = self.virtual_time_in(PLAYBACK_INTERVAL);
         let mut progress = self.progress.clone();
-        let mut states =
-            VecDeque::from(timeline.with_intermediate_states(interval, |timeline| progress.play_line(timeline)));
+        let mut states = VecDeque::from(
+            timeline.with_intermediate_states(interval, |timeline| progress.play_line(timeline)),
+        );
 
-        let is_watched = timeline.now().duration_since(started_at) >= self.virtual_time_in(PLAYBACK_MIN);
+        let is_watched =
+            timeline.now().duration_since(started_at) >= self.virtual_time_in(PLAYBACK_MIN);
         let Some(first) = states.pop_front().filter(|_| is_watched) else {
             self.progress = progress;
             return None;
@@ -208,13 +220,20 @@ impl SimLesson {
                 LessonScriptAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
                 LessonScriptAction::Command(command) if !line.must_fail => match &**command {
                     Command::Wait { predicate, within }
-                        if predicate.never_holds_reason(|selector| timeline.resolve_brokers(selector)).is_none() =>
+                        if predicate
+                            .never_holds_reason(|selector| timeline.resolve_brokers(selector))
+                            .is_none() =>
                     {
-                        Some(LessonWait::Predicate(Box::new(predicate.clone()), timeline.now() + *within))
+                        Some(LessonWait::Predicate(
+                            Box::new(predicate.clone()),
+                            timeline.now() + *within,
+                        ))
                     }
                     _ => None,
                 },
-                LessonScriptAction::Screenshot(_) => self.awaits_screenshots.then_some(LessonWait::Screenshot),
+                LessonScriptAction::Screenshot(_) => {
+                    self.awaits_screenshots.then_some(LessonWait::Screenshot)
+                }
                 LessonScriptAction::Command(_)
                 | LessonScriptAction::LessonFocus(_)
                 | LessonScriptAction::ExpectBroken(_)
@@ -224,8 +243,9 @@ impl SimLesson {
 
             self.line_started_at = timeline.now();
             if self.pending.is_none() {
-                self.pending =
-                    self.play_line_at_pace(timeline).map(|playback| LessonWait::Playback(Box::new(playback)));
+                self.pending = self
+                    .play_line_at_pace(timeline)
+                    .map(|playback| LessonWait::Playback(Box::new(playback)));
             }
             if self.pending.is_some() || !self.progress.is_line_running() {
                 return false;
@@ -300,9 +320,12 @@ impl SimLessonDriver for SimLesson {
 
     fn speed_permille(&self, now: Instant) -> u32 {
         let so_far_ms = now.duration_since(self.line_started_at).as_millis();
-        let speedup =
-            u64::try_from(so_far_ms).unwrap_or(u64::MAX).saturating_sub(SPEEDUP_AFTER_MS).saturating_add(1_000);
-        let permille = speedup.min(SPEED_MAX_PERMILLE) * u64::from(self.progress.pace_permille()) / 1_000;
+        let speedup = u64::try_from(so_far_ms)
+            .unwrap_or(u64::MAX)
+            .saturating_sub(SPEEDUP_AFTER_MS)
+            .saturating_add(1_000);
+        let permille =
+            speedup.min(SPEED_MAX_PERMILLE) * u64::from(self.progress.pace_permille()) / 1_000;
         u32::try_from(permille.max(1)).unwrap_or(u32::MAX)
     }
 
@@ -331,7 +354,9 @@ impl SimLessonDriver for SimLesson {
                 LessonWait::Predicate(predicate, until) => {
                     let is_true = |world: &_| predicate.evaluate_on(world).holds;
                     let has_come = is_true(timeline.world())
-                        || timeline.run_until((*until).min(due), |world, _| predicate.evaluate_on(world).holds);
+                        || timeline.run_until((*until).min(due), |world, _| {
+                            predicate.evaluate_on(world).holds
+                        });
                     // When time is up, the command itself says what is wrong.
                     has_come || due >= *until
                 }
@@ -389,7 +414,10 @@ mod tests {
 
     fn play_to_end(lesson: &mut SimLesson, timeline: &mut SimTimeline) -> usize {
         let mut stops = 0;
-        while !matches!(lesson.view(timeline.now()).state, LessonState::Finished | LessonState::Broken(_)) {
+        while !matches!(
+            lesson.view(timeline.now()).state,
+            LessonState::Finished | LessonState::Broken(_)
+        ) {
             lesson.handle_action(&LessonReaderAction::Choose(1), timeline);
             lesson.handle_action(&LessonReaderAction::Next, timeline);
             run(lesson, timeline);
@@ -425,21 +453,31 @@ mod tests {
             matches!(lesson.view(timeline.now()).state, LessonState::Running(line) if line.starts_with("wait isr"))
         );
         run(&mut lesson, &mut timeline);
-        assert_eq!(lesson.view(timeline.now()).state, LessonState::Waiting, "what a step ends with is read first");
+        assert_eq!(
+            lesson.view(timeline.now()).state,
+            LessonState::Waiting,
+            "what a step ends with is read first"
+        );
         lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
         assert_eq!(lesson.view(timeline.now()).state, LessonState::Asking);
-        assert!(matches!(lesson.view(timeline.now()).focus, LessonFocus::Scene(topic, _) if &*topic == "orders"));
+        assert!(
+            matches!(lesson.view(timeline.now()).focus, LessonFocus::Scene(topic, _) if &*topic == "orders")
+        );
         lesson.handle_action(&LessonReaderAction::Choose(0), &mut timeline);
         lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
         let view = lesson.view(timeline.now());
         let page = view.pages.last().expect("a page");
-        assert_eq!((view.state, view.score, page.is_revealed), (LessonState::Waiting, (0, 1), true));
+        assert_eq!(
+            (view.state, view.score, page.is_revealed),
+            (LessonState::Waiting, (0, 1), true)
+        );
     }
 
     #[test]
     fn a_command_that_takes_time_is_seen_on_its_way_and_ends_as_a_checked_one() {
         let source = "Restart.\n\n```kafkarium\ntopic create t --assignment 1:2:3\npace 0.1\nrestart 1 2 3\n```\n";
-        let definition = Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("a lesson"));
+        let definition =
+            Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("a lesson"));
         let mut timeline = SimTimeline::with_observer(initial_sim_run(&definition));
         let mut lesson = SimLesson::open(Arc::clone(&definition), &mut timeline);
         lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
@@ -449,8 +487,10 @@ mod tests {
         while !lesson.should_pause() {
             due = due.max(timeline.now()) + Duration::from_millis(5);
             lesson.advance_to(due, &mut timeline);
-            let result =
-                "isr t-0 = none".parse::<ClusterPredicate>().expect("a condition").evaluate_on(timeline.world());
+            let result = "isr t-0 = none"
+                .parse::<ClusterPredicate>()
+                .expect("a condition")
+                .evaluate_on(timeline.world());
             seen_isrs.insert(result.observed);
         }
         assert!(seen_isrs.len() > 3, "{seen_isrs:?}");
@@ -463,7 +503,8 @@ mod tests {
 
     #[test]
     fn a_forward_only_lesson_keeps_no_stop() {
-        let mut sim = build_forward_only_sim(Arc::new(parse_builtin("leader-failover").expect("it ships")));
+        let mut sim =
+            build_forward_only_sim(Arc::new(parse_builtin("leader-failover").expect("it ships")));
         (0..4).for_each(|_| sim.handle_lesson_action(&LessonReaderAction::Next));
         let view = sim.lesson_view().expect("a lesson");
         assert!(view.progress.0 > 4 && !view.can_go_back, "{:?}", view.progress);
@@ -481,7 +522,10 @@ mod tests {
         assert_eq!((lesson.view(timeline.now()), timeline.now()), first);
         lesson.handle_action(&LessonReaderAction::Back, &mut timeline);
         play_to_end(&mut lesson, &mut timeline);
-        assert_eq!((lesson.view(timeline.now()), timeline.now(), timeline.world().trace.hash()), end);
+        assert_eq!(
+            (lesson.view(timeline.now()), timeline.now(), timeline.world().trace.hash()),
+            end
+        );
         lesson.handle_action(&LessonReaderAction::Restart, &mut timeline);
         assert_eq!((lesson.view(timeline.now()), timeline.now()), first);
     }

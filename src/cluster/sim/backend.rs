@@ -7,12 +7,15 @@
 
 use crate::interactive::InteractiveSim;
 use kafkarium_base::panics::catch_expected;
-use kafkarium_command::{Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs};
+use kafkarium_command::{
+    Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs,
+};
 use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, PredictedCommandEffect, SubmittedCommandId,
-    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, PredictedCommandEffect,
+    SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
+    ViewRequest,
 };
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,10 +29,10 @@ const MIN_SLEEP: Duration = Duration::from_micros(300);
 /// The most real time that counts in one round: after a stall the simulation does not catch up.
 const MAX_CATCH_UP: Duration = Duration::from_millis(200);
 /// The reply to commands after the run has panicked.
-const PANICKED_ERROR: &str =
-    "the simulated run panicked: leave the console, and kafkarium prints the command that repeats the run";
+const PANICKED_ERROR: &str = "the simulated run panicked: leave the console, and kafkarium prints the command that repeats the run";
 /// The reply to a request for a recording.
-const NO_RECORDING_ERROR: &str = "a simulated world needs no recording: `kafkarium replay SEED` shows it again";
+const NO_RECORDING_ERROR: &str =
+    "a simulated world needs no recording: `kafkarium replay SEED` shows it again";
 /// The longest wait while time is paused.
 const PAUSED_SLEEP: Duration = Duration::from_secs(1);
 
@@ -64,7 +67,10 @@ impl SharedSim {
     fn record_panic(&self, panic: &(dyn Any + Send)) {
         let text = panic.downcast_ref::<String>().map(String::as_str);
         let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it panicked");
-        self.panic_message.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(|| text.to_owned());
+        self.panic_message
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get_or_insert_with(|| text.to_owned());
     }
 }
 
@@ -98,7 +104,9 @@ impl SimConsoleBackend {
             panic_message: Mutex::new(None),
         });
         let thread_shared = Arc::clone(&shared);
-        std::thread::Builder::new().name("world".to_owned()).spawn(move || clock_loop(&thread_shared))?;
+        std::thread::Builder::new()
+            .name("world".to_owned())
+            .spawn(move || clock_loop(&thread_shared))?;
         Ok(SimConsoleBackend { shared, commands: command_docs() })
     }
 
@@ -139,7 +147,9 @@ impl ClusterApi for SimClusterApi {
     }
 
     fn check_ready(&self) -> Result<(), String> {
-        self.0.try_with_sim(|sim| sim.check_ready()).unwrap_or_else(|| Err(PANICKED_ERROR.to_owned()))
+        self.0
+            .try_with_sim(|sim| sim.check_ready())
+            .unwrap_or_else(|| Err(PANICKED_ERROR.to_owned()))
     }
 }
 

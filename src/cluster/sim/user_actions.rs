@@ -7,15 +7,19 @@ use bytes::Bytes;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, EndTxnRequest, FindCoordinatorRequest, GroupId,
-    IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest, ProduceRequest,
-    SyncGroupRequest, TransactionalId,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, EndTxnRequest,
+    FindCoordinatorRequest, GroupId, IncrementalAlterConfigsRequest, InitProducerIdRequest,
+    JoinGroupRequest, OffsetCommitRequest, ProduceRequest, SyncGroupRequest, TransactionalId,
 };
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_protocol::codec::{Request, Response};
@@ -162,9 +166,9 @@ impl User<'_> {
         let resources = self.resources;
         match action {
             UserAction::CreateTopic => self.with_retries(User::create_topic),
-            UserAction::WriteToNewTopic => {
-                self.with_retries(|user| user.produce(&resources.auto_created_topic, BatchBuilder::new(), None))
-            }
+            UserAction::WriteToNewTopic => self.with_retries(|user| {
+                user.produce(&resources.auto_created_topic, BatchBuilder::new(), None)
+            }),
             UserAction::AddPartitions => self.with_retries(User::add_partitions),
             UserAction::ChangeSetting => self.with_retries(User::change_setting),
             UserAction::JoinGroup => self.join_group(),
@@ -174,7 +178,10 @@ impl User<'_> {
         }
     }
 
-    fn with_retries<T>(&mut self, mut attempt: impl FnMut(&mut Self) -> ActionResult<T>) -> ActionResult<T> {
+    fn with_retries<T>(
+        &mut self,
+        mut attempt: impl FnMut(&mut Self) -> ActionResult<T>,
+    ) -> ActionResult<T> {
         for _ in 1..self.attempts {
             match attempt(self) {
                 Err(UserActionError::Refused(_)) => self.transport.wait_before_retry(),
@@ -189,40 +196,56 @@ impl User<'_> {
             .with_name(to_topic_name(&self.resources.created_topic))
             .with_num_partitions(1)
             .with_replication_factor(REPLICATION_FACTOR);
-        let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+        let request =
+            CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
         check(send!(self, self.bootstrap, CreateTopics, request)?.topics[0].error_code)
     }
 
     fn add_partitions(&mut self) -> ActionResult {
         let name = to_topic_name(&self.resources.topic);
-        let topic = CreatePartitionsTopic::default().with_name(name).with_count(2).with_assignments(None);
-        let request = CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+        let topic =
+            CreatePartitionsTopic::default().with_name(name).with_count(2).with_assignments(None);
+        let request =
+            CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
         check(send!(self, self.bootstrap, CreatePartitions, request)?.results[0].error_code)
     }
 
     fn change_setting(&mut self) -> ActionResult {
-        let setting = AlterableConfig::default().with_name("retention.ms".into()).with_value(Some("3600000".into()));
+        let setting = AlterableConfig::default()
+            .with_name("retention.ms".into())
+            .with_value(Some("3600000".into()));
         let resource = AlterConfigsResource::default()
             .with_resource_type(TOPIC_RESOURCE)
             .with_resource_name(to_str_bytes(&self.resources.topic))
             .with_configs(vec![setting]);
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        check(send!(self, self.bootstrap, IncrementalAlterConfigs, request)?.responses[0].error_code)
+        check(
+            send!(self, self.bootstrap, IncrementalAlterConfigs, request)?.responses[0].error_code,
+        )
     }
 
     fn delete_topic(&mut self) -> ActionResult {
-        let topic = DeleteTopicState::default().with_name(Some(to_topic_name(&self.resources.topic)));
-        let request = DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+        let topic =
+            DeleteTopicState::default().with_name(Some(to_topic_name(&self.resources.topic)));
+        let request =
+            DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
         check(send!(self, self.bootstrap, DeleteTopics, request)?.responses[0].error_code)
     }
 
     /// Writes a record to the first partition of a topic, which is created if it is missing.
-    fn produce(&mut self, topic: &str, batch: BatchBuilder, transaction: Option<&TransactionalId>) -> ActionResult {
+    fn produce(
+        &mut self,
+        topic: &str,
+        batch: BatchBuilder,
+        transaction: Option<&TransactionalId>,
+    ) -> ActionResult {
         let leader = self.find_leader(topic)?;
 
         let batch = batch.with_keyless_record(-1, b"record").build().expect("one small record");
         let partition = PartitionProduceData::default().with_records(Some(batch.to_bytes()));
-        let topic = TopicProduceData::default().with_name(to_topic_name(topic)).with_partition_data(vec![partition]);
+        let topic = TopicProduceData::default()
+            .with_name(to_topic_name(topic))
+            .with_partition_data(vec![partition]);
         let request = ProduceRequest::default()
             .with_transactional_id(transaction.cloned())
             .with_acks(-1)
@@ -233,19 +256,24 @@ impl User<'_> {
 
     fn find_leader(&mut self, topic: &str) -> ActionResult<BrokerId> {
         let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), true);
-        let Some(Response::Metadata(metadata)) = self.transport.send(self.bootstrap, request) else {
+        let Some(Response::Metadata(metadata)) = self.transport.send(self.bootstrap, request)
+        else {
             return Err(UserActionError::NoResponse);
         };
         check(metadata.topics[0].error_code)?;
 
         let mut partitions = metadata.topics[0].partitions.iter();
-        let first = partitions.find(|partition| partition.partition_index == 0 && partition.leader_id.0 >= 0);
-        first.map(|first| BrokerId(first.leader_id.0)).ok_or(UserActionError::Refused(ErrorCode::LeaderNotAvailable))
+        let first = partitions
+            .find(|partition| partition.partition_index == 0 && partition.leader_id.0 >= 0);
+        first
+            .map(|first| BrokerId(first.leader_id.0))
+            .ok_or(UserActionError::Refused(ErrorCode::LeaderNotAvailable))
     }
 
     fn find_coordinator(&mut self, key_type: i8, key: &str) -> ActionResult<BrokerId> {
-        let request =
-            FindCoordinatorRequest::default().with_key_type(key_type).with_coordinator_keys(vec![to_str_bytes(key)]);
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(key_type)
+            .with_coordinator_keys(vec![to_str_bytes(key)]);
         let response = send!(self, self.bootstrap, FindCoordinator, request)?;
         check(response.coordinators[0].error_code)?;
         Ok(BrokerId(response.coordinators[0].node_id.0))
@@ -315,7 +343,11 @@ impl User<'_> {
         })?;
 
         self.with_retries(|user| {
-            let batch = BatchBuilder::new().with_producer(producer.producer_id.0, producer.producer_epoch, 0);
+            let batch = BatchBuilder::new().with_producer(
+                producer.producer_id.0,
+                producer.producer_epoch,
+                0,
+            );
             user.produce(&resources.topic, batch.mark_transactional(), Some(&id))
         })?;
 

@@ -163,8 +163,9 @@ impl QuotaTarget {
     }
 
     fn append_args(&self, line: CommandLine) -> CommandLine {
-        let entity_arg =
-            |name: &Option<String>| name.clone().map(|name| if name.is_empty() { WILDCARD.to_owned() } else { name });
+        let entity_arg = |name: &Option<String>| {
+            name.clone().map(|name| if name.is_empty() { WILDCARD.to_owned() } else { name })
+        };
         line.optional_flag("--user", entity_arg(&self.user))
             .optional_flag("--client", entity_arg(&self.client))
             .optional_flag("--ip", entity_arg(&self.ip))
@@ -196,11 +197,17 @@ impl AclCommand {
 
     pub(crate) fn to_line(&self) -> CommandLine {
         match self {
-            AclCommand::List { resource: AclResourceFilter { kind, name }, principal, operation } => {
-                let line =
-                    kind.iter().fold(CommandLine::new("acl list"), |line, kind| line.arg(resource_type_name(*kind)));
+            AclCommand::List {
+                resource: AclResourceFilter { kind, name },
+                principal,
+                operation,
+            } => {
+                let line = kind.iter().fold(CommandLine::new("acl list"), |line, kind| {
+                    line.arg(resource_type_name(*kind))
+                });
                 let line = name.iter().fold(line, |line, name| line.arg(name));
-                line.optional_flag("--principal", principal.as_ref()).optional_flag("--operation", *operation)
+                line.optional_flag("--principal", principal.as_ref())
+                    .optional_flag("--operation", *operation)
             }
             AclCommand::Explain { principal, operation, resource, host } => {
                 let line = CommandLine::new("acl explain").arg(principal).arg(operation.name());
@@ -235,12 +242,13 @@ impl QuotaCommand {
         match self {
             QuotaCommand::List => CommandLine::new("quota list"),
             QuotaCommand::Set { whose, quotas } => {
-                let append_quota = |line: CommandLine, quota: &KeyValueArg| line.arg(&quota.to_string());
+                let append_quota =
+                    |line: CommandLine, quota: &KeyValueArg| line.arg(&quota.to_string());
                 whose.append_args(quotas.iter().fold(CommandLine::new("quota set"), append_quota))
             }
-            QuotaCommand::Remove { whose, keys } => {
-                whose.append_args(keys.iter().fold(CommandLine::new("quota remove"), |line, key| line.arg(key)))
-            }
+            QuotaCommand::Remove { whose, keys } => whose.append_args(
+                keys.iter().fold(CommandLine::new("quota remove"), |line, key| line.arg(key)),
+            ),
         }
     }
 }

@@ -14,7 +14,10 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "acl explain",
         "Changes nothing. It follows the rules of Kafka's StandardAuthorizer: super users may do everything, Deny overrides Allow, and Read, Write, \
          Delete and Alter include Describe.",
-        &["acl explain app Write topic orders", "acl explain app Read group billing --host 10.0.0.7"],
+        &[
+            "acl explain app Write topic orders",
+            "acl explain app Read group billing --host 10.0.0.7",
+        ],
         &["acl list", "acl add"],
     ),
     define_help(

@@ -11,7 +11,9 @@ pub(super) use help::COMMAND_HELP;
 pub use json::{AclJson, QuotaJson, ScramCredentialJson};
 
 use super::display::quote_word as quoted;
-use kafkarium_base::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use kafkarium_base::acl::{
+    Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
+};
 use std::fmt;
 use std::str::FromStr;
 
@@ -46,8 +48,12 @@ impl FromStr for AclResource {
     type Err = String;
     fn from_str(text: &str) -> Result<AclResource, String> {
         match text.parse::<AclResourceFilter>()? {
-            AclResourceFilter { kind: Some(ResourceType::Cluster), .. } => Ok(AclResource::cluster()),
-            AclResourceFilter { kind: Some(kind), name: Some(name) } => Ok(AclResource { kind, name }),
+            AclResourceFilter { kind: Some(ResourceType::Cluster), .. } => {
+                Ok(AclResource::cluster())
+            }
+            AclResourceFilter { kind: Some(kind), name: Some(name) } => {
+                Ok(AclResource { kind, name })
+            }
             AclResourceFilter { kind: Some(kind), name: None } => {
                 let kind = resource_type_name(kind);
                 Err(format!("which {kind}? `{kind} NAME`, or '*' for every one"))
@@ -82,7 +88,8 @@ impl FromStr for AclResourceFilter {
             return Ok(AclResourceFilter::default());
         }
         // Names of groups and transactional ids may have blanks.
-        let (kind, name) = text.split_once(' ').map_or((text, None), |(kind, name)| (kind, Some(name)));
+        let (kind, name) =
+            text.split_once(' ').map_or((text, None), |(kind, name)| (kind, Some(name)));
         let kind: ResourceType = kind.parse()?;
         match (kind, name) {
             (ResourceType::Cluster, Some(name)) if name != CLUSTER_NAME => {
@@ -102,7 +109,8 @@ pub struct AclOperations(pub Vec<Operation>);
 impl FromStr for AclOperations {
     type Err = String;
     fn from_str(text: &str) -> Result<AclOperations, String> {
-        let mut operations = text.split(',').map(str::parse).collect::<Result<Vec<Operation>, _>>()?;
+        let mut operations =
+            text.split(',').map(str::parse).collect::<Result<Vec<Operation>, _>>()?;
         operations.sort();
         operations.dedup();
         Ok(AclOperations(operations))
@@ -121,7 +129,10 @@ pub fn parse_principal(text: &str) -> Result<String, String> {
         None if text.is_empty() => Err("name a user, such as User:app".to_owned()),
         Some((_, "")) => Err(format!("`{text}` has no name: write User:app")),
         // Kafka's own authorizer knows `User`, others may know more. A distinguished name may have a colon of its own.
-        Some((kind, _)) if kind.starts_with(|letter: char| letter.is_ascii_uppercase()) && !kind.contains('=') => {
+        Some((kind, _))
+            if kind.starts_with(|letter: char| letter.is_ascii_uppercase())
+                && !kind.contains('=') =>
+        {
             Ok(text.to_owned())
         }
         _ => Ok(format!("User:{text}")),
@@ -161,7 +172,10 @@ impl AclChangeArgs {
         if self.host != WILDCARD {
             options.push_str(&format!(" --{permission}-host {}", quoted(&self.host)));
         }
-        self.operations.0.iter().for_each(|operation| options.push_str(&format!(" --operation {operation}")));
+        self.operations
+            .0
+            .iter()
+            .for_each(|operation| options.push_str(&format!(" --operation {operation}")));
         let name = quoted(&self.resource.name);
         options.push_str(&match self.resource.kind {
             ResourceType::Cluster => " --cluster".to_owned(),

@@ -85,7 +85,8 @@ impl<'a> ReplicaBalancer<'a> {
         };
         let replicas = shares();
         let leaders = shares();
-        let assignments: Vec<Vec<BrokerId>> = current.iter().map(|placed| placed.replicas.clone()).collect();
+        let assignments: Vec<Vec<BrokerId>> =
+            current.iter().map(|placed| placed.replicas.clone()).collect();
         let replica_counts = assignments.iter().map(Vec::len).collect();
         let mut table = ReplicaBalancer {
             layout,
@@ -126,10 +127,16 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// The best broker for another replica of a partition.
-    fn best_broker_for_replica(&self, index: usize, is_eligible: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
-        let free = self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
+    fn best_broker_for_replica(
+        &self,
+        index: usize,
+        is_eligible: impl Fn(BrokerId) -> bool,
+    ) -> Option<BrokerId> {
+        let free =
+            self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
         let cost = |broker: &BrokerId| {
-            let (of_topic, all) = self.replicas.topic_and_total_counts(self.topic_of[index], *broker);
+            let (of_topic, all) =
+                self.replicas.topic_and_total_counts(self.topic_of[index], *broker);
             (self.is_rack_taken(index, *broker, None), of_topic, all)
         };
         free.filter(|broker| is_eligible(*broker)).min_by_key(cost)
@@ -145,12 +152,18 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Removes replicas until there are `count`: first those not in sync, then those that share a rack, then those on the fullest broker.
-    pub(super) fn remove_replicas(&mut self, index: usize, current: &CurrentPartitionPlacement, count: usize) {
+    pub(super) fn remove_replicas(
+        &mut self,
+        index: usize,
+        current: &CurrentPartitionPlacement,
+        count: usize,
+    ) {
         while self.assignments[index].len() > count.max(1) {
             let leader = current.leader.filter(|leader| self.assignments[index].contains(leader));
             let leader = leader.unwrap_or(self.assignments[index][0]);
             let cost = |broker: &&BrokerId| {
-                let (of_topic, all) = self.replicas.topic_and_total_counts(self.topic_of[index], **broker);
+                let (of_topic, all) =
+                    self.replicas.topic_and_total_counts(self.topic_of[index], **broker);
                 let is_behind = !current.in_sync.contains(*broker);
                 (is_behind, self.is_rack_taken(index, **broker, Some(**broker)), of_topic, all)
             };
@@ -200,7 +213,8 @@ impl<'a> ReplicaBalancer<'a> {
             choose_preferred_leader(replicas, may_lead, leader_counts);
         }
         let missing = current.replicas.len() - replicas.len();
-        let rest: Vec<BrokerId> = current.replicas.iter().copied().filter(|old| !replicas.contains(old)).collect();
+        let rest: Vec<BrokerId> =
+            current.replicas.iter().copied().filter(|old| !replicas.contains(old)).collect();
         replicas.extend(rest.into_iter().take(missing));
         replicas.clone()
     }
@@ -210,13 +224,17 @@ impl<'a> ReplicaBalancer<'a> {
         for index in 0..self.assignments.len() {
             for _ in 0..self.assignments[index].len() {
                 let crowded = self.assignments[index].iter().copied().filter(|broker| {
-                    self.allowed.contains(broker) && self.is_rack_taken(index, *broker, Some(*broker))
+                    self.allowed.contains(broker)
+                        && self.is_rack_taken(index, *broker, Some(*broker))
                 });
                 let is_first = |broker: &BrokerId| self.assignments[index].first() == Some(broker);
-                let from = crowded.max_by_key(|broker| (!is_first(broker), broker_load(&self.replicas.total, *broker)));
+                let from = crowded.max_by_key(|broker| {
+                    (!is_first(broker), broker_load(&self.replicas.total, *broker))
+                });
                 let Some(from) = from else { break };
-                let Some(to) = self.best_broker_for_replica(index, |broker| !self.is_rack_taken(index, broker, None))
-                else {
+                let Some(to) = self.best_broker_for_replica(index, |broker| {
+                    !self.is_rack_taken(index, broker, None)
+                }) else {
                     break;
                 };
                 self.move_replica(index, from, to);
@@ -226,7 +244,10 @@ impl<'a> ReplicaBalancer<'a> {
 
     fn move_replica(&mut self, index: usize, from: BrokerId, to: BrokerId) {
         let topic = self.topic_of[index];
-        let at = self.assignments[index].iter().position(|broker| *broker == from).expect("the broker has a replica");
+        let at = self.assignments[index]
+            .iter()
+            .position(|broker| *broker == from)
+            .expect("the broker has a replica");
         self.assignments[index][at] = to;
         self.replicas.remove(topic, from);
         self.replicas.add(topic, to);
@@ -270,12 +291,15 @@ impl<'a> ReplicaBalancer<'a> {
         if only_first {
             return vec![(*from, *to)];
         }
-        let pair = |(from, more): &(BrokerId, (usize, usize)), (to, less): &(BrokerId, (usize, usize))| {
+        let pair = |(from, more): &(BrokerId, (usize, usize)),
+                    (to, less): &(BrokerId, (usize, usize))| {
             let gap = (more.0.saturating_sub(less.0), more.1.saturating_sub(less.1));
             (gap.0 >= 2).then_some((std::cmp::Reverse(gap), *from, *to))
         };
-        let mut pairs: Vec<_> =
-            loads.iter().flat_map(|more| loads.iter().filter_map(|less| pair(more, less))).collect();
+        let mut pairs: Vec<_> = loads
+            .iter()
+            .flat_map(|more| loads.iter().filter_map(|less| pair(more, less)))
+            .collect();
         pairs.sort();
         pairs.into_iter().map(|(_, from, to)| (from, to)).collect()
     }
@@ -294,20 +318,28 @@ impl<'a> ReplicaBalancer<'a> {
     /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
     fn balance_totals(&mut self, target: ReplicasOrLeaders) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs = self
-                .unbalanced_pairs(|broker| (broker_load(&self.counts_of_kind(target).total, broker), 0), only_first);
+            let pairs = self.unbalanced_pairs(
+                |broker| (broker_load(&self.counts_of_kind(target).total, broker), 0),
+                only_first,
+            );
             pairs.into_iter().any(|(from, to)| self.balance_broker_pair(target, from, to))
         })
     }
 
-    fn balance_broker_pair(&mut self, target: ReplicasOrLeaders, from: BrokerId, to: BrokerId) -> bool {
+    fn balance_broker_pair(
+        &mut self,
+        target: ReplicasOrLeaders,
+        from: BrokerId,
+        to: BrokerId,
+    ) -> bool {
         let mut has_stepped = false;
         for topic in 0..self.topic_partitions.len() {
             let shares = self.counts_of_kind(target);
             if broker_load(&shares.total, from) < broker_load(&shares.total, to) + 2 {
                 break;
             }
-            let is_uneven = shares.topic_and_total_counts(topic, from).0 > shares.topic_and_total_counts(topic, to).0;
+            let is_uneven = shares.topic_and_total_counts(topic, from).0
+                > shares.topic_and_total_counts(topic, to).0;
             has_stepped |= is_uneven && self.move_replica_or_leader(target, topic, from, to);
         }
         has_stepped
@@ -328,10 +360,14 @@ impl<'a> ReplicaBalancer<'a> {
                     let replicas = &self.assignments[**index];
                     let crowds = || self.is_rack_taken(**index, to, Some(from));
                     let is_crowded = || self.is_rack_taken(**index, from, Some(from));
-                    replicas.contains(&from) && !replicas.contains(&to) && (!crowds() || is_crowded())
+                    replicas.contains(&from)
+                        && !replicas.contains(&to)
+                        && (!crowds() || is_crowded())
                 };
-                let found =
-                    members.iter().filter(may_go).min_by_key(|index| self.assignments[**index].first() == Some(&from));
+                let found = members
+                    .iter()
+                    .filter(may_go)
+                    .min_by_key(|index| self.assignments[**index].first() == Some(&from));
                 let Some(index) = found.copied() else { return false };
                 self.move_replica(index, from, to);
             }
@@ -341,7 +377,10 @@ impl<'a> ReplicaBalancer<'a> {
                     let replicas = &mut self.assignments[index];
                     self.leaders.remove(topic, replicas[0]);
                     self.leaders.add(topic, leader);
-                    let at = replicas.iter().position(|broker| *broker == leader).expect("the broker has a replica");
+                    let at = replicas
+                        .iter()
+                        .position(|broker| *broker == leader)
+                        .expect("the broker has a replica");
                     replicas[..=at].rotate_right(1);
                 }
             }
@@ -352,14 +391,23 @@ impl<'a> ReplicaBalancer<'a> {
 
 impl ReplicaBalancer<'_> {
     /// The shortest chain of new leaders by which `from` leads one partition less and `to` one more, and all others as many as before.
-    fn find_leader_handovers(&self, topic: usize, from: BrokerId, to: BrokerId) -> Option<Vec<(usize, BrokerId)>> {
+    fn find_leader_handovers(
+        &self,
+        topic: usize,
+        from: BrokerId,
+        to: BrokerId,
+    ) -> Option<Vec<(usize, BrokerId)>> {
         let mut came_by: BTreeMap<BrokerId, (BrokerId, usize)> = BTreeMap::new();
         let mut queue = VecDeque::from([from]);
         while let Some(leader) = queue.pop_front().filter(|_| !came_by.contains_key(&to)) {
-            let led =
-                self.topic_partitions[topic].iter().filter(|index| self.assignments[**index].first() == Some(&leader));
+            let led = self.topic_partitions[topic]
+                .iter()
+                .filter(|index| self.assignments[**index].first() == Some(&leader));
             for index in led {
-                let others = self.assignments[*index][1..].iter().copied().filter(|other| self.allowed.contains(other));
+                let others = self.assignments[*index][1..]
+                    .iter()
+                    .copied()
+                    .filter(|other| self.allowed.contains(other));
                 for other in others.filter(|other| *other != from) {
                     if let Entry::Vacant(unknown) = came_by.entry(other) {
                         unknown.insert((leader, *index));
@@ -380,8 +428,13 @@ impl ReplicaBalancer<'_> {
 }
 
 /// Puts one of the first `may_lead` replicas first: on the broker with the fewest leaders.
-fn choose_preferred_leader(replicas: &mut [BrokerId], may_lead: usize, leader_counts: &mut CountPerBroker) {
-    let best = (0..may_lead.min(replicas.len())).min_by_key(|index| broker_load(leader_counts, replicas[*index]));
+fn choose_preferred_leader(
+    replicas: &mut [BrokerId],
+    may_lead: usize,
+    leader_counts: &mut CountPerBroker,
+) {
+    let best = (0..may_lead.min(replicas.len()))
+        .min_by_key(|index| broker_load(leader_counts, replicas[*index]));
     if let Some(index) = best {
         replicas[..=index].rotate_right(1);
         *leader_counts.entry(replicas[0]).or_default() += 1;

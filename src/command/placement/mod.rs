@@ -12,7 +12,9 @@ mod tests;
 
 pub use plan::{PartitionMove, ReassignmentPlan, format_kafka_reassign_flags};
 
-use crate::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};
+use crate::{
+    BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand,
+};
 use balance::ReplicaBalancer;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_protocol::ids::BrokerId;
@@ -69,8 +71,9 @@ pub enum ReassignmentGoal<'a> {
 impl ReassignmentGoal<'_> {
     /// The assignment that a command wants; `None` if it moves nothing, or does not name the brokers yet.
     pub fn from_command(command: &Command) -> Option<(ReassignmentGoal<'_>, &ReassignOptions)> {
-        let ids_of =
-            |to: &[BrokerSelector]| Some(to.iter().map(BrokerSelector::ids).collect::<Option<Vec<_>>>()?.concat());
+        let ids_of = |to: &[BrokerSelector]| {
+            Some(to.iter().map(BrokerSelector::ids).collect::<Option<Vec<_>>>()?.concat())
+        };
         let goal = match command {
             Command::Spread { topics, .. } => ReassignmentGoal::Spread { topics, over: None },
             Command::Drain { who: BrokerSelector::Ids(brokers), leaders, .. } => {
@@ -104,20 +107,34 @@ impl ClusterReplicaPlacement {
     /// Why it is impossible.
     pub fn plan_moves(&self, goal: &ReassignmentGoal<'_>) -> Result<Vec<PartitionMove>, String> {
         let placed: Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)> = match goal {
-            ReassignmentGoal::Spread { topics, over } => self.plan_even_spread(topics, over.as_deref())?,
-            ReassignmentGoal::Drain { brokers, only_leaders } => self.plan_drain(brokers, *only_leaders)?,
-            ReassignmentGoal::ReplicationFactor { topic, count } => self.plan_replication_factor(topic, *count)?,
+            ReassignmentGoal::Spread { topics, over } => {
+                self.plan_even_spread(topics, over.as_deref())?
+            }
+            ReassignmentGoal::Drain { brokers, only_leaders } => {
+                self.plan_drain(brokers, *only_leaders)?
+            }
+            ReassignmentGoal::ReplicationFactor { topic, count } => {
+                self.plan_replication_factor(topic, *count)?
+            }
             ReassignmentGoal::Explicit { partitions, to } => {
-                let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
-                if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
+                let holds = |id: &BrokerId| {
+                    self.partitions.iter().any(|placed| placed.replicas.contains(id))
+                };
+                if let Some(unknown) =
+                    to.iter().find(|id| !self.brokers.contains_key(id) && !holds(id))
+                {
                     return Err(format!("there is no broker {unknown}"));
                 }
-                if let Some((_, twice)) = to.iter().enumerate().find(|(index, id)| to[..*index].contains(id)) {
+                if let Some((_, twice)) =
+                    to.iter().enumerate().find(|(index, id)| to[..*index].contains(id))
+                {
                     return Err(format!("broker {twice} is named twice: it can hold one copy"));
                 }
                 let find = |named: &PartitionArg| {
                     let found = self.partitions.iter().find(|placed| placed.partition == *named);
-                    found.map(|placed| (placed, to.clone())).ok_or_else(|| format!("there is no partition {named}"))
+                    found
+                        .map(|placed| (placed, to.clone()))
+                        .ok_or_else(|| format!("there is no partition {named}"))
                 };
                 partitions.iter().map(find).collect::<Result<_, _>>()?
             }
@@ -154,7 +171,9 @@ impl ClusterReplicaPlacement {
                 let replicas = format_counted_noun(most.replicas.len(), "replica");
                 let brokers = format_counted_noun(balancer.allowed.len(), "broker");
                 let topic = &most.partition.topic;
-                return Err(format!("{topic} has {replicas} of each partition: {brokers} cannot hold them"));
+                return Err(format!(
+                    "{topic} has {replicas} of each partition: {brokers} cannot hold them"
+                ));
             }
             balancer.move_to_allowed_brokers();
         }
@@ -169,25 +188,36 @@ impl ClusterReplicaPlacement {
         brokers: &[BrokerId],
         only_leaders: bool,
     ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
-        let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
-        if let Some(unknown) = brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
+        let holds =
+            |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
+        if let Some(unknown) =
+            brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id))
+        {
             return Err(format!("there is no broker {unknown}"));
         }
-        let others: BTreeSet<BrokerId> = self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
+        let others: BTreeSet<BrokerId> =
+            self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
         if others.is_empty() {
             return Err("no other broker runs that could take over".to_owned());
         }
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
         let mut balancer = ReplicaBalancer::new(self, &all, others);
-        let is_touched =
-            |placed: &CurrentPartitionPlacement| placed.replicas.iter().any(|replica| brokers.contains(replica));
+        let is_touched = |placed: &CurrentPartitionPlacement| {
+            placed.replicas.iter().any(|replica| brokers.contains(replica))
+        };
         let mut leads = BTreeMap::new();
-        for leader in all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader) {
+        for leader in
+            all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader)
+        {
             *leads.entry(leader).or_default() += 1;
         }
         let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
-        let without =
-            |index: usize| (all[index], balancer.replicas_after_drain(index, all[index], !only_leaders, &mut leads));
+        let without = |index: usize| {
+            (
+                all[index],
+                balancer.replicas_after_drain(index, all[index], !only_leaders, &mut leads),
+            )
+        };
         Ok(touched.into_iter().map(without).collect())
     }
 
@@ -200,7 +230,9 @@ impl ClusterReplicaPlacement {
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
         let mut balancer = ReplicaBalancer::new(self, &all, self.brokers.keys().copied().collect());
         let mut placed = Vec::new();
-        for (index, current) in all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic) {
+        for (index, current) in
+            all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic)
+        {
             balancer.add_replicas(index, wanted);
             if balancer.assignments[index].len() < wanted {
                 let replicas = format_counted_noun(wanted, "replica");

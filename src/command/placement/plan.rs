@@ -62,9 +62,15 @@ fn format_partition_names(names: &[String]) -> String {
 impl ReassignmentPlan {
     /// A plan with the options of a command.
     pub fn new(moves: Vec<PartitionMove>, options: &ReassignOptions) -> ReassignmentPlan {
-        let batch_size =
-            options.batch.map_or(usize::MAX, |batch_size| usize::try_from(batch_size).unwrap_or(usize::MAX));
-        ReassignmentPlan { moves, throttle: options.throttle.map(|rate| rate.0.0), batch_size, obstacles: Vec::new() }
+        let batch_size = options
+            .batch
+            .map_or(usize::MAX, |batch_size| usize::try_from(batch_size).unwrap_or(usize::MAX));
+        ReassignmentPlan {
+            moves,
+            throttle: options.throttle.map(|rate| rate.0.0),
+            batch_size,
+            obstacles: Vec::new(),
+        }
     }
 
     /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
@@ -79,17 +85,30 @@ impl ReassignmentPlan {
             *absent.entry(broker).or_default() += 1;
         }
         let waits = |(broker, copies): (BrokerId, usize)| {
-            let wait = if copies == 1 { "1 replica waits".to_owned() } else { format!("{copies} replicas wait") };
+            let wait = if copies == 1 {
+                "1 replica waits".to_owned()
+            } else {
+                format!("{copies} replicas wait")
+            };
             format!("Broker {broker} does not run: {wait} for it.")
         };
-        let leaderless =
-            self.moves.iter().filter(|one| one.current.leader.is_none() && one.added_replicas().next().is_some());
-        let leaderless: Vec<String> = leaderless.map(|one| one.current.partition.to_string()).collect();
+        let leaderless = self
+            .moves
+            .iter()
+            .filter(|one| one.current.leader.is_none() && one.added_replicas().next().is_some());
+        let leaderless: Vec<String> =
+            leaderless.map(|one| one.current.partition.to_string()).collect();
         let have = if leaderless.len() == 1 { "has" } else { "have" };
         let no_leader = (!leaderless.is_empty()).then(|| {
-            format!("{} {have} no leader: nothing is copied until there is one.", format_partition_names(&leaderless))
+            format!(
+                "{} {have} no leader: nothing is copied until there is one.",
+                format_partition_names(&leaderless)
+            )
         });
-        ReassignmentPlan { obstacles: absent.into_iter().map(waits).chain(no_leader).collect(), ..self }
+        ReassignmentPlan {
+            obstacles: absent.into_iter().map(waits).chain(no_leader).collect(),
+            ..self
+        }
     }
 
     /// The number of new replicas.
@@ -116,7 +135,10 @@ impl ReassignmentPlan {
             for planned in moves {
                 let size = planned.current.size_bytes.unwrap_or(0);
                 for broker in planned.added_replicas() {
-                    planned.source_broker().into_iter().for_each(|source| *sent.entry(source).or_default() += size);
+                    planned
+                        .source_broker()
+                        .into_iter()
+                        .for_each(|source| *sent.entry(source).or_default() += size);
                     *taken.entry(broker).or_default() += size;
                 }
             }
@@ -146,7 +168,9 @@ impl ReassignmentPlan {
         let partitions = format_counted_noun(all, "partition");
         let verb = if all == 1 { "moves" } else { "move" };
         match (self.new_replica_count(), self.bytes_to_copy()) {
-            (0, _) => format!("{partitions} {verb} without copying data: only leaders or surplus replicas change."),
+            (0, _) => format!(
+                "{partitions} {verb} without copying data: only leaders or surplus replicas change."
+            ),
             (copies, Some(size)) => {
                 format!(
                     "{partitions} {verb}: {}, {} to copy.",
@@ -156,13 +180,17 @@ impl ReassignmentPlan {
             }
             (copies, None) => {
                 let known = |planned: &PartitionMove| {
-                    planned.current.size_bytes.unwrap_or(0) * planned.added_replicas().count() as u64
+                    planned.current.size_bytes.unwrap_or(0)
+                        * planned.added_replicas().count() as u64
                 };
                 let size = match self.moves.iter().map(known).sum() {
                     0 => "whose size is not known".to_owned(),
                     size => format!("{} to copy, and more of unknown size", format_bytes(size)),
                 };
-                format!("{partitions} {verb}: {}, {size}.", format_counted_noun(copies, "new replica"))
+                format!(
+                    "{partitions} {verb}: {}, {size}.",
+                    format_counted_noun(copies, "new replica")
+                )
             }
         }
     }
@@ -180,7 +208,9 @@ impl ReassignmentPlan {
         };
         Some(match self.throttle {
             Some(_) => format!("At {shown} per broker this takes about {duration}{at_once}."),
-            None => format!("No throttle. At {shown} per broker this takes about {duration}{at_once}."),
+            None => {
+                format!("No throttle. At {shown} per broker this takes about {duration}{at_once}.")
+            }
         })
     }
 
@@ -190,15 +220,22 @@ impl ReassignmentPlan {
             return vec!["Nothing has to move.".to_owned()];
         }
         let short = self.under_replicated_partitions();
-        let names: Vec<String> =
-            short.iter().map(|(partition, in_sync, wanted)| format!("{partition} ({in_sync} of {wanted})")).collect();
+        let names: Vec<String> = short
+            .iter()
+            .map(|(partition, in_sync, wanted)| format!("{partition} ({in_sync} of {wanted})"))
+            .collect();
         let meanwhile = match names.as_slice() {
             [] => "The old replicas stay until the new ones are in sync.".to_owned(),
             names => {
-                format!("Until then these partitions have fewer in-sync replicas: {}.", format_partition_names(names))
+                format!(
+                    "Until then these partitions have fewer in-sync replicas: {}.",
+                    format_partition_names(names)
+                )
             }
         };
-        let sentences = [Some(self.describe_size()), self.describe_duration(), Some(meanwhile)].into_iter().flatten();
+        let sentences = [Some(self.describe_size()), self.describe_duration(), Some(meanwhile)]
+            .into_iter()
+            .flatten();
         sentences.chain(self.obstacles.iter().cloned()).collect()
     }
 

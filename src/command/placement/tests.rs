@@ -9,7 +9,12 @@ fn ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().map(|id| BrokerId(*id)).collect()
 }
 
-fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> CurrentPartitionPlacement {
+fn placed(
+    topic: &str,
+    number: i32,
+    replicas: &[i32],
+    in_sync: &[i32],
+) -> CurrentPartitionPlacement {
     let partition = PartitionArg { topic: topic.to_owned(), partition: number };
     let replicas = ids(replicas);
     let in_sync = ids(in_sync);
@@ -25,7 +30,8 @@ fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> Curren
 /// Brokers from 1 on, each in the rack of its letter; a blank means none.
 fn layout(racks: &str, partitions: Vec<CurrentPartitionPlacement>) -> ClusterReplicaPlacement {
     let racks = racks.chars().zip(1..);
-    let brokers = racks.map(|(rack, id)| (BrokerId(id), Some(rack.to_string()).filter(|rack| rack != " ")));
+    let brokers =
+        racks.map(|(rack, id)| (BrokerId(id), Some(rack.to_string()).filter(|rack| rack != " ")));
     ClusterReplicaPlacement { brokers: brokers.collect(), partitions }
 }
 
@@ -35,10 +41,16 @@ fn plan(layout: &ClusterReplicaPlacement, line: &str) -> Result<Vec<PartitionMov
 }
 
 /// The cluster after these moves.
-fn apply_moves(layout: &ClusterReplicaPlacement, moves: &[PartitionMove]) -> ClusterReplicaPlacement {
+fn apply_moves(
+    layout: &ClusterReplicaPlacement,
+    moves: &[PartitionMove],
+) -> ClusterReplicaPlacement {
     let mut layout = layout.clone();
     for planned in moves {
-        let place = layout.partitions.iter_mut().find(|placed| placed.partition == planned.current.partition);
+        let place = layout
+            .partitions
+            .iter_mut()
+            .find(|placed| placed.partition == planned.current.partition);
         let place = place.expect("one of them");
         place.replicas = planned.to.clone();
         place.in_sync = planned.to.clone();
@@ -49,10 +61,13 @@ fn apply_moves(layout: &ClusterReplicaPlacement, moves: &[PartitionMove]) -> Clu
 
 /// The replicas and leaders on each broker.
 fn broker_counts(layout: &ClusterReplicaPlacement, topic: &str) -> (Vec<usize>, Vec<usize>) {
-    let of_topic = || layout.partitions.iter().filter(|placed| placed.partition.topic.starts_with(topic));
+    let of_topic =
+        || layout.partitions.iter().filter(|placed| placed.partition.topic.starts_with(topic));
     let all = layout.brokers.keys();
-    let copies = |broker: &BrokerId| of_topic().filter(|placed| placed.replicas.contains(broker)).count();
-    let leaders = |broker: &BrokerId| of_topic().filter(|placed| placed.replicas[0] == *broker).count();
+    let copies =
+        |broker: &BrokerId| of_topic().filter(|placed| placed.replicas.contains(broker)).count();
+    let leaders =
+        |broker: &BrokerId| of_topic().filter(|placed| placed.replicas[0] == *broker).count();
     (all.clone().map(copies).collect(), all.map(leaders).collect())
 }
 
@@ -65,8 +80,16 @@ fn a_remaining_in_sync_replica_leads_before_anything_is_copied() {
     let one = || placed("orders", 0, &[2, 1, 3], &[2, 3]);
     assert_eq!(to(one(), "    ", "drain 2"), Some(ids(&[3, 1, 4])));
     assert_eq!(to(one(), "    ", "drain 2 --leaders"), Some(ids(&[3, 1, 2])));
-    assert_eq!(to(one(), "   ", "drain 2"), Some(ids(&[3, 1, 2])), "three replicas need three brokers");
-    assert_eq!(to(placed("orders", 0, &[2], &[2]), "  ", "drain 2"), Some(ids(&[1])), "the only copy");
+    assert_eq!(
+        to(one(), "   ", "drain 2"),
+        Some(ids(&[3, 1, 2])),
+        "three replicas need three brokers"
+    );
+    assert_eq!(
+        to(placed("orders", 0, &[2], &[2]), "  ", "drain 2"),
+        Some(ids(&[1])),
+        "the only copy"
+    );
     assert_eq!(to(placed("orders", 0, &[2], &[2]), "  ", "drain 2 --leaders"), None);
     let follows = placed("orders", 0, &[1, 2, 3], &[1, 2, 3]);
     assert_eq!(to(follows, "    ", "drain 2"), Some(ids(&[1, 3, 4])), "the current leader stays");
@@ -80,12 +103,22 @@ fn a_new_broker_gets_its_share_and_no_more_is_copied_than_that_takes() {
     let before = layout("    ", all);
     for line in ["spread", "spread orders", "reassign topic orders --to 1,2,3,4"] {
         let moves = plan(&before, line).expect("a plan");
-        assert_eq!(broker_counts(&apply_moves(&before, &moves), "orders"), (vec![6; 4], vec![2; 4]), "{line}");
+        assert_eq!(
+            broker_counts(&apply_moves(&before, &moves), "orders"),
+            (vec![6; 4], vec![2; 4]),
+            "{line}"
+        );
         let copies: usize = moves.iter().map(|planned| planned.added_replicas().count()).sum();
         assert_eq!(copies, 6, "{line}");
-        assert_eq!(plan(&apply_moves(&before, &moves), line), Ok(Vec::new()), "{line}: it is so already");
+        assert_eq!(
+            plan(&apply_moves(&before, &moves), line),
+            Ok(Vec::new()),
+            "{line}: it is so already"
+        );
     }
-    let away = plan(&layout("      ", before.partitions.clone()), "reassign topic orders --to 4,5,6").expect("a plan");
+    let away =
+        plan(&layout("      ", before.partitions.clone()), "reassign topic orders --to 4,5,6")
+            .expect("a plan");
     assert!(away.iter().all(|planned| planned.to.iter().collect::<BTreeSet<_>>().len() == 3));
     assert!(away.iter().all(|planned| planned.to.iter().all(|id| id.0 > 3)));
     let error = plan(&before, "reassign topic orders --to 1,2").expect_err("too few");
@@ -95,16 +128,23 @@ fn a_new_broker_gets_its_share_and_no_more_is_copied_than_that_takes() {
 
 #[test]
 fn many_small_topics_are_spread_as_one() {
-    let topics = (0..12).map(|number| placed(&format!("t{number:02}"), 0, &[1, 2], &[1, 2])).collect();
+    let topics =
+        (0..12).map(|number| placed(&format!("t{number:02}"), 0, &[1, 2], &[1, 2])).collect();
     let before = layout("    ", topics);
     let moves = plan(&before, "spread").expect("a plan");
     assert_eq!(broker_counts(&apply_moves(&before, &moves), "t"), (vec![6; 4], vec![3; 4]));
-    assert_eq!(moves.iter().map(|planned| planned.added_replicas().count()).sum::<usize>(), 12, "half of all");
+    assert_eq!(
+        moves.iter().map(|planned| planned.added_replicas().count()).sum::<usize>(),
+        12,
+        "half of all"
+    );
 }
 
 #[test]
 fn a_partly_executed_plan_is_continued_not_restarted() {
-    let all = (0..40).map(|number| placed(&format!("t{}", number % 7), number, &[1, 2, 3], &[1, 2, 3])).collect();
+    let all = (0..40)
+        .map(|number| placed(&format!("t{}", number % 7), number, &[1, 2, 3], &[1, 2, 3]))
+        .collect();
     let mut layout = layout("abcab", all);
     for line in ["spread", "drain 2"] {
         let mut rounds = 0;
@@ -133,23 +173,37 @@ fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
     let crowded = layout("aaabc", all);
     let apart = apply_moves(&crowded, &plan(&crowded, "spread").expect("a plan"));
     assert!(apart.partitions.iter().all(|placed| racks(&apart, placed) == 3), "{apart:?}");
-    assert_eq!(plan(&apart, "spread"), Ok(Vec::new()), "evener it gets only at the price of a rack");
+    assert_eq!(
+        plan(&apart, "spread"),
+        Ok(Vec::new()),
+        "evener it gets only at the price of a rack"
+    );
     // Broker 5's replicas can only move to racks that have one.
     let drained = apply_moves(&apart, &plan(&apart, "drain 5").expect("a plan"));
     assert!(drained.partitions.iter().all(|placed| racks(&drained, placed) == 2));
-    let one: Vec<CurrentPartitionPlacement> = (0..4).map(|number| placed("small", number, &[1], &[1])).collect();
+    let one: Vec<CurrentPartitionPlacement> =
+        (0..4).map(|number| placed("small", number, &[1], &[1])).collect();
     let one = layout("aabb", one);
     let two = apply_moves(&one, &plan(&one, "topic replicate small 2").expect("a plan"));
-    assert!(two.partitions.iter().all(|placed| racks(&two, placed) == 2 && placed.replicas[0] == BrokerId(1)));
+    assert!(
+        two.partitions
+            .iter()
+            .all(|placed| racks(&two, placed) == 2 && placed.replicas[0] == BrokerId(1))
+    );
     assert_eq!(broker_counts(&two, "small").0, [4, 0, 2, 2]);
 }
 
 #[test]
 fn more_and_fewer_replicas_leave_the_leader_where_it_is() {
-    let current = CurrentPartitionPlacement { leader: Some(BrokerId(3)), ..placed("orders", 0, &[1, 2, 3], &[1, 3]) };
+    let current = CurrentPartitionPlacement {
+        leader: Some(BrokerId(3)),
+        ..placed("orders", 0, &[1, 2, 3], &[1, 3])
+    };
     let three = layout("    ", vec![current]);
-    let to =
-        |line: &str| plan(&three, line).map(|moves| moves.into_iter().map(|planned| planned.to).collect::<Vec<_>>());
+    let to = |line: &str| {
+        plan(&three, line)
+            .map(|moves| moves.into_iter().map(|planned| planned.to).collect::<Vec<_>>())
+    };
     assert_eq!(
         to("topic replicate orders 2"),
         Ok(vec![ids(&[1, 3])]),
@@ -158,7 +212,10 @@ fn more_and_fewer_replicas_leave_the_leader_where_it_is() {
     assert_eq!(to("topic replicate orders 1"), Ok(vec![ids(&[3])]));
     assert_eq!(to("topic replicate orders 3"), Ok(vec![]));
     assert_eq!(to("topic replicate orders 4"), Ok(vec![ids(&[1, 2, 3, 4])]));
-    assert_eq!(to("topic replicate orders 5"), Err("5 replicas need as many brokers, and 4 brokers run".to_owned()));
+    assert_eq!(
+        to("topic replicate orders 5"),
+        Err("5 replicas need as many brokers, and 4 brokers run".to_owned())
+    );
 }
 
 #[test]
@@ -172,7 +229,8 @@ fn copies_on_brokers_that_are_down_stay_where_they_are() {
 
 #[test]
 fn a_plan_reports_its_cost() {
-    let all: Vec<CurrentPartitionPlacement> = (0..4).map(|number| placed("orders", number, &[1, 2], &[1, 2])).collect();
+    let all: Vec<CurrentPartitionPlacement> =
+        (0..4).map(|number| placed("orders", number, &[1, 2], &[1, 2])).collect();
     let four = layout("   ", [all, vec![placed("pay", 0, &[1, 2], &[1])]].concat());
     let plan_for = |line: &str| {
         let command = parse_line(line).expect("a command");
@@ -186,11 +244,21 @@ fn a_plan_reports_its_cost() {
     let sentences = plan.summary();
     assert_eq!(sentences[0], "5 partitions move: 5 new replicas, 5.0 MB to copy.");
     assert_eq!(sentences[1], "At 1.0 MB/s per broker this takes about 5 s, 2 at once.");
-    assert_eq!(sentences[2], "Until then these partitions have fewer in-sync replicas: pay-0 (1 of 2).");
-    assert_eq!(plan.to_json()["reassignment"]["partitions"][4]["replicas"], serde_json::json!([1, 3]));
+    assert_eq!(
+        sentences[2],
+        "Until then these partitions have fewer in-sync replicas: pay-0 (1 of 2)."
+    );
+    assert_eq!(
+        plan.to_json()["reassignment"]["partitions"][4]["replicas"],
+        serde_json::json!([1, 3])
+    );
     assert!(plan.to_text().contains("--reassignment-json-file FILE --throttle 1000000"));
     let only_orders = plan_for("spread orders");
-    assert!(only_orders.summary()[2].contains("stay until the new ones are in sync"), "{:?}", only_orders.summary());
+    assert!(
+        only_orders.summary()[2].contains("stay until the new ones are in sync"),
+        "{:?}",
+        only_orders.summary()
+    );
     let mut unknown = plan_for("drain 2");
     unknown.moves[0].current.size_bytes = None;
     assert_eq!((unknown.bytes_to_copy(), unknown.estimated_duration_ms(1)), (None, None));

@@ -118,7 +118,11 @@ impl ClusterMetric {
 
     /// Its word in the language.
     pub fn name(self) -> &'static str {
-        ClusterMetric::NAMES.iter().find(|(_, count)| *count == self).expect("every metric has a name").0
+        ClusterMetric::NAMES
+            .iter()
+            .find(|(_, count)| *count == self)
+            .expect("every metric has a name")
+            .0
     }
 }
 
@@ -147,7 +151,11 @@ impl PartitionMetric {
     ];
 
     fn name(self) -> &'static str {
-        PartitionMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
+        PartitionMetric::NAMES
+            .iter()
+            .find(|(_, metric)| *metric == self)
+            .expect("every metric has a name")
+            .0
     }
 }
 
@@ -188,13 +196,21 @@ impl GroupMetric {
     ];
 
     fn name(self) -> &'static str {
-        GroupMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
+        GroupMetric::NAMES
+            .iter()
+            .find(|(_, metric)| *metric == self)
+            .expect("every metric has a name")
+            .0
     }
 
     fn value_in(self, group: &str, cluster: &dyn ClusterPredicateValueSource) -> Option<i64> {
         let values = || cluster.group_metrics(group);
         let expired = |(partition, committed): &(PartitionArg, i64)| {
-            Some((cluster.partition_metric(PartitionMetric::LogStartOffset, partition, None)? - committed).max(0))
+            Some(
+                (cluster.partition_metric(PartitionMetric::LogStartOffset, partition, None)?
+                    - committed)
+                    .max(0),
+            )
         };
         match self {
             GroupMetric::Expired => values()?.committed.iter().map(expired).sum(),
@@ -229,7 +245,11 @@ impl PredicateGroupState {
     ];
 
     fn name(self) -> &'static str {
-        PredicateGroupState::NAMES.iter().find(|(_, phase)| *phase == self).expect("every phase has a name").0
+        PredicateGroupState::NAMES
+            .iter()
+            .find(|(_, phase)| *phase == self)
+            .expect("every phase has a name")
+            .0
     }
 }
 
@@ -252,7 +272,9 @@ impl GroupPredicateValues {
     /// The same of a share group: its lag is the number of unacknowledged records.
     #[must_use]
     pub fn with_share_stats(self, share_stats: Option<ShareRecordCounts>) -> GroupPredicateValues {
-        let lag = share_stats.map(|share_stats| share_stats.available + share_stats.acquired).or(self.lag);
+        let lag = share_stats
+            .map(|share_stats| share_stats.available + share_stats.acquired)
+            .or(self.lag);
         GroupPredicateValues { lag, share_stats, ..self }
     }
 }
@@ -291,11 +313,17 @@ pub enum PipelinePredicateDirection {
 }
 
 impl PipelinePredicateDirection {
-    const NAMES: [(&'static str, PipelinePredicateDirection); 2] =
-        [("reads", PipelinePredicateDirection::Read), ("writes", PipelinePredicateDirection::Write)];
+    const NAMES: [(&'static str, PipelinePredicateDirection); 2] = [
+        ("reads", PipelinePredicateDirection::Read),
+        ("writes", PipelinePredicateDirection::Write),
+    ];
 
     fn name(self) -> &'static str {
-        PipelinePredicateDirection::NAMES.iter().find(|(_, access)| *access == self).expect("each has a name").0
+        PipelinePredicateDirection::NAMES
+            .iter()
+            .find(|(_, access)| *access == self)
+            .expect("each has a name")
+            .0
     }
 }
 
@@ -313,7 +341,12 @@ impl RequestCountCondition {
     /// Compares a count; `None` if it is unknown.
     pub fn evaluate(&self, count: Option<u64>) -> PredicateResult {
         let subject_text = format!("requests {} {}", self.client, self.api.name());
-        build_result(subject_text, count, |count| self.comparison.holds(count, &self.value), ToString::to_string)
+        build_result(
+            subject_text,
+            count,
+            |count| self.comparison.holds(count, &self.value),
+            ToString::to_string,
+        )
     }
 }
 
@@ -393,9 +426,18 @@ pub trait ClusterPredicateValueSource {
     /// The active controller.
     fn controller(&self) -> Option<Option<BrokerId>>;
     /// A list of brokers of a partition.
-    fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>>;
+    fn replica_list(
+        &self,
+        list: ReplicaListKind,
+        partition: &PartitionArg,
+    ) -> Option<Vec<BrokerId>>;
     /// A number of a partition, as the leader's replica or a broker's own has it.
-    fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64>;
+    fn partition_metric(
+        &self,
+        metric: PartitionMetric,
+        partition: &PartitionArg,
+        on: Option<BrokerId>,
+    ) -> Option<i64>;
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64>;
     /// The leader that the metadata names, also if it does not answer.
     fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
@@ -427,7 +469,11 @@ pub trait ClusterPredicateValueSource {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
-    fn applications_using_topic(&self, _access: PipelinePredicateDirection, _topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(
+        &self,
+        _access: PipelinePredicateDirection,
+        _topic: &str,
+    ) -> Option<Vec<String>> {
         None
     }
 }
@@ -488,24 +534,33 @@ impl ClusterPredicate {
         let not_negative = || "that number is never negative".to_owned();
 
         let reason = match self {
-            ClusterPredicate::ClusterMetric { comparison: ComparisonOp::Less, value: 0, .. }
-            | ClusterPredicate::Requests(RequestCountCondition { comparison: ComparisonOp::Less, value: 0, .. }) => {
-                not_negative()
+            ClusterPredicate::ClusterMetric {
+                comparison: ComparisonOp::Less, value: 0, ..
             }
+            | ClusterPredicate::Requests(RequestCountCondition {
+                comparison: ComparisonOp::Less,
+                value: 0,
+                ..
+            }) => not_negative(),
             ClusterPredicate::GroupMetric { metric, comparison, value, .. }
                 if *metric != GroupMetric::Generation && needs_negative(*comparison, *value) =>
             {
                 not_negative()
             }
-            ClusterPredicate::PartitionMetric { comparison, value, .. } if needs_negative(*comparison, *value) => {
+            ClusterPredicate::PartitionMetric { comparison, value, .. }
+                if needs_negative(*comparison, *value) =>
+            {
                 not_negative()
             }
-            ClusterPredicate::ReplicaList { list: ReplicaListKind::Replicas, negated: false, brokers, .. }
-                if brokers.is_empty() =>
-            {
-                "a partition always has a replica".to_owned()
+            ClusterPredicate::ReplicaList {
+                list: ReplicaListKind::Replicas,
+                negated: false,
+                brokers,
+                ..
+            } if brokers.is_empty() => "a partition always has a replica".to_owned(),
+            ClusterPredicate::WithSelector { inner, selector } => {
+                inner.selector_mismatch(selector, select)?
             }
-            ClusterPredicate::WithSelector { inner, selector } => inner.selector_mismatch(selector, select)?,
             _ => return None,
         };
         Some(format!("`{self}` can never hold: {reason}"))
@@ -522,12 +577,13 @@ impl ClusterPredicate {
 
         match (self, selector) {
             (ClusterPredicate::ReplicaList { .. }, _) => None,
-            (ClusterPredicate::Leader { partition, negated: false, .. }, ReplicasOf(Follower | Followers, of))
+            (
+                ClusterPredicate::Leader { partition, negated: false, .. },
+                ReplicasOf(Follower | Followers, of),
+            ) if of == partition => Some("a follower is not the leader".to_owned()),
+            (ClusterPredicate::Leader { partition, negated: true, .. }, LeaderOf(of))
                 if of == partition =>
             {
-                Some("a follower is not the leader".to_owned())
-            }
-            (ClusterPredicate::Leader { partition, negated: true, .. }, LeaderOf(of)) if of == partition => {
                 Some("both sides are the same broker".to_owned())
             }
             // No failure makes these sets smaller.
@@ -540,16 +596,28 @@ impl ClusterPredicate {
     }
 
     /// Evaluates the predicate with the selected brokers in place of its own.
-    fn evaluate_with(&self, selector: &BrokerSelector, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
+    fn evaluate_with(
+        &self,
+        selector: &BrokerSelector,
+        source: &dyn ClusterPredicateValueSource,
+    ) -> PredicateResult {
         use ClusterPredicate::{Controller, Leader, PartitionMetric, ReplicaList};
         let ids = source.select_brokers(selector).unwrap_or_default();
         let mut resolved = self.clone();
         match (&mut resolved, &ids[..]) {
-            (Leader { broker, .. } | Controller { broker, .. } | PartitionMetric { on: broker, .. }, [id]) => {
-                *broker = Some(*id)
-            }
+            (
+                Leader { broker, .. }
+                | Controller { broker, .. }
+                | PartitionMetric { on: broker, .. },
+                [id],
+            ) => *broker = Some(*id),
             (ReplicaList { brokers, .. }, [_, ..]) => *brokers = ids,
-            _ => return PredicateResult { holds: false, observed: format!("{selector} is {}", format_ids(&ids)) },
+            _ => {
+                return PredicateResult {
+                    holds: false,
+                    observed: format!("{selector} is {}", format_ids(&ids)),
+                };
+            }
         }
         resolved.evaluate_on(source)
     }
@@ -559,7 +627,12 @@ impl ClusterPredicate {
         match self {
             ClusterPredicate::Leader { partition, negated, broker } => {
                 let holds = |observed: &Option<BrokerId>| (observed == broker) != *negated;
-                build_result(format!("leader {partition}"), source.leader(partition), holds, format_optional_id)
+                build_result(
+                    format!("leader {partition}"),
+                    source.leader(partition),
+                    holds,
+                    format_optional_id,
+                )
             }
             ClusterPredicate::Controller { negated, broker } => {
                 let observed = source.controller();
@@ -579,38 +652,74 @@ impl ClusterPredicate {
                     }
                 };
                 let subject_text = format!("{} {partition}", list.name());
-                build_result(subject_text, observed, |observed| same(observed) != *negated, |ids| format_ids(ids))
+                build_result(
+                    subject_text,
+                    observed,
+                    |observed| same(observed) != *negated,
+                    |ids| format_ids(ids),
+                )
             }
             ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
                 let observed = source.partition_metric(*metric, partition, *on);
-                let subject_text = format!("{} {partition}{}", metric.name(), format_broker_suffix(*on));
-                build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+                let subject_text =
+                    format!("{} {partition}{}", metric.name(), format_broker_suffix(*on));
+                build_result(
+                    subject_text,
+                    observed,
+                    |observed| comparison.holds(observed, value),
+                    ToString::to_string,
+                )
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
                 let observed = metric.value_in(group, source);
                 let subject_text = format!("{} {group}", metric.name());
-                build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+                build_result(
+                    subject_text,
+                    observed,
+                    |observed| comparison.holds(observed, value),
+                    ToString::to_string,
+                )
             }
             ClusterPredicate::GroupState { group, negated, phase } => {
                 let observed = source.group_metrics(group).map(|source| source.phase);
                 let word = |observed: &PredicateGroupState| observed.name().to_owned();
-                build_result(format!("state {group}"), observed, |observed| (observed == phase) != *negated, word)
+                build_result(
+                    format!("state {group}"),
+                    observed,
+                    |observed| (observed == phase) != *negated,
+                    word,
+                )
             }
             ClusterPredicate::Committed { group, partition, comparison, value } => {
-                let all = source.group_metrics(group).map(|source| source.committed).unwrap_or_default();
-                let observed = all.into_iter().find(|(one, _)| one == partition).map(|(_, offset)| offset);
+                let all =
+                    source.group_metrics(group).map(|source| source.committed).unwrap_or_default();
+                let observed =
+                    all.into_iter().find(|(one, _)| one == partition).map(|(_, offset)| offset);
                 let subject_text = format!("committed {group} {partition}");
-                build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+                build_result(
+                    subject_text,
+                    observed,
+                    |observed| comparison.holds(observed, value),
+                    ToString::to_string,
+                )
             }
             ClusterPredicate::Applications { access, topic, negated, names } => {
                 let observed = source.applications_using_topic(*access, topic);
                 let same = |observed: &Vec<String>| {
-                    observed.len() == names.len() && observed.iter().all(|name| names.contains(name))
+                    observed.len() == names.len()
+                        && observed.iter().all(|name| names.contains(name))
                 };
                 let subject_text = format!("{} {topic}", access.name());
-                build_result(subject_text, observed, |observed| same(observed) != *negated, |names| format_names(names))
+                build_result(
+                    subject_text,
+                    observed,
+                    |observed| same(observed) != *negated,
+                    |names| format_names(names),
+                )
             }
-            ClusterPredicate::WithSelector { inner, selector } => inner.evaluate_with(selector, source),
+            ClusterPredicate::WithSelector { inner, selector } => {
+                inner.evaluate_with(selector, source)
+            }
             ClusterPredicate::Requests(of) => of.evaluate(source.request_count(&of.client, of.api)),
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
                 let observed = source.cluster_metric(*count);
@@ -649,7 +758,8 @@ fn describe_counted_partitions(mut partitions: Vec<(&str, i32)>) -> String {
     }
     if total > partitions.len() {
         let and = if parts.is_empty() { "" } else { "and " };
-        parts.push(format!("{and}{} of internal topics, which count too", total - partitions.len()));
+        parts
+            .push(format!("{and}{} of internal topics, which count too", total - partitions.len()));
     }
 
     if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
@@ -662,9 +772,10 @@ fn build_result<T>(
     text: impl Fn(&T) -> String,
 ) -> PredicateResult {
     match observed {
-        Some(observed) => {
-            PredicateResult { holds: holds(&observed), observed: format!("{subject_text} is {}", text(&observed)) }
-        }
+        Some(observed) => PredicateResult {
+            holds: holds(&observed),
+            observed: format!("{subject_text} is {}", text(&observed)),
+        },
         None => PredicateResult { holds: false, observed: format!("{subject_text} is not known") },
     }
 }

@@ -1,8 +1,8 @@
 //! A condition in words, for the reader of a lesson.
 
 use super::{
-    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PipelinePredicateDirection,
-    ReplicaListKind,
+    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric,
+    PipelinePredicateDirection, ReplicaListKind,
 };
 use crate::{Acks, BrokerSelector};
 use kafkarium_protocol::ids::BrokerId;
@@ -25,17 +25,21 @@ impl ClusterPredicate {
         let is = |negated: bool| if negated { "is not" } else { "is" };
 
         match self {
-            ClusterPredicate::Leader { partition, negated, broker } => match (named(broker.as_slice()), negated) {
-                (Some(broker), false) => format!("{broker} leads {partition}"),
-                (Some(broker), true) => format!("{broker} does not lead {partition}"),
-                (None, false) => format!("{partition} has no leader"),
-                (None, true) => format!("{partition} has a leader"),
-            },
-            ClusterPredicate::Controller { negated, broker } => match (named(broker.as_slice()), negated) {
-                (Some(broker), _) => format!("{broker} {} the controller", is(*negated)),
-                (None, false) => "there is no controller".to_owned(),
-                (None, true) => "there is a controller".to_owned(),
-            },
+            ClusterPredicate::Leader { partition, negated, broker } => {
+                match (named(broker.as_slice()), negated) {
+                    (Some(broker), false) => format!("{broker} leads {partition}"),
+                    (Some(broker), true) => format!("{broker} does not lead {partition}"),
+                    (None, false) => format!("{partition} has no leader"),
+                    (None, true) => format!("{partition} has a leader"),
+                }
+            }
+            ClusterPredicate::Controller { negated, broker } => {
+                match (named(broker.as_slice()), negated) {
+                    (Some(broker), _) => format!("{broker} {} the controller", is(*negated)),
+                    (None, false) => "there is no controller".to_owned(),
+                    (None, true) => "there is a controller".to_owned(),
+                }
+            }
             ClusterPredicate::ReplicaList { list, partition, negated, brokers } => {
                 let list = match list {
                     ReplicaListKind::Isr => "ISR",
@@ -46,7 +50,8 @@ impl ClusterPredicate {
                 format!("the {list} of {partition} {} {brokers}", is(*negated))
             }
             ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
-                let on = named(on.as_slice()).map(|broker| format!(" on {broker}")).unwrap_or_default();
+                let on =
+                    named(on.as_slice()).map(|broker| format!(" on {broker}")).unwrap_or_default();
                 format!("{} of {partition}{on} {}", metric.subject(), comparison.describe(value))
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
@@ -56,12 +61,18 @@ impl ClusterPredicate {
                 format!("the group {group} {} {}", is(*negated), phase.name())
             }
             ClusterPredicate::Committed { group, partition, comparison, value } => {
-                format!("the committed offset of {group} in {partition} {}", comparison.describe(value))
+                format!(
+                    "the committed offset of {group} in {partition} {}",
+                    comparison.describe(value)
+                )
             }
             ClusterPredicate::Applications { access, topic, negated, names } => {
-                let verb = if *access == PipelinePredicateDirection::Read { "read" } else { "written" };
+                let verb =
+                    if *access == PipelinePredicateDirection::Read { "read" } else { "written" };
                 match (list_in_words(names), negated) {
-                    (Some(names), _) => format!("{topic} {} {verb} by exactly {names}", is(*negated)),
+                    (Some(names), _) => {
+                        format!("{topic} {} {verb} by exactly {names}", is(*negated))
+                    }
                     (None, _) => format!("{topic} {} {verb}", is(!*negated)),
                 }
             }
@@ -112,9 +123,16 @@ impl GroupMetric {
         match self {
             GroupMetric::Lag | GroupMetric::Generation => format!("the {} of {group}", self.name()),
             GroupMetric::Members => format!("the number of members of {group}"),
-            GroupMetric::Expired => format!("the number of records that expired before {group} read them"),
-            GroupMetric::Reprocessed => format!("the number of records that {group} has processed again"),
-            GroupMetric::Available | GroupMetric::Acquired | GroupMetric::Acknowledged | GroupMetric::Archived => {
+            GroupMetric::Expired => {
+                format!("the number of records that expired before {group} read them")
+            }
+            GroupMetric::Reprocessed => {
+                format!("the number of records that {group} has processed again")
+            }
+            GroupMetric::Available
+            | GroupMetric::Acquired
+            | GroupMetric::Acknowledged
+            | GroupMetric::Archived => {
                 format!("the number of {} records of {group}", self.name())
             }
         }
@@ -160,7 +178,11 @@ fn describe_brokers(ids: &[BrokerId]) -> Option<String> {
 fn list_in_words(items: &[impl Display]) -> Option<String> {
     let (last, others) = items.split_last()?;
     let others: Vec<String> = others.iter().map(ToString::to_string).collect();
-    Some(if others.is_empty() { last.to_string() } else { format!("{} and {last}", others.join(", ")) })
+    Some(if others.is_empty() {
+        last.to_string()
+    } else {
+        format!("{} and {last}", others.join(", "))
+    })
 }
 
 #[cfg(test)]
@@ -177,27 +199,45 @@ mod tests {
             let sentence = parse(example).to_sentence().replace("acks=", "");
             assert!(!sentence.contains(['=', '<', '>']), "{sentence}");
         }
-        assert_eq!(parse("isr t-0 != 1,2,3").to_sentence(), "the ISR of t-0 is not brokers 1, 2 and 3");
-        assert_eq!(parse("epoch t-0 on 2 >= 1").to_sentence(), "the leader epoch of t-0 on broker 2 is at least 1");
+        assert_eq!(
+            parse("isr t-0 != 1,2,3").to_sentence(),
+            "the ISR of t-0 is not brokers 1, 2 and 3"
+        );
+        assert_eq!(
+            parse("epoch t-0 on 2 >= 1").to_sentence(),
+            "the leader epoch of t-0 on broker 2 is at least 1"
+        );
         assert_eq!(parse("leader t-0 = controller").to_sentence(), "the controller leads t-0");
     }
 
     #[test]
     fn a_condition_that_can_never_hold_says_why() {
-        let reason =
-            |text: &str, brokers: i32| parse(text).never_holds_reason(|_| Ok((1..=brokers).map(BrokerId).collect()));
+        let reason = |text: &str, brokers: i32| {
+            parse(text).never_holds_reason(|_| Ok((1..=brokers).map(BrokerId).collect()))
+        };
 
         let rack = reason("leader t-0 = rack east", 2);
         assert_eq!(
             rack.as_deref(),
-            Some("`leader t-0 = rack east` can never hold: it needs one broker, and rack east stands for 1,2")
+            Some(
+                "`leader t-0 = rack east` can never hold: it needs one broker, and rack east stands for 1,2"
+            )
         );
-        for never in
-            ["lag g < 0", "lost < 0", "replicas t-0 = none", "leader t-0 = follower of t-0", "log-end t-0 on nodes = 1"]
-        {
+        for never in [
+            "lag g < 0",
+            "lost < 0",
+            "replicas t-0 = none",
+            "leader t-0 = follower of t-0",
+            "log-end t-0 on nodes = 1",
+        ] {
             assert!(reason(never, 2).is_some(), "{never}");
         }
-        for possible in ["lag g <= 0", "isr t-0 = rack east", "leader t-0 = killed", "leader t-0 = follower of u-0"] {
+        for possible in [
+            "lag g <= 0",
+            "isr t-0 = rack east",
+            "leader t-0 = killed",
+            "leader t-0 = follower of u-0",
+        ] {
             assert_eq!(reason(possible, 2), None);
         }
         assert_eq!(reason("leader t-0 = rack east", 1), None);

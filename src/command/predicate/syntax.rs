@@ -1,9 +1,9 @@
 //! Parses and writes the text of a condition.
 
 use super::{
-    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PipelinePredicateDirection,
-    PredicateGroupState, ReplicaListKind, RequestCountCondition, SUBJECTS, format_broker_suffix, format_ids,
-    format_names, format_optional_id,
+    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric,
+    PipelinePredicateDirection, PredicateGroupState, ReplicaListKind, RequestCountCondition,
+    SUBJECTS, format_broker_suffix, format_ids, format_names, format_optional_id,
 };
 use crate::BrokerSelector;
 use crate::client_faults::parse_client_api;
@@ -17,7 +17,10 @@ impl FromStr for ClusterPredicate {
         let (subject, comparison, value) = split_comparison(text)?;
         let words: Vec<&str> = subject.split_whitespace().collect();
         if let Some((plain, selector)) = split_selector(&words, comparison, value) {
-            return Ok(ClusterPredicate::WithSelector { inner: Box::new(plain.parse()?), selector });
+            return Ok(ClusterPredicate::WithSelector {
+                inner: Box::new(plain.parse()?),
+                selector,
+            });
         }
         let one_id = || if value == "none" { Ok(None) } else { parse_broker_id(value).map(Some) };
         match words.as_slice() {
@@ -26,9 +29,10 @@ impl FromStr for ClusterPredicate {
                 negated: parse_negation(comparison, text)?,
                 broker: one_id()?,
             }),
-            ["controller"] => {
-                Ok(ClusterPredicate::Controller { negated: parse_negation(comparison, text)?, broker: one_id()? })
-            }
+            ["controller"] => Ok(ClusterPredicate::Controller {
+                negated: parse_negation(comparison, text)?,
+                broker: one_id()?,
+            }),
             [word @ ("isr" | "elr" | "replicas"), partition] => Ok(ClusterPredicate::ReplicaList {
                 list: match *word {
                     "isr" => ReplicaListKind::Isr,
@@ -51,23 +55,34 @@ impl FromStr for ClusterPredicate {
                     PipelinePredicateDirection::Write
                 },
                 topic: (*topic).to_owned(),
-                negated: parse_negation(comparison, text).map_err(|error| error.replace("brokers", "applications"))?,
+                negated: parse_negation(comparison, text)
+                    .map_err(|error| error.replace("brokers", "applications"))?,
                 names: parse_names(value)?,
             }),
             ["committed", group, partition] => {
                 let group = (*group).to_owned();
                 let partition = partition.parse()?;
-                Ok(ClusterPredicate::Committed { group, partition, comparison, value: parse_number(value)? })
+                Ok(ClusterPredicate::Committed {
+                    group,
+                    partition,
+                    comparison,
+                    value: parse_number(value)?,
+                })
             }
             ["requests", client, api] => {
                 let client = (*client).to_owned();
                 let api = parse_client_api(api)?;
                 let value = parse_number(value)?;
-                Ok(ClusterPredicate::Requests(RequestCountCondition { client, api, comparison, value }))
+                Ok(ClusterPredicate::Requests(RequestCountCondition {
+                    client,
+                    api,
+                    comparison,
+                    value,
+                }))
             }
-            ["requests", ..] => {
-                Err(format!("`{text}`: name a client id and an API, as in requests billing Produce > 5"))
-            }
+            ["requests", ..] => Err(format!(
+                "`{text}`: name a client id and an API, as in requests billing Produce > 5"
+            )),
             [word, rest @ ..] => parse_metric(text, (word, rest), comparison, value),
             [] => Err(unknown_subject_error(&subject)),
         }
@@ -75,17 +90,26 @@ impl FromStr for ClusterPredicate {
 }
 
 /// If a condition names brokers by their role: its text without them, and their selector.
-fn split_selector(subject: &[&str], comparison: ComparisonOp, value: &str) -> Option<(String, BrokerSelector)> {
+fn split_selector(
+    subject: &[&str],
+    comparison: ComparisonOp,
+    value: &str,
+) -> Option<(String, BrokerSelector)> {
     let (plain, brokers) = match subject {
         ["leader" | "isr" | "elr" | "replicas", _] | ["controller"] => {
             (format!("{} {comparison} none", subject.join(" ")), value.to_owned())
         }
-        [metric, partition, "on", brokers @ ..] if PartitionMetric::NAMES.iter().any(|(name, _)| name == metric) => {
+        [metric, partition, "on", brokers @ ..]
+            if PartitionMetric::NAMES.iter().any(|(name, _)| name == metric) =>
+        {
             (format!("{metric} {partition} {comparison} {value}"), brokers.join(" "))
         }
         _ => return None,
     };
-    Some((plain, brokers.parse().ok().filter(|selector| !matches!(selector, BrokerSelector::Ids(_)))?))
+    Some((
+        plain,
+        brokers.parse().ok().filter(|selector| !matches!(selector, BrokerSelector::Ids(_)))?,
+    ))
 }
 
 /// Parses a condition on a metric of a group, a partition or the cluster.
@@ -95,25 +119,44 @@ fn parse_metric(
     comparison: ComparisonOp,
     value: &str,
 ) -> Result<ClusterPredicate, String> {
-    if let (Some((_, metric)), [group]) = (GroupMetric::NAMES.iter().find(|(name, _)| *name == word), rest) {
+    if let (Some((_, metric)), [group]) =
+        (GroupMetric::NAMES.iter().find(|(name, _)| *name == word), rest)
+    {
         let group = (*group).to_owned();
-        return Ok(ClusterPredicate::GroupMetric { metric: *metric, group, comparison, value: parse_number(value)? });
+        return Ok(ClusterPredicate::GroupMetric {
+            metric: *metric,
+            group,
+            comparison,
+            value: parse_number(value)?,
+        });
     }
     let metric = PartitionMetric::NAMES.iter().find(|(name, _)| *name == word);
     if let (Some((_, metric)), [partition, on @ ..]) = (metric, rest) {
         let on = match on {
             [] => None,
             ["on", broker] => Some(parse_broker_id(broker)?),
-            _ => return Err(format!("`{text}`: write {word} {partition} on 2 for what broker 2 has")),
+            _ => {
+                return Err(format!(
+                    "`{text}`: write {word} {partition} on 2 for what broker 2 has"
+                ));
+            }
         };
         let partition = partition.parse()?;
         let value = parse_number(value)?;
-        return Ok(ClusterPredicate::PartitionMetric { metric: *metric, partition, on, comparison, value });
+        return Ok(ClusterPredicate::PartitionMetric {
+            metric: *metric,
+            partition,
+            on,
+            comparison,
+            value,
+        });
     }
     match (ClusterMetric::NAMES.iter().find(|(name, _)| *name == word), rest) {
-        (Some((_, count)), []) => {
-            Ok(ClusterPredicate::ClusterMetric { count: *count, comparison, value: parse_number(value)? })
-        }
+        (Some((_, count)), []) => Ok(ClusterPredicate::ClusterMetric {
+            count: *count,
+            comparison,
+            value: parse_number(value)?,
+        }),
         _ => Err(unknown_subject_error(&[&[word], rest].concat().join(" "))),
     }
 }
@@ -125,7 +168,9 @@ fn split_comparison(text: &str) -> Result<(String, ComparisonOp, &str), String> 
         .filter_map(|(sign, comparison)| text.find(sign).map(|at| (at, *sign, *comparison)))
         .min_by_key(|(at, sign, _)| (*at, std::cmp::Reverse(sign.len())));
     let Some((at, sign, comparison)) = found else {
-        return Err(format!("`{text}` is not a condition: write leader orders-0 = 2, isr orders-0 = 1,2 or lost = 0"));
+        return Err(format!(
+            "`{text}` is not a condition: write leader orders-0 = 2, isr orders-0 = 1,2 or lost = 0"
+        ));
     };
     let value = text[at + sign.len()..].trim();
     if value.is_empty() {
@@ -171,7 +216,12 @@ impl fmt::Display for ClusterPredicate {
                 write!(f, "{} {partition} {} {}", list.name(), sign(negated), format_ids(brokers))
             }
             ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
-                write!(f, "{} {partition}{} {comparison} {value}", metric.name(), format_broker_suffix(*on))
+                write!(
+                    f,
+                    "{} {partition}{} {comparison} {value}",
+                    metric.name(),
+                    format_broker_suffix(*on)
+                )
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
                 write!(f, "{} {group} {comparison} {value}", metric.name())
@@ -186,12 +236,19 @@ impl fmt::Display for ClusterPredicate {
                 write!(f, "{} {topic} {} {}", access.name(), sign(negated), format_names(names))
             }
             ClusterPredicate::WithSelector { inner, selector } => match &**inner {
-                ClusterPredicate::PartitionMetric { metric, partition, comparison, value, .. } => {
+                ClusterPredicate::PartitionMetric {
+                    metric, partition, comparison, value, ..
+                } => {
                     write!(f, "{} {partition} on {selector} {comparison} {value}", metric.name())
                 }
                 inner => write!(f, "{}{selector}", inner.to_string().trim_end_matches("none")),
             },
-            ClusterPredicate::Requests(RequestCountCondition { client, api, comparison, value }) => {
+            ClusterPredicate::Requests(RequestCountCondition {
+                client,
+                api,
+                comparison,
+                value,
+            }) => {
                 write!(f, "requests {client} {} {comparison} {value}", api.name())
             }
             ClusterPredicate::ClusterMetric { count, comparison, value } => {

@@ -104,7 +104,8 @@ impl RecordFilter {
 
     /// Whether a record matches the filter.
     pub fn matches(&self, record: &DisplayRecord) -> bool {
-        self.alternatives.is_empty() || self.alternatives.iter().any(|all| all.iter().all(|test| test.matches(record)))
+        self.alternatives.is_empty()
+            || self.alternatives.iter().any(|all| all.iter().all(|test| test.matches(record)))
     }
 }
 
@@ -113,7 +114,9 @@ impl RecordFilterClause {
         let found = match &self.part {
             RecordFilterField::Anywhere => {
                 let FilterOperand::Text(text) = &self.operand else { return false };
-                let has = |field: &Option<String>| field.as_ref().is_some_and(|field| contains_text(field, text));
+                let has = |field: &Option<String>| {
+                    field.as_ref().is_some_and(|field| contains_text(field, text))
+                };
                 return (has(&record.key) || has(&record.value)) != self.is_negated;
             }
             RecordFilterField::Key(path) => value_at_path(record.key.as_deref(), path),
@@ -121,7 +124,9 @@ impl RecordFilterClause {
             RecordFilterField::Header(name) => {
                 return self.matches_headers(record, name) != self.is_negated;
             }
-            RecordFilterField::Partition => FilterFieldValue::Number(i64::from(record.partition).into()),
+            RecordFilterField::Partition => {
+                FilterFieldValue::Number(i64::from(record.partition).into())
+            }
             RecordFilterField::Offset => FilterFieldValue::Number(record.offset.into()),
             RecordFilterField::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
         };
@@ -130,7 +135,9 @@ impl RecordFilterClause {
 
     /// Whether any header of a name matches. `!=` and `!~` have to hold for all of them.
     fn matches_headers(&self, record: &DisplayRecord, name: &str) -> bool {
-        let is_null = |index: usize| record.original.as_ref().is_some_and(|bytes| bytes.headers[index].1.is_none());
+        let is_null = |index: usize| {
+            record.original.as_ref().is_some_and(|bytes| bytes.headers[index].1.is_none())
+        };
         let named = record.headers.iter().enumerate().filter(|(_, (key, _))| key == name);
         let value = |(index, (_, text)): (usize, &(String, String))| match is_null(index) {
             // A null header also equals the empty text.
@@ -139,7 +146,9 @@ impl RecordFilterClause {
         };
         let mut results = named.map(|header| self.matches_value(&value(header))).peekable();
         match self.operator {
-            FilterOperator::NotEqual | FilterOperator::ContainsNot => results.peek().is_some() && results.all(identity),
+            FilterOperator::NotEqual | FilterOperator::ContainsNot => {
+                results.peek().is_some() && results.all(identity)
+            }
             _ => results.any(identity),
         }
     }
@@ -157,7 +166,9 @@ impl RecordFilterClause {
             (found, operand, operator) => {
                 let order = match (found.to_number(), operand) {
                     (Some(number), FilterOperand::Number(operand)) => number.compare(operand),
-                    (Some(number), FilterOperand::Time(epoch_ms, _)) => number.compare(&(*epoch_ms).into()),
+                    (Some(number), FilterOperand::Time(epoch_ms, _)) => {
+                        number.compare(&(*epoch_ms).into())
+                    }
                     (_, operand) => found.to_text().cmp(&operand.to_text()),
                 };
                 operator.accepts_ordering(order)
@@ -224,7 +235,8 @@ fn contains_text(text: &str, wanted: &str) -> bool {
     }
     let parsed = || text.contains('\\').then(|| serde_json::from_str::<Value>(text).ok()).flatten();
     text.contains(wanted)
-        || parsed().is_some_and(|json| json_contains(&json, wanted) || json.to_string().contains(wanted))
+        || parsed()
+            .is_some_and(|json| json_contains(&json, wanted) || json.to_string().contains(wanted))
 }
 
 /// The value at a JSON path in a record's key or value.
@@ -235,7 +247,9 @@ fn value_at_path(field: Option<&str>, path: &[JsonPathStep]) -> FilterFieldValue
     if path.is_empty() {
         return FilterFieldValue::Text(field.to_owned());
     }
-    let Some(found) = serde_json::from_str(field).ok().and_then(|json| raw_json_at_path(json, path)) else {
+    let Some(found) =
+        serde_json::from_str(field).ok().and_then(|json| raw_json_at_path(json, path))
+    else {
         return FilterFieldValue::Missing;
     };
     match found.get() {
@@ -243,9 +257,8 @@ fn value_at_path(field: Option<&str>, path: &[JsonPathStep]) -> FilterFieldValue
         text if text.starts_with('"') => {
             serde_json::from_str(text).map_or(FilterFieldValue::Missing, FilterFieldValue::Text)
         }
-        text => {
-            Decimal::parse(text).map_or_else(|| FilterFieldValue::Text(compact_json(text)), FilterFieldValue::Number)
-        }
+        text => Decimal::parse(text)
+            .map_or_else(|| FilterFieldValue::Text(compact_json(text)), FilterFieldValue::Number),
     }
 }
 
@@ -261,7 +274,9 @@ fn raw_json_at_path<'j>(json: &'j RawValue, path: &[JsonPathStep]) -> Option<&'j
             let fields: HashMap<String, &RawValue> = serde_json::from_str(json.get()).ok()?;
             let mut name = first.clone();
             for position in 1.. {
-                if let Some(found) = fields.get(&name).and_then(|inner| raw_json_at_path(inner, &path[position..])) {
+                if let Some(found) =
+                    fields.get(&name).and_then(|inner| raw_json_at_path(inner, &path[position..]))
+                {
                     return Some(found);
                 }
                 let Some(JsonPathStep::Field(next)) = path.get(position) else { break };
@@ -361,22 +376,44 @@ mod tests {
             assert!(!holds(text), "{text}");
         }
         let tombstone = DisplayRecord { value: None, ..record() };
-        assert!(parse_record_filter("value = null", 0, &LocalTimeZone::UTC).expect("a query").matches(&tombstone));
-        assert!(!parse_record_filter("value ~ a", 0, &LocalTimeZone::UTC).expect("a query").matches(&tombstone));
+        assert!(
+            parse_record_filter("value = null", 0, &LocalTimeZone::UTC)
+                .expect("a query")
+                .matches(&tombstone)
+        );
+        assert!(
+            !parse_record_filter("value ~ a", 0, &LocalTimeZone::UTC)
+                .expect("a query")
+                .matches(&tombstone)
+        );
     }
 
     #[test]
     fn escapes_in_json_and_repeated_headers_are_searched() {
         let record = DisplayRecord {
-            value: Some(r#"{"name":"M\u00fcller \u0026 S\u00f6hne","url":"a\/b","tags":["\ud83d\ude00"]}"#.into()),
+            value: Some(
+                r#"{"name":"M\u00fcller \u0026 S\u00f6hne","url":"a\/b","tags":["\ud83d\ude00"]}"#
+                    .into(),
+            ),
             headers: vec![("hop".into(), "a".into()), ("hop".into(), "b".into())],
             ..DisplayRecord::default()
         };
-        let holds = |text: &str| parse_record_filter(text, 0, &LocalTimeZone::UTC).expect(text).matches(&record);
-        for text in ["Müller", "value ~ \"r & Sö\"", "a/b", "value.tags ~ 😀", "header.hop = a", "header.hop = b"] {
+        let holds = |text: &str| {
+            parse_record_filter(text, 0, &LocalTimeZone::UTC).expect(text).matches(&record)
+        };
+        for text in [
+            "Müller",
+            "value ~ \"r & Sö\"",
+            "a/b",
+            "value.tags ~ 😀",
+            "header.hop = a",
+            "header.hop = b",
+        ] {
             assert!(holds(text), "{text}");
         }
-        for text in ["Möller", "value !~ Müller", "header.hop != b", "not header.hop = b", "header.hop = c"] {
+        for text in
+            ["Möller", "value !~ Müller", "header.hop != b", "not header.hop = b", "header.hop = c"]
+        {
             assert!(!holds(text), "{text}");
         }
     }

@@ -4,7 +4,10 @@
 //!
 //! Not here: the evaluation (`query`).
 
-use super::{FilterOperand, FilterOperator, JsonPathStep, RecordFilter, RecordFilterClause, RecordFilterField};
+use super::{
+    FilterOperand, FilterOperator, JsonPathStep, RecordFilter, RecordFilterClause,
+    RecordFilterField,
+};
 use crate::decimal::Decimal;
 use crate::time::{LocalTimeZone, TimeArg, parse_time};
 
@@ -43,11 +46,14 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
     let mut found = Vec::new();
     let mut rest = text.trim_start();
     while let Some(first) = rest.chars().next() {
-        let (token, length) = if let Some((word, operator)) = OPERATORS.iter().find(|(word, _)| rest.starts_with(word))
+        let (token, length) = if let Some((word, operator)) =
+            OPERATORS.iter().find(|(word, _)| rest.starts_with(word))
         {
             (FilterToken::Operator(word, *operator), word.len())
         } else if first == '"' {
-            let Some(end) = rest[1..].find('"') else { return Err("a quote is not closed".to_owned()) };
+            let Some(end) = rest[1..].find('"') else {
+                return Err("a quote is not closed".to_owned());
+            };
             (FilterToken::Quoted(rest[1..=end].to_owned()), end + 2)
         } else {
             let ends = |(at, character): (usize, char)| {
@@ -68,7 +74,11 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
 ///
 /// # Errors
 /// A message that names the invalid text.
-pub fn parse_record_filter(text: &str, now_ms: i64, zone: &LocalTimeZone) -> Result<RecordFilter, String> {
+pub fn parse_record_filter(
+    text: &str,
+    now_ms: i64,
+    zone: &LocalTimeZone,
+) -> Result<RecordFilter, String> {
     let tokens = tokenize(text)?;
     let mut alternatives = Vec::new();
     let mut all = Vec::new();
@@ -106,7 +116,9 @@ fn parse_clause<'t>(
     match tokens {
         [FilterToken::Word(name), FilterToken::Operator(word, operator), rest @ ..] => {
             let part = parse_field(name)?;
-            let Some(operand) = rest.first() else { return Err(format!("`{word}` needs a value after it")) };
+            let Some(operand) = rest.first() else {
+                return Err(format!("`{word}` needs a value after it"));
+            };
             if let FilterToken::Operator(operand, _) = operand {
                 return Err(format!("`{operand}` after `{word}`"));
             }
@@ -140,10 +152,12 @@ fn parse_field(name: &str) -> Result<RecordFilterField, String> {
     match (root, path) {
         ("key", path) => Ok(RecordFilterField::Key(parse_json_path(path)?)),
         ("value", path) => Ok(RecordFilterField::Value(parse_json_path(path)?)),
-        ("header" | "headers", path) => match path.strip_prefix('.').filter(|name| !name.is_empty()) {
-            Some(name) => Ok(RecordFilterField::Header(name.to_owned())),
-            None => Err("which header? header.NAME".to_owned()),
-        },
+        ("header" | "headers", path) => {
+            match path.strip_prefix('.').filter(|name| !name.is_empty()) {
+                Some(name) => Ok(RecordFilterField::Header(name.to_owned())),
+                None => Err("which header? header.NAME".to_owned()),
+            }
+        }
         ("partition", "") => Ok(RecordFilterField::Partition),
         ("offset", "") => Ok(RecordFilterField::Offset),
         ("time", "") => Ok(RecordFilterField::Time),
@@ -159,13 +173,17 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
         if let Some(after) = rest.strip_prefix('.') {
             let end = after.find(['.', '[']).unwrap_or(after.len());
             if end == 0 {
-                return Err(format!("a name is missing after `{}`", &path[..path.len() - after.len()]));
+                return Err(format!(
+                    "a name is missing after `{}`",
+                    &path[..path.len() - after.len()]
+                ));
             }
             steps.push(JsonPathStep::Field(after[..end].to_owned()));
             rest = &after[end..];
         } else {
             let end = rest.find(']').ok_or_else(|| format!("`{rest}` is not closed"))?;
-            let index = rest[1..end].parse().map_err(|_| format!("{} is not an index", &rest[..=end]))?;
+            let index =
+                rest[1..end].parse().map_err(|_| format!("{} is not an index", &rest[..=end]))?;
             steps.push(JsonPathStep::Index(index));
             rest = &rest[end + 1..];
             if !rest.is_empty() && !rest.starts_with(['.', '[']) {
@@ -182,7 +200,8 @@ fn parse_time_operand<'t>(
     now_ms: i64,
     zone: &LocalTimeZone,
 ) -> Result<(FilterOperand, &'t [FilterToken]), String> {
-    let count = tokens.iter().take_while(|token| !token.is_word("and") && !token.is_word("or")).count();
+    let count =
+        tokens.iter().take_while(|token| !token.is_word("and") && !token.is_word("or")).count();
     let text = Vec::from_iter(tokens[..count].iter().map(FilterToken::text)).join(" ");
 
     let epoch_ms = parse_time(&text, now_ms, zone)?;
@@ -194,13 +213,15 @@ fn parse_operand(part: &RecordFilterField, token: &FilterToken) -> Result<Filter
     let text = token.text();
     match (part, token) {
         (RecordFilterField::Partition | RecordFilterField::Offset, _) => {
-            let number = text.replace(',', "").parse::<i64>().map_err(|_| format!("`{text}` is not a number"))?;
+            let number = text
+                .replace(',', "")
+                .parse::<i64>()
+                .map_err(|_| format!("`{text}` is not a number"))?;
             Ok(FilterOperand::Number(number.into()))
         }
         (_, FilterToken::Quoted(text)) => Ok(FilterOperand::Text(text.clone())),
         (_, _) if text == "null" => Ok(FilterOperand::Null),
-        _ => {
-            Ok(Decimal::parse_lenient(text).map_or_else(|| FilterOperand::Text(text.to_owned()), FilterOperand::Number))
-        }
+        _ => Ok(Decimal::parse_lenient(text)
+            .map_or_else(|| FilterOperand::Text(text.to_owned()), FilterOperand::Number)),
     }
 }

@@ -48,7 +48,9 @@ impl DelegationToken {
 
     /// Whether a principal may renew it, and see it (`TokenInformation.ownerOrRenewer`).
     pub(crate) fn is_owner_or_renewer(&self, principal: &str) -> bool {
-        self.owner == principal || self.requester == principal || self.renewers.iter().any(|one| one == principal)
+        self.owner == principal
+            || self.requester == principal
+            || self.renewers.iter().any(|one| one == principal)
     }
 
     /// The owner's name, without its type.
@@ -66,7 +68,11 @@ pub(crate) fn split_principal(principal: &str) -> (&str, &str) {
 pub type DelegationTokens = BTreeMap<String, DelegationToken>;
 
 /// The credential for a login with a token: the password is the HMAC in base 64.
-pub(crate) fn token_credential(key: &DelegationSecretKey, id: &str, hash: ScramHash) -> ScramCredential {
+pub(crate) fn token_credential(
+    key: &DelegationSecretKey,
+    id: &str,
+    hash: ScramHash,
+) -> ScramCredential {
     let rounds = NonZeroU32::new(ITERATIONS_MIN).expect("more than none");
     let salt = key.token_salt(id);
     let salt = &salt.as_ref()[..SALT_BYTES];
@@ -96,9 +102,13 @@ mod tests {
         for hash in [ScramHash::Sha256, ScramHash::Sha512] {
             let credential = token_credential(&key, "id", hash);
             assert!(
-                credential.matches_password(hash, &BASE64_STANDARD.encode(&hmac)) && credential.has_min_iterations()
+                credential.matches_password(hash, &BASE64_STANDARD.encode(&hmac))
+                    && credential.has_min_iterations()
             );
-            assert!(!token_credential(&key, "other", hash).matches_password(hash, &BASE64_STANDARD.encode(&hmac)));
+            assert!(
+                !token_credential(&key, "other", hash)
+                    .matches_password(hash, &BASE64_STANDARD.encode(&hmac))
+            );
         }
         assert_eq!(DelegationSecretKey::new(""), None);
     }

@@ -49,7 +49,14 @@ impl DenialEventLimiter {
         self.reported.insert(key, now);
         let principal = client.principal.clone();
         let host = client.host.clone();
-        Some(EventKind::AuthorizationFailed { principal, host, operation, resource, name, is_denied: has_deny_acl })
+        Some(EventKind::AuthorizationFailed {
+            principal,
+            host,
+            operation,
+            resource,
+            name,
+            is_denied: has_deny_acl,
+        })
     }
 }
 
@@ -72,7 +79,9 @@ mod tests {
         assert_eq!(reporter.event_unless_recent(at(59_999), &client, denial(0)), None);
         assert!(reporter.event_unless_recent(at(60_000), &client, denial(0)).is_some());
         let reported = (1..1_000)
-            .filter(|name| reporter.event_unless_recent(at(60_001), &client, denial(*name)).is_some())
+            .filter(|name| {
+                reporter.event_unless_recent(at(60_001), &client, denial(*name)).is_some()
+            })
             .count();
         assert_eq!(reported, MAX_REMEMBERED - 1);
         assert!(

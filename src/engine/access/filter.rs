@@ -136,7 +136,11 @@ mod tests {
         ] {
             let request = request(name, pattern);
             let filter = AclBindingFilter::from_describe_request(&request).expect("known codes");
-            assert_eq!(acls.each_ref().map(|acl| filter.matches(acl)), expected, "{name:?} {pattern}");
+            assert_eq!(
+                acls.each_ref().map(|acl| filter.matches(acl)),
+                expected,
+                "{name:?} {pattern}"
+            );
         }
     }
 
@@ -147,12 +151,24 @@ mod tests {
             AclBindingFilter::from_describe_request(&request).map(|filter| filter.matches(&acl))
         };
         let all = || request(None, ANY);
-        assert_eq!(matches(all().with_principal_filter(Some(StrBytes::from_static_str("User:app")))), Some(true));
-        assert_eq!(matches(all().with_principal_filter(Some(StrBytes::from_static_str("User:other")))), Some(false));
-        assert_eq!(matches(all().with_host_filter(Some(StrBytes::from_static_str("10.0.0.7")))), Some(false));
+        assert_eq!(
+            matches(all().with_principal_filter(Some(StrBytes::from_static_str("User:app")))),
+            Some(true)
+        );
+        assert_eq!(
+            matches(all().with_principal_filter(Some(StrBytes::from_static_str("User:other")))),
+            Some(false)
+        );
+        assert_eq!(
+            matches(all().with_host_filter(Some(StrBytes::from_static_str("10.0.0.7")))),
+            Some(false)
+        );
         assert_eq!(matches(all().with_operation(Operation::Write.code())), Some(false));
         assert_eq!(matches(all().with_permission_type(Permission::Deny.code())), Some(false));
-        assert_eq!(matches(all().with_resource_type_filter(ResourceType::Group.code())), Some(false));
+        assert_eq!(
+            matches(all().with_resource_type_filter(ResourceType::Group.code())),
+            Some(false)
+        );
         assert_eq!(matches(all().with_operation(0)), None);
         assert_eq!(matches(all().with_pattern_type_filter(9)), None);
     }

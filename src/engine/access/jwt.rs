@@ -12,7 +12,9 @@
 use crate::access::failure::{JwtClaimName, LoginError, RejectedClientLogin};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
+use ring::signature::{
+    self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
+};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -34,7 +36,9 @@ impl Jwt<'_> {
         let (signed_text, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed_text.split_once('.')?;
         let object = |decode_jwt_part| {
-            serde_json::from_slice(&decode_url_base64(decode_jwt_part)?).ok().filter(Value::is_object)
+            serde_json::from_slice(&decode_url_base64(decode_jwt_part)?)
+                .ok()
+                .filter(Value::is_object)
         };
         Some(Jwt {
             header: object(header)?,
@@ -52,7 +56,8 @@ impl Jwt<'_> {
         }
         // Some libraries write fractions of seconds.
         let whole = || seconds.as_number()?.to_string().split('.').next()?.parse::<i64>().ok();
-        let time_ms = whole().and_then(|whole| whole.checked_mul(1_000)).filter(|time_ms| *time_ms >= 0);
+        let time_ms =
+            whole().and_then(|whole| whole.checked_mul(1_000)).filter(|time_ms| *time_ms >= 0);
         time_ms.map(Some).ok_or(LoginError::InvalidClaim(claim))
     }
 
@@ -152,9 +157,19 @@ impl JwtVerificationKey {
         let text = |name: &str| jwk[name].as_str();
         let decode_base64url = |name| decode_url_base64(text(name)?);
         // Java's `BigInteger` writes a leading zero, which ring refuses.
-        let number =
-            |name| Some(decode_base64url(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
-        let point = || Some([vec![UNCOMPRESSED_POINT], decode_base64url("x")?, decode_base64url("y")?].concat());
+        let number = |name| {
+            Some(
+                decode_base64url(name)?
+                    .into_iter()
+                    .skip_while(|byte| *byte == 0)
+                    .collect::<Vec<u8>>(),
+            )
+        };
+        let point = || {
+            Some(
+                [vec![UNCOMPRESSED_POINT], decode_base64url("x")?, decode_base64url("y")?].concat(),
+            )
+        };
         let public = match (text("kty")?, text("crv")) {
             ("RSA", _) => JwtPublicKey::Rsa { modulus: number("n")?, exponent: number("e")? },
             ("EC", Some("P-256")) => JwtPublicKey::P256(point()?),
@@ -163,7 +178,9 @@ impl JwtVerificationKey {
             _ => return None,
         };
         let may_verify = text("use").is_none_or(|usage| usage == "sig")
-            && jwk["key_ops"].as_array().is_none_or(|operations| operations.iter().any(|one| one == "verify"));
+            && jwk["key_ops"]
+                .as_array()
+                .is_none_or(|operations| operations.iter().any(|one| one == "verify"));
         Some(JwtVerificationKey {
             id: text("kid").map(str::to_owned),
             algorithm: text("alg").map(str::to_owned),
@@ -175,16 +192,21 @@ impl JwtVerificationKey {
     /// Whether a token's signature is this key's; `None` if the algorithm needs another type of key.
     fn verify(&self, algorithm: JwtAlgorithm, jwt: &Jwt) -> Option<bool> {
         let text = jwt.signed_text.as_bytes();
-        let (verifier, key): (&'static dyn VerificationAlgorithm, _) = match (algorithm, &self.public) {
-            (JwtAlgorithm::Rsa(parameters), JwtPublicKey::Rsa { modulus, exponent }) => {
-                let key = RsaPublicKeyComponents { n: modulus, e: exponent };
-                return Some(key.verify(parameters, text, &jwt.signature).is_ok());
-            }
-            (JwtAlgorithm::Es256, JwtPublicKey::P256(key)) => (&signature::ECDSA_P256_SHA256_FIXED, key),
-            (JwtAlgorithm::Es384, JwtPublicKey::P384(key)) => (&signature::ECDSA_P384_SHA384_FIXED, key),
-            (JwtAlgorithm::EdDsa, JwtPublicKey::Ed25519(key)) => (&signature::ED25519, key),
-            _ => return None,
-        };
+        let (verifier, key): (&'static dyn VerificationAlgorithm, _) =
+            match (algorithm, &self.public) {
+                (JwtAlgorithm::Rsa(parameters), JwtPublicKey::Rsa { modulus, exponent }) => {
+                    let key = RsaPublicKeyComponents { n: modulus, e: exponent };
+                    return Some(key.verify(parameters, text, &jwt.signature).is_ok());
+                }
+                (JwtAlgorithm::Es256, JwtPublicKey::P256(key)) => {
+                    (&signature::ECDSA_P256_SHA256_FIXED, key)
+                }
+                (JwtAlgorithm::Es384, JwtPublicKey::P384(key)) => {
+                    (&signature::ECDSA_P384_SHA384_FIXED, key)
+                }
+                (JwtAlgorithm::EdDsa, JwtPublicKey::Ed25519(key)) => (&signature::ED25519, key),
+                _ => return None,
+            };
         Some(UnparsedPublicKey::new(verifier, key).verify(text, &jwt.signature).is_ok())
     }
 }
@@ -195,9 +217,12 @@ impl JwtValidator {
     /// # Errors
     /// If it is invalid.
     pub fn from_jwks(key_set: &str, expected: ExpectedJwtClaims) -> Result<JwtValidator, String> {
-        let set: JwkSet =
-            serde_json::from_str(key_set).map_err(|error| format!("this is not a JSON Web Key Set: {error}"))?;
-        Ok(JwtValidator { keys: set.keys.iter().filter_map(JwtVerificationKey::from_jwk).collect(), expected })
+        let set: JwkSet = serde_json::from_str(key_set)
+            .map_err(|error| format!("this is not a JSON Web Key Set: {error}"))?;
+        Ok(JwtValidator {
+            keys: set.keys.iter().filter_map(JwtVerificationKey::from_jwk).collect(),
+            expected,
+        })
     }
 
     /// Whether the set has no key of a supported type.
@@ -209,13 +234,22 @@ impl JwtValidator {
     ///
     /// # Errors
     /// If the token is not valid now.
-    pub(super) fn validate(&self, jwt: &Jwt, now_ms: i64) -> Result<OauthIdentity, RejectedClientLogin> {
+    pub(super) fn validate(
+        &self,
+        jwt: &Jwt,
+        now_ms: i64,
+    ) -> Result<OauthIdentity, RejectedClientLogin> {
         self.check_signature(jwt)?;
         let subject = self.expected.subject.as_deref();
-        let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(java_trim).filter(|user| !user.is_empty());
-        let user =
-            user.ok_or(LoginError::InvalidClaim(subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name")))?;
-        let until_ms = self.validated_expiry_ms(jwt, now_ms).map_err(|error| error.into_user_failure(user))?;
+        let user = jwt.claims[subject.unwrap_or("sub")]
+            .as_str()
+            .map(java_trim)
+            .filter(|user| !user.is_empty());
+        let user = user.ok_or(LoginError::InvalidClaim(
+            subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name"),
+        ))?;
+        let until_ms =
+            self.validated_expiry_ms(jwt, now_ms).map_err(|error| error.into_user_failure(user))?;
         self.check_claims(&jwt.claims).map_err(|error| error.into_user_failure(user))?;
         Ok(OauthIdentity { user: user.to_owned(), until_ms })
     }
@@ -226,7 +260,9 @@ impl JwtValidator {
         // Kafka knows one extension, `b64` (RFC 7797). A JWT needs its default.
         let is_known = |header: &Value| header == "b64" && jwt.header["b64"] != false;
         let critical = &jwt.header["crit"];
-        if !critical.is_null() && !critical.as_array().is_some_and(|headers| headers.iter().all(is_known)) {
+        if !critical.is_null()
+            && !critical.as_array().is_some_and(|headers| headers.iter().all(is_known))
+        {
             return Err(LoginError::CriticalHeader);
         }
         let id = &jwt.header["kid"];
@@ -268,13 +304,16 @@ impl JwtValidator {
             return Err(LoginError::UnexpectedAudience);
         }
         if !audiences.is_empty()
-            && !claim_string_values(&claims["aud"]).any(|name| audiences.iter().any(|one| one == name))
+            && !claim_string_values(&claims["aud"])
+                .any(|name| audiences.iter().any(|one| one == name))
         {
             return Err(LoginError::WrongAudience);
         }
         // Kafka refuses a scope that is blank or repeated (`ClaimValidationUtils.validateScopes`).
         let mut scopes = BTreeSet::new();
-        if !claim_string_values(&claims["scope"]).map(java_trim).all(|scope| !scope.is_empty() && scopes.insert(scope))
+        if !claim_string_values(&claims["scope"])
+            .map(java_trim)
+            .all(|scope| !scope.is_empty() && scopes.insert(scope))
         {
             return Err(LoginError::InvalidClaim("scope"));
         }
@@ -284,7 +323,11 @@ impl JwtValidator {
 
 /// The values of a claim that is a string or a list of strings.
 fn claim_string_values(claim: &Value) -> impl Iterator<Item = &str> {
-    claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
+    claim
+        .as_array()
+        .map_or(std::slice::from_ref(claim), Vec::as_slice)
+        .iter()
+        .filter_map(Value::as_str)
 }
 
 /// As Java's `String.trim`, which removes control characters and keeps Unicode's spaces.
@@ -330,7 +373,8 @@ mod tests {
         change(&mut case);
         let key_set = json!({"keys": [{"kty": "oct", "k": "AA"}, case.jwk]}).to_string();
         let keys = JwtValidator::from_jwks(&key_set, case.expected).expect("a key set");
-        let text = format!("{}.{}", encoded(case.header.to_string()), encoded(case.claims.to_string()));
+        let text =
+            format!("{}.{}", encoded(case.header.to_string()), encoded(case.claims.to_string()));
         let signature = encoded(key_pair(1).sign(text.as_bytes()));
         oauthbearer::authenticate(
             format!("n,,\x01auth=Bearer {text}.{signature}\x01\x01").as_bytes(),
@@ -341,7 +385,9 @@ mod tests {
 
     #[test]
     fn a_token_names_its_user() {
-        let identity = |user: &str| Ok(OauthIdentity { user: user.to_owned(), until_ms: (NOW_S + 60) * 1_000 });
+        let identity = |user: &str| {
+            Ok(OauthIdentity { user: user.to_owned(), until_ms: (NOW_S + 60) * 1_000 })
+        };
         assert_eq!(log_in(|_| ()), identity("app"));
         assert_eq!(log_in(|case| case.claims["sub"] = json!(" app\n")), identity("app"));
         assert_eq!(log_in(|case| case.expected.subject = Some("iss".to_owned())), identity("idp"));
@@ -349,7 +395,9 @@ mod tests {
 
     #[test]
     fn the_header_and_the_key_have_to_fit() {
-        use LoginError::{CriticalHeader, UnknownKey, UnsignedToken, UnsupportedAlgorithm, WrongSignature};
+        use LoginError::{
+            CriticalHeader, UnknownKey, UnsignedToken, UnsupportedAlgorithm, WrongSignature,
+        };
         for (name, value, error) in [
             ("kid", Value::Null, None),
             ("kid", json!("2"), Some(UnknownKey)),
@@ -381,7 +429,9 @@ mod tests {
 
     #[test]
     fn claims_are_checked_as_in_kafka() {
-        use LoginError::{InvalidClaim, TokenExpired, TokenNotYetValid, WrongAudience, WrongIssuer};
+        use LoginError::{
+            InvalidClaim, TokenExpired, TokenNotYetValid, WrongAudience, WrongIssuer,
+        };
         for (claims, error) in [
             (json!({"aud": "kafka"}), None),
             (json!({"aud": "other"}), Some(WrongAudience)),
@@ -404,17 +454,23 @@ mod tests {
             (json!({"scope": ["a", "a"]}), Some(InvalidClaim("scope"))),
         ] {
             let changes = claims.as_object().expect("an object").clone();
-            let failure = log_in(|case| case.claims.as_object_mut().expect("an object").extend(changes)).err();
+            let failure =
+                log_in(|case| case.claims.as_object_mut().expect("an object").extend(changes))
+                    .err();
             assert_eq!(failure.map(|failure| failure.error), error, "{claims}");
         }
     }
 
     #[test]
     fn without_an_expected_audience_a_token_must_name_none() {
-        let with =
-            |audience: Value| log_in(|case| (case.expected.audiences, case.claims["aud"]) = (Vec::new(), audience));
+        let with = |audience: Value| {
+            log_in(|case| (case.expected.audiences, case.claims["aud"]) = (Vec::new(), audience))
+        };
         assert!(with(Value::Null).is_ok());
-        assert_eq!(with(json!("another-service")), Err(LoginError::UnexpectedAudience.into_user_failure("app")));
+        assert_eq!(
+            with(json!("another-service")),
+            Err(LoginError::UnexpectedAudience.into_user_failure("app"))
+        );
     }
 
     #[test]
@@ -423,6 +479,9 @@ mod tests {
         assert!(read("").is_err() && read("{}").is_err());
         assert!(read(r#"{"keys":[{"kty":"RSA"},7]}"#).expect("a key set").is_empty());
         let padded = read(r#"{"keys":[{"kty":"RSA","n":"AIA","e":"AQAB"}]}"#).expect("a key set");
-        assert_eq!(padded.keys[0].public, JwtPublicKey::Rsa { modulus: vec![0x80], exponent: vec![1, 0, 1] });
+        assert_eq!(
+            padded.keys[0].public,
+            JwtPublicKey::Rsa { modulus: vec![0x80], exponent: vec![1, 0, 1] }
+        );
     }
 }

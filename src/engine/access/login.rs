@@ -14,7 +14,9 @@
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
 use crate::access::failure::{LoginError, RejectedClientLogin};
-use crate::access::sasl_exchange::{self, SaslServerState, SaslStepResult, SaslVerificationSources};
+use crate::access::sasl_exchange::{
+    self, SaslServerState, SaslStepResult, SaslVerificationSources,
+};
 use crate::access::{ListenerAuth, LoginCredentialKind, SecuredConnectionInfo, oauthbearer};
 use crate::observe::EventKind;
 use bytes::Bytes;
@@ -52,7 +54,11 @@ impl ClientPrincipalAndHost {
     /// A client of a listener without a login. If the host does not know its address, that is empty.
     pub fn anonymous(host: Option<IpAddr>) -> ClientPrincipalAndHost {
         let host = host.map(format_address).unwrap_or_default();
-        ClientPrincipalAndHost { principal: ANONYMOUS.to_owned(), host, credential_kind: LoginCredentialKind::None }
+        ClientPrincipalAndHost {
+            principal: ANONYMOUS.to_owned(),
+            host,
+            credential_kind: LoginCredentialKind::None,
+        }
     }
 
     /// The client, as ACLs identify it.
@@ -131,16 +137,23 @@ impl AuthSession {
         let mut state = ConnectionAuthenticationState::Authenticated;
         let mut failure = None;
         match (&info.auth, &info.certificate) {
-            (ListenerAuth::Sasl { .. }, _) => state = ConnectionAuthenticationState::New { has_versions: false },
-            (ListenerAuth::None, Some(subject)) => match principal_mapping::map_to_user_name(subject, mapping_rules) {
-                Some(name) => {
-                    (client.principal, client.credential_kind) = (format!("User:{name}"), LoginCredentialKind::Own)
+            (ListenerAuth::Sasl { .. }, _) => {
+                state = ConnectionAuthenticationState::New { has_versions: false }
+            }
+            (ListenerAuth::None, Some(subject)) => {
+                match principal_mapping::map_to_user_name(subject, mapping_rules) {
+                    Some(name) => {
+                        (client.principal, client.credential_kind) =
+                            (format!("User:{name}"), LoginCredentialKind::Own)
+                    }
+                    None => {
+                        (state, failure) = (
+                            ConnectionAuthenticationState::Closing,
+                            Some((None, LoginError::UnmappedCertificate.into())),
+                        )
+                    }
                 }
-                None => {
-                    (state, failure) =
-                        (ConnectionAuthenticationState::Closing, Some((None, LoginError::UnmappedCertificate.into())))
-                }
-            },
+            }
             (ListenerAuth::None, None) => {}
         }
         AuthSession {
@@ -167,11 +180,20 @@ impl AuthSession {
     /// The event for a failure in the last call of [`AuthSession::check_request`].
     pub(crate) fn take_failure_event(&mut self) -> Option<EventKind> {
         let (mechanism, RejectedClientLogin { error, user }) = self.failure.take()?;
-        Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
+        Some(EventKind::AuthenticationFailed {
+            host: self.client.host.clone(),
+            mechanism,
+            user,
+            error,
+        })
     }
 
     /// Records a failure for its event. A client that has logged in before is known by that login.
-    fn record_failure(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<RejectedClientLogin>) {
+    fn record_failure(
+        &mut self,
+        mechanism: Option<SaslMechanism>,
+        failure: impl Into<RejectedClientLogin>,
+    ) {
         let mut failure = failure.into();
         let previous = self.mechanism.and(self.client.principal.strip_prefix("User:"));
         failure.user = failure.user.or_else(|| previous.map(str::to_owned));
@@ -185,18 +207,30 @@ impl AuthSession {
         version: i16,
         request: &Request,
     ) -> SaslRequestDecision {
-        match (request, std::mem::replace(&mut self.state, ConnectionAuthenticationState::Closing)) {
+        match (request, std::mem::replace(&mut self.state, ConnectionAuthenticationState::Closing))
+        {
             (_, ConnectionAuthenticationState::Closing) => SaslRequestDecision::Close,
-            (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),
-            (_, ConnectionAuthenticationState::Authenticated) => self.serve_unless_expired(context.now),
-            (Request::ApiVersions(_), ConnectionAuthenticationState::New { has_versions: false }) => {
+            (Request::SaslHandshake(handshake), state) => {
+                self.on_handshake(context, &handshake.mechanism, state)
+            }
+            (_, ConnectionAuthenticationState::Authenticated) => {
+                self.serve_unless_expired(context.now)
+            }
+            (
+                Request::ApiVersions(_),
+                ConnectionAuthenticationState::New { has_versions: false },
+            ) => {
                 self.state = ConnectionAuthenticationState::New { has_versions: true };
                 SaslRequestDecision::Serve(Arc::clone(&self.client))
             }
-            (Request::SaslAuthenticate(message), ConnectionAuthenticationState::Exchange(mechanism, exchange)) => {
-                self.on_authenticate(context, version, &message.auth_bytes, mechanism, exchange)
-            }
-            (Request::SaslAuthenticate(_), ConnectionAuthenticationState::MechanismMismatch(requested)) => {
+            (
+                Request::SaslAuthenticate(message),
+                ConnectionAuthenticationState::Exchange(mechanism, exchange),
+            ) => self.on_authenticate(context, version, &message.auth_bytes, mechanism, exchange),
+            (
+                Request::SaslAuthenticate(_),
+                ConnectionAuthenticationState::MechanismMismatch(requested),
+            ) => {
                 self.record_failure(Some(requested), LoginError::MechanismChanged);
                 let previous = self.mechanism.map_or("none", SaslMechanism::name);
                 reject_login(format!(
@@ -231,10 +265,17 @@ impl AuthSession {
         state: ConnectionAuthenticationState,
     ) -> SaslRequestDecision {
         let is_reauth = matches!(state, ConnectionAuthenticationState::Authenticated);
-        let ListenerAuth::Sasl { mechanisms } = &self.info.auth else { return self.serve_unless_expired(context.now) };
+        let ListenerAuth::Sasl { mechanisms } = &self.info.auth else {
+            return self.serve_unless_expired(context.now);
+        };
         let response = |error: ErrorCode, mechanisms: &[SaslMechanism]| {
-            let names = mechanisms.iter().map(|mechanism| StrBytes::from_static_str(mechanism.name())).collect();
-            let response = SaslHandshakeResponse::default().with_error_code(error.code()).with_mechanisms(names);
+            let names = mechanisms
+                .iter()
+                .map(|mechanism| StrBytes::from_static_str(mechanism.name()))
+                .collect();
+            let response = SaslHandshakeResponse::default()
+                .with_error_code(error.code())
+                .with_mechanisms(names);
             Response::SaslHandshake(response)
         };
         match state {
@@ -243,7 +284,9 @@ impl AuthSession {
                 return self.serve_unless_expired(context.now);
             }
             ConnectionAuthenticationState::Authenticated
-                if self.last_reauth_at.is_some_and(|last| context.now < last.plus_millis(MIN_REAUTH_INTERVAL_MS)) =>
+                if self
+                    .last_reauth_at
+                    .is_some_and(|last| context.now < last.plus_millis(MIN_REAUTH_INTERVAL_MS)) =>
             {
                 return self.serve_unless_expired(context.now);
             }
@@ -251,15 +294,23 @@ impl AuthSession {
             ConnectionAuthenticationState::New { .. } => {}
             _ => {
                 self.record_failure(None, LoginError::UnexpectedRequest);
-                return SaslRequestDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
+                return SaslRequestDecision::RespondAndClose(response(
+                    ErrorCode::IllegalSaslState,
+                    &[],
+                ));
             }
         }
         let supported: Vec<SaslMechanism> =
             mechanisms.iter().copied().filter(|one| SaslServerState::new(*one).is_some()).collect();
         let found = supported.iter().copied().find(|mechanism| mechanism.name() == requested);
-        let Some((mechanism, exchange)) = found.and_then(|found| Some((found, SaslServerState::new(found)?))) else {
+        let Some((mechanism, exchange)) =
+            found.and_then(|found| Some((found, SaslServerState::new(found)?)))
+        else {
             self.record_failure(requested.parse().ok(), LoginError::UnsupportedMechanism);
-            return SaslRequestDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
+            return SaslRequestDecision::RespondAndClose(response(
+                ErrorCode::UnsupportedSaslMechanism,
+                &supported,
+            ));
         };
         self.state = match is_reauth && self.mechanism != Some(mechanism) {
             true => ConnectionAuthenticationState::MechanismMismatch(mechanism),
@@ -277,53 +328,82 @@ impl AuthSession {
         mechanism: SaslMechanism,
         exchange: SaslServerState,
     ) -> SaslRequestDecision {
-        let response = |bytes: Vec<u8>| SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes));
-        let (user, final_message, until_ms, credential_kind) =
-            match exchange.handle_message(auth_bytes, &context.credentials, &(context.nonce)(), context.wall_ms) {
-                Ok(SaslStepResult::Challenge(challenge, exchange)) => {
-                    self.state = ConnectionAuthenticationState::Exchange(mechanism, exchange);
-                    return SaslRequestDecision::Respond(response(challenge).into());
-                }
-                Ok(SaslStepResult::Authenticated { user, final_message, until_ms, credential_kind }) => {
-                    (user, final_message, until_ms, credential_kind)
-                }
-                // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
-                Err(failure) if mechanism == SaslMechanism::OauthBearer => {
-                    self.record_failure(Some(mechanism), failure);
-                    self.state = ConnectionAuthenticationState::Rejected;
-                    return SaslRequestDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
-                }
-                Err(failure) => {
-                    let message =
-                        sasl_exchange::login_failure_message(mechanism, failure.error, self.mechanism.is_some());
-                    self.record_failure(Some(mechanism), failure);
-                    return reject_login(message);
-                }
-            };
+        let response = |bytes: Vec<u8>| {
+            SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes))
+        };
+        let (user, final_message, until_ms, credential_kind) = match exchange.handle_message(
+            auth_bytes,
+            &context.credentials,
+            &(context.nonce)(),
+            context.wall_ms,
+        ) {
+            Ok(SaslStepResult::Challenge(challenge, exchange)) => {
+                self.state = ConnectionAuthenticationState::Exchange(mechanism, exchange);
+                return SaslRequestDecision::Respond(response(challenge).into());
+            }
+            Ok(SaslStepResult::Authenticated {
+                user,
+                final_message,
+                until_ms,
+                credential_kind,
+            }) => (user, final_message, until_ms, credential_kind),
+            // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
+            Err(failure) if mechanism == SaslMechanism::OauthBearer => {
+                self.record_failure(Some(mechanism), failure);
+                self.state = ConnectionAuthenticationState::Rejected;
+                return SaslRequestDecision::Respond(
+                    response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into(),
+                );
+            }
+            Err(failure) => {
+                let message = sasl_exchange::login_failure_message(
+                    mechanism,
+                    failure.error,
+                    self.mechanism.is_some(),
+                );
+                self.record_failure(Some(mechanism), failure);
+                return reject_login(message);
+            }
+        };
         let principal = format!("User:{user}");
         if self.mechanism.is_some() && self.client.principal != principal {
-            self.record_failure(Some(mechanism), LoginError::PrincipalChanged.into_user_failure(&user));
+            self.record_failure(
+                Some(mechanism),
+                LoginError::PrincipalChanged.into_user_failure(&user),
+            );
             let name = |principal: &str| principal.replacen(':', ".", 1);
             let was = name(&self.client.principal);
             let is = name(&principal);
-            return reject_login(format!("Cannot change principals during re-authentication from {was}: {is}"));
+            return reject_login(format!(
+                "Cannot change principals during re-authentication from {was}: {is}"
+            ));
         }
-        self.client = Arc::new(ClientPrincipalAndHost { principal, host: self.client.host.clone(), credential_kind });
+        self.client = Arc::new(ClientPrincipalAndHost {
+            principal,
+            host: self.client.host.clone(),
+            credential_kind,
+        });
         self.mechanism = Some(mechanism);
-        let credential_ms = until_ms.map(|until_ms| u64::try_from(until_ms - context.wall_ms).unwrap_or(0));
+        let credential_ms =
+            until_ms.map(|until_ms| u64::try_from(until_ms - context.wall_ms).unwrap_or(0));
         let max_reauth_ms = Some(context.max_reauth_ms).filter(|max_ms| *max_ms > 0);
-        let lifetime_ms = credential_ms.into_iter().chain(max_reauth_ms).min().map(|ms| ms.min(LIFETIME_MAX_MS));
+        let lifetime_ms =
+            credential_ms.into_iter().chain(max_reauth_ms).min().map(|ms| ms.min(LIFETIME_MAX_MS));
         self.expires_at = lifetime_ms.map(|lifetime_ms| context.now.plus_millis(lifetime_ms));
         self.state = ConnectionAuthenticationState::Authenticated;
         let mut response = response(final_message);
         if version >= 1 {
-            response.session_lifetime_ms = i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);
+            response.session_lifetime_ms =
+                i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);
         }
         SaslRequestDecision::Respond(response.into())
     }
 }
 
 fn reject_login(reason: String) -> SaslRequestDecision {
-    let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
-    SaslRequestDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
+    let response = SaslAuthenticateResponse::default()
+        .with_error_code(ErrorCode::SaslAuthenticationFailed.code());
+    SaslRequestDecision::RespondAndClose(
+        response.with_error_message(Some(StrBytes::from_string(reason))).into(),
+    )
 }

@@ -89,7 +89,8 @@ impl BrokerAccessControl {
         info: Arc<SecuredConnectionInfo>,
         config: &ClusterConfig,
     ) {
-        self.sessions.insert(connection, AuthSession::new(info, &config.ssl_principal_mapping_rules));
+        self.sessions
+            .insert(connection, AuthSession::new(info, &config.ssl_principal_mapping_rules));
     }
 
     /// The principal of a connection's client; `None` on the plain listener.
@@ -123,19 +124,29 @@ impl BrokerAccessControl {
         let version = caller.header.version;
         let client = match self.sessions.get_mut(&connection) {
             // On the plain listener without restrictions nothing is looked up or allocated.
-            None if !config.has_authorizer || config.access.super_users.contains(login::ANONYMOUS) => {
+            None if !config.has_authorizer
+                || config.access.super_users.contains(login::ANONYMOUS) =>
+            {
                 return Some((caller, request));
             }
             None => Arc::new(ClientPrincipalAndHost::anonymous(caller.header.client_host)),
             Some(session) => {
                 let now = cx.now;
                 let wall_ms = cx.wall.0;
-                let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
-                let credentials = SaslVerificationSources { users: &image.access.users, tokens, jwt_validator };
+                let tokens =
+                    config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
+                let credentials =
+                    SaslVerificationSources { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
                 let random_nonce = &mut || config.clients.random_key.generate_nonce(cx.rng);
                 let auth_context = session.check_request(
-                    &mut AuthContext { now, wall_ms, credentials, max_reauth_ms, nonce: random_nonce },
+                    &mut AuthContext {
+                        now,
+                        wall_ms,
+                        credentials,
+                        max_reauth_ms,
+                        nonce: random_nonce,
+                    },
                     version,
                     &request,
                 );
@@ -165,8 +176,13 @@ impl BrokerAccessControl {
         let last_denial = RefCell::new(None);
         let rights = Authorizer { image, config, client: &client, last_denial: Some(&last_denial) };
         let admission = rules::authorize(&mut request, &rights, version);
-        if let Some(denial) = last_denial.take().filter(|_| !matches!(admission, AuthzResult::Allowed)) {
-            self.denials.event_unless_recent(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
+        if let Some(denial) =
+            last_denial.take().filter(|_| !matches!(admission, AuthzResult::Allowed))
+        {
+            self.denials
+                .event_unless_recent(cx.now, &client, denial)
+                .into_iter()
+                .for_each(|event| cx.emit(event));
         }
         let denied_parts = match admission {
             AuthzResult::Allowed => None,
@@ -176,14 +192,21 @@ impl BrokerAccessControl {
                 return None;
             }
         };
-        self.response_filters
-            .insert(token, ResponseAuthzContext { connection, client: Arc::clone(&client), version, denied_parts });
+        self.response_filters.insert(
+            token,
+            ResponseAuthzContext { connection, client: Arc::clone(&client), version, denied_parts },
+        );
         caller.client = Some(client);
         Some((caller, request))
     }
 
     /// Checks the responses of a step before they are sent.
-    pub(crate) fn filter_responses(&mut self, cx: &mut Ctx, image: &MetadataImage, config: &ClusterConfig) {
+    pub(crate) fn filter_responses(
+        &mut self,
+        cx: &mut Ctx,
+        image: &MetadataImage,
+        config: &ClusterConfig,
+    ) {
         let mut closing = Vec::new();
         let mut reports = Vec::new();
         for effect in cx.effects_mut().iter_mut() {
@@ -192,21 +215,31 @@ impl BrokerAccessControl {
                     if let Some(ResponseAuthzContext { client, version, denied_parts, .. }) =
                         self.response_filters.remove(token)
                     {
-                        let rights = Authorizer { image, config, client: &client, last_denial: None };
+                        let rights =
+                            Authorizer { image, config, client: &client, last_denial: None };
                         rules::filter_response(response, denied_parts, &rights, version);
-                        reports.extend(find_fetch_denial(response, &rights).map(|denial| (client, denial)));
+                        reports.extend(
+                            find_fetch_denial(response, &rights).map(|denial| (client, denial)),
+                        );
                     }
                 }
                 Effect::NoResponse { token } => {
                     let pending = self.response_filters.remove(token);
-                    closing.extend(pending.filter(|pending| pending.denied_parts.is_some()).map(|one| one.connection));
+                    closing.extend(
+                        pending
+                            .filter(|pending| pending.denied_parts.is_some())
+                            .map(|one| one.connection),
+                    );
                 }
                 _ => {}
             }
         }
         cx.effects_mut().extend(closing.into_iter().map(Effect::CloseConnection));
         for (client, denial) in reports {
-            self.denials.event_unless_recent(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
+            self.denials
+                .event_unless_recent(cx.now, &client, denial)
+                .into_iter()
+                .for_each(|event| cx.emit(event));
         }
     }
 }
@@ -216,21 +249,43 @@ fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AclDeni
     let error = ErrorCode::TopicAuthorizationFailed;
     let (name, id) = match response {
         Response::Fetch(reply) => {
-            let topic = reply.topics.iter().find(|topic| topic.partitions.iter().any(|one| one.error == error))?;
+            let topic = reply
+                .topics
+                .iter()
+                .find(|topic| topic.partitions.iter().any(|one| one.error == error))?;
             (topic.name.as_str(), topic.id.0)
         }
         Response::ShareFetch(reply) => {
             let mut topics = reply.responses.iter();
-            ("", topics.find(|topic| topic.partitions.iter().any(|one| one.error_code == error.code()))?.topic_id)
+            (
+                "",
+                topics
+                    .find(|topic| {
+                        topic.partitions.iter().any(|one| one.error_code == error.code())
+                    })?
+                    .topic_id,
+            )
         }
         Response::ShareAcknowledge(reply) => {
             let mut topics = reply.responses.iter();
-            ("", topics.find(|topic| topic.partitions.iter().any(|one| one.error_code == error.code()))?.topic_id)
+            (
+                "",
+                topics
+                    .find(|topic| {
+                        topic.partitions.iter().any(|one| one.error_code == error.code())
+                    })?
+                    .topic_id,
+            )
         }
         _ => return None,
     };
     let name = rights.topic_name(name, id)?.to_owned();
-    Some(AclDenial { operation: Operation::Read, resource: ResourceType::Topic, name, has_deny_acl: false })
+    Some(AclDenial {
+        operation: Operation::Read,
+        resource: ResourceType::Topic,
+        name,
+        has_deny_acl: false,
+    })
 }
 
 /// Refuses a request. With acks=0, the client only notices that its connection is closed (`KafkaApis.handleProduceRequest`).

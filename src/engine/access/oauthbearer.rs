@@ -19,7 +19,8 @@ pub(super) fn authenticate(
     validator: Option<&JwtValidator>,
     now_ms: i64,
 ) -> Result<OauthIdentity, RejectedClientLogin> {
-    let (authorization_id, token) = parse_bearer_message(message).ok_or(LoginError::MalformedMessage)?;
+    let (authorization_id, token) =
+        parse_bearer_message(message).ok_or(LoginError::MalformedMessage)?;
     let jwt = Jwt::parse(token).ok_or(LoginError::MalformedToken)?;
     let identity = match validator {
         Some(validator) => validator.validate(&jwt, now_ms)?,
@@ -35,7 +36,8 @@ pub(super) fn authenticate(
 fn parse_bearer_message(client_first_message: &[u8]) -> Option<(&str, &str)> {
     let (authorization_id, fields) =
         std::str::from_utf8(client_first_message).ok()?.strip_prefix("n,")?.split_once(',')?;
-    let (scheme, token) = fields.split('\u{1}').find_map(|field| field.strip_prefix("auth="))?.split_once(' ')?;
+    let (scheme, token) =
+        fields.split('\u{1}').find_map(|field| field.strip_prefix("auth="))?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then_some((authorization_id, token.trim()))
 }
 
@@ -64,9 +66,18 @@ pub(super) mod tests {
     const NOW_MS: i64 = 1_704_067_200_000;
 
     /// A client's first message.
-    pub(crate) fn client_first_message(header: &str, claims: &str, authorization_id: &str) -> Vec<u8> {
+    pub(crate) fn client_first_message(
+        header: &str,
+        claims: &str,
+        authorization_id: &str,
+    ) -> Vec<u8> {
         let encode = |text: &str| BASE64_URL_SAFE_NO_PAD.encode(text);
-        format!("n,{authorization_id},\u{1}auth=Bearer {}.{}.\u{1}\u{1}", encode(header), encode(claims)).into_bytes()
+        format!(
+            "n,{authorization_id},\u{1}auth=Bearer {}.{}.\u{1}\u{1}",
+            encode(header),
+            encode(claims)
+        )
+        .into_bytes()
     }
 
     #[test]
@@ -74,7 +85,10 @@ pub(super) mod tests {
         let header = r#"{"alg":"none"}"#;
         let claims = r#"{"sub":"app","iat":1704067200,"exp":1704070800.5,"scope":"a"}"#;
         let identity = authenticate(&client_first_message(header, claims, ""), None, NOW_MS);
-        assert_eq!(identity, Ok(OauthIdentity { user: "app".to_owned(), until_ms: NOW_MS + 3_600_000 }));
+        assert_eq!(
+            identity,
+            Ok(OauthIdentity { user: "app".to_owned(), until_ms: NOW_MS + 3_600_000 })
+        );
         assert!(authenticate(&client_first_message(header, claims, "a=app"), None, NOW_MS).is_ok());
         assert_eq!(
             authenticate(&client_first_message(header, claims, "a=admin"), None, NOW_MS),
@@ -96,7 +110,11 @@ pub(super) mod tests {
         for (header, claims, error) in [
             (r#"{"alg":"RS256"}"#, claims, LoginError::SignedToken),
             (r#"{"alg":"none"}"#, r#"{"sub":"app"}"#, LoginError::InvalidClaim("exp")),
-            (r#"{"alg":"none"}"#, r#"{"sub":" ","exp":1704070800}"#, LoginError::InvalidClaim("sub")),
+            (
+                r#"{"alg":"none"}"#,
+                r#"{"sub":" ","exp":1704070800}"#,
+                LoginError::InvalidClaim("sub"),
+            ),
             ("", claims, LoginError::MalformedToken),
         ] {
             assert_eq!(

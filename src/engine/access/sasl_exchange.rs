@@ -76,14 +76,24 @@ pub(super) enum SaslStepResult {
 }
 
 /// Kafka's message for a client that PLAIN or SCRAM refuses.
-pub(super) fn login_failure_message(mechanism: SaslMechanism, error: LoginError, is_reauthentication: bool) -> String {
+pub(super) fn login_failure_message(
+    mechanism: SaslMechanism,
+    error: LoginError,
+    is_reauthentication: bool,
+) -> String {
     let message = match (mechanism, error) {
         (_, LoginError::OtherAuthorizationId) => {
             "Authentication failed: Client requested an authorization id that is different from username"
         }
-        (SaslMechanism::Plain, LoginError::MalformedMessage) => "Invalid SASL/PLAIN response: expected 3 tokens",
-        (SaslMechanism::Plain, LoginError::EmptyUser) => "Authentication failed: username not specified",
-        (SaslMechanism::Plain, LoginError::EmptyPassword) => "Authentication failed: password not specified",
+        (SaslMechanism::Plain, LoginError::MalformedMessage) => {
+            "Invalid SASL/PLAIN response: expected 3 tokens"
+        }
+        (SaslMechanism::Plain, LoginError::EmptyUser) => {
+            "Authentication failed: username not specified"
+        }
+        (SaslMechanism::Plain, LoginError::EmptyPassword) => {
+            "Authentication failed: password not specified"
+        }
         (SaslMechanism::Plain, _) => "Authentication failed: Invalid username or password",
         _ => {
             let what = if is_reauthentication { "re-authentication" } else { "authentication" };
@@ -122,11 +132,23 @@ impl SaslServerState {
             SaslServerState::Plain => authenticate_plain(message, store.users),
             SaslServerState::Scram(mechanism, hash) => {
                 let first = ScramClientFirst::parse(message).ok_or(LoginError::MalformedMessage)?;
-                let found = if first.is_token { store.token_credential(&first.user, hash, now_ms) } else { None };
-                let own = store.users.get(&first.user).and_then(|credentials| credentials.get(&mechanism));
-                let own = own.filter(|credential| credential.has_min_iterations() && !first.is_token);
+                let found = if first.is_token {
+                    store.token_credential(&first.user, hash, now_ms)
+                } else {
+                    None
+                };
+                let own = store
+                    .users
+                    .get(&first.user)
+                    .and_then(|credentials| credentials.get(&mechanism));
+                let own =
+                    own.filter(|credential| credential.has_min_iterations() && !first.is_token);
                 let found = found.or_else(|| Some((first.user.clone(), own?.clone(), None)));
-                let unknown = if first.is_token { LoginError::UnknownDelegationToken } else { LoginError::UnknownUser };
+                let unknown = if first.is_token {
+                    LoginError::UnknownDelegationToken
+                } else {
+                    LoginError::UnknownUser
+                };
                 let (user, credential, until_ms) = found.ok_or(unknown)?;
                 if !first.authorization_id.is_empty() && first.authorization_id != first.user {
                     return Err(LoginError::OtherAuthorizationId.into_user_failure(&user));
@@ -135,12 +157,23 @@ impl SaslServerState {
                 let salt = BASE64_STANDARD.encode(&credential.salt.0);
                 let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
                 let message = format!("{},{challenge}", first.bare);
-                let state = ScramProofVerifier { hash, user, credential, nonce, auth_message: message, until_ms };
-                Ok(SaslStepResult::Challenge(challenge.into_bytes(), SaslServerState::ScramFinal(Box::new(state))))
+                let state = ScramProofVerifier {
+                    hash,
+                    user,
+                    credential,
+                    nonce,
+                    auth_message: message,
+                    until_ms,
+                };
+                Ok(SaslStepResult::Challenge(
+                    challenge.into_bytes(),
+                    SaslServerState::ScramFinal(Box::new(state)),
+                ))
             }
             SaslServerState::ScramFinal(state) => state.verify_proof(message),
             SaslServerState::OauthBearer => {
-                let OauthIdentity { user, until_ms } = oauthbearer::authenticate(message, store.jwt_validator, now_ms)?;
+                let OauthIdentity { user, until_ms } =
+                    oauthbearer::authenticate(message, store.jwt_validator, now_ms)?;
                 Ok(SaslStepResult::Authenticated {
                     user,
                     final_message: Vec::new(),
@@ -162,12 +195,19 @@ impl SaslVerificationSources<'_> {
     ) -> Option<(String, ScramCredential, Option<i64>)> {
         let (tokens, key) = self.tokens?;
         let token = tokens.get(id).filter(|token| !token.is_expired(now_ms))?;
-        Some((token.owner_name().to_owned(), token_credential(key, id, hash), Some(token.expires_ms)))
+        Some((
+            token.owner_name().to_owned(),
+            token_credential(key, id, hash),
+            Some(token.expires_ms),
+        ))
     }
 }
 
 /// `[identity] NUL user NUL password`.
-fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResult, RejectedClientLogin> {
+fn authenticate_plain(
+    message: &[u8],
+    users: &ScramUsers,
+) -> Result<SaslStepResult, RejectedClientLogin> {
     let parts = std::str::from_utf8(message).ok().map(|text| text.split('\0').collect::<Vec<_>>());
     let [authorization_id, user, password] =
         parts.as_deref().and_then(as_three_parts).ok_or(LoginError::MalformedMessage)?;
@@ -178,7 +218,8 @@ fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResu
         return Err(LoginError::EmptyPassword.into());
     }
     let credentials = users.get(user).ok_or(LoginError::UnknownUser)?.iter();
-    let mut hashes = credentials.filter_map(|(mechanism, credential)| Some((mechanism.scram_hash()?, credential)));
+    let mut hashes = credentials
+        .filter_map(|(mechanism, credential)| Some((mechanism.scram_hash()?, credential)));
     // One matching credential is enough: their passwords may differ, and each is valid for its own mechanism.
     if !hashes.any(|(hash, credential)| credential.matches_password(hash, password)) {
         return Err(LoginError::WrongPassword.into_user_failure(user));
@@ -220,7 +261,8 @@ impl ScramClientFirst {
         };
         let user = unescape_name(scram_field(bare.as_bytes(), "n")?)?;
         let nonce = scram_field(bare.as_bytes(), "r").filter(|nonce| !nonce.is_empty())?.to_owned();
-        let is_token = scram_field(bare.as_bytes(), "tokenauth").is_some_and(|is| is.eq_ignore_ascii_case("true"));
+        let is_token = scram_field(bare.as_bytes(), "tokenauth")
+            .is_some_and(|is| is.eq_ignore_ascii_case("true"));
         Some(ScramClientFirst { authorization_id, user, nonce, is_token, bare: bare.to_owned() })
     }
 }
@@ -239,7 +281,9 @@ impl ScramProofVerifier {
         let (without_proof, credential_kind) = text.rsplit_once(",p=").ok_or_else(invalid)?;
         let credential_kind = BASE64_STANDARD.decode(credential_kind).map_err(|_| invalid())?;
         // Only the end is compared, as in Kafka: librdkafka before 2.6.1 repeats its own nonce before both.
-        if !scram_field(without_proof.as_bytes(), "r").is_some_and(|nonce| nonce.ends_with(&self.nonce)) {
+        if !scram_field(without_proof.as_bytes(), "r")
+            .is_some_and(|nonce| nonce.ends_with(&self.nonce))
+        {
             return Err(invalid());
         }
         let messages = format!("{},{without_proof}", self.auth_message);
@@ -248,9 +292,17 @@ impl ScramProofVerifier {
         }
         let signature = self.credential.server_signature(self.hash, &messages);
         let final_message = format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes();
-        let credential_kind =
-            if self.until_ms.is_some() { LoginCredentialKind::Delegated } else { LoginCredentialKind::Own };
-        Ok(SaslStepResult::Authenticated { user: self.user, final_message, until_ms: self.until_ms, credential_kind })
+        let credential_kind = if self.until_ms.is_some() {
+            LoginCredentialKind::Delegated
+        } else {
+            LoginCredentialKind::Own
+        };
+        Ok(SaslStepResult::Authenticated {
+            user: self.user,
+            final_message,
+            until_ms: self.until_ms,
+            credential_kind,
+        })
     }
 }
 
@@ -266,28 +318,47 @@ pub(super) mod tests {
         let salt = BASE64_STANDARD.decode("W22ZaJ0SNY7soEsUEjb6gQ==").expect("base64");
         let credential = |mechanism: SaslMechanism| {
             let hash = mechanism.scram_hash().expect("one of SCRAM");
-            let salted = hash.salted_password("pencil", &salt, NonZeroU32::new(4_096).expect("not zero"));
+            let salted =
+                hash.salted_password("pencil", &salt, NonZeroU32::new(4_096).expect("not zero"));
             (mechanism, ScramCredential::from_salted_password(hash, &salted, &salt, 4_096))
         };
-        let credentials = [credential(SaslMechanism::ScramSha256), credential(SaslMechanism::ScramSha512)];
+        let credentials =
+            [credential(SaslMechanism::ScramSha256), credential(SaslMechanism::ScramSha512)];
         BTreeMap::from([("user".to_owned(), BTreeMap::from(credentials))])
     }
 
     /// The response to a challenge from a client that knows the password.
-    pub(crate) fn client_final_message(hash: ScramHash, first: &str, challenge: &[u8], password: &str) -> String {
+    pub(crate) fn client_final_message(
+        hash: ScramHash,
+        first: &str,
+        challenge: &[u8],
+        password: &str,
+    ) -> String {
         client_final_with_prefix("", hash, first, challenge, password)
     }
 
     /// The same with additional text before the nonces.
-    fn client_final_with_prefix(more: &str, hash: ScramHash, first: &str, challenge: &[u8], password: &str) -> String {
+    fn client_final_with_prefix(
+        more: &str,
+        hash: ScramHash,
+        first: &str,
+        challenge: &[u8],
+        password: &str,
+    ) -> String {
         let field = |name| scram_field(challenge, name).expect("a challenge");
         let message = format!("c=biws,r={more}{}", field("r"));
-        let messages = format!("{first},{},{message}", std::str::from_utf8(challenge).expect("text"));
+        let messages =
+            format!("{first},{},{message}", std::str::from_utf8(challenge).expect("text"));
         let salt = BASE64_STANDARD.decode(field("s")).expect("base64");
         let salted = hash.salted_password(password, &salt, field("i").parse().expect("a number"));
         let client_key = hash.hmac(&salted, b"Client Key");
         let signature = hash.hmac(hash.digest(client_key.as_ref()).as_ref(), messages.as_bytes());
-        let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, sign)| key ^ sign).collect();
+        let proof: Vec<u8> = client_key
+            .as_ref()
+            .iter()
+            .zip(signature.as_ref())
+            .map(|(key, sign)| key ^ sign)
+            .collect();
         format!("{message},p={}", BASE64_STANDARD.encode(proof))
     }
 
@@ -295,11 +366,9 @@ pub(super) mod tests {
         SaslServerState::new(mechanism).expect("it is spoken")
     }
 
-    const INVALID: &str =
-        "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256";
+    const INVALID: &str = "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256";
     const NONCE: &str = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
-    const PROOF: &str =
-        "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
+    const PROOF: &str = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
 
     fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslServerState), RejectedClientLogin> {
         match begin(SaslMechanism::ScramSha256).handle_message(
@@ -315,10 +384,13 @@ pub(super) mod tests {
 
     #[test]
     fn scram_matches_the_example_of_the_rfc() {
-        let (challenge, exchange) = send_client_first("n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("a user");
+        let (challenge, exchange) =
+            send_client_first("n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("a user");
         assert_eq!(
             std::str::from_utf8(&challenge),
-            Ok("r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096")
+            Ok(
+                "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096"
+            )
         );
         let next = exchange
             .handle_message(
@@ -355,7 +427,12 @@ pub(super) mod tests {
     #[test]
     fn wrong_proofs_and_other_nonces_are_refused() {
         let (_, exchange) = send_client_first("n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("a user");
-        for proof in [PROOF.replace("p=dH", "p=dI"), PROOF.replace("r=r", "r=s"), "c=biws".to_owned(), String::new()] {
+        for proof in [
+            PROOF.replace("p=dH", "p=dI"),
+            PROOF.replace("r=r", "r=s"),
+            "c=biws".to_owned(),
+            String::new(),
+        ] {
             let refused = exchange
                 .clone()
                 .handle_message(
@@ -365,7 +442,11 @@ pub(super) mod tests {
                     0,
                 )
                 .expect_err(&proof);
-            assert_eq!(login_failure_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{proof}");
+            assert_eq!(
+                login_failure_message(SaslMechanism::ScramSha256, refused.error, false),
+                INVALID,
+                "{proof}"
+            );
         }
     }
 
@@ -380,7 +461,11 @@ pub(super) mod tests {
             "n,,n=user,r=abc,tokenauth=true",
         ] {
             let refused = send_client_first(first).expect_err(first);
-            assert_eq!(login_failure_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{first}");
+            assert_eq!(
+                login_failure_message(SaslMechanism::ScramSha256, refused.error, false),
+                INVALID,
+                "{first}"
+            );
         }
         assert_eq!(
             send_client_first("n,a=admin,n=user,r=abc").expect_err("another"),
@@ -404,20 +489,43 @@ pub(super) mod tests {
         };
         let users = users();
         let tokens = BTreeMap::from([(token.id.clone(), token)]);
-        let store = SaslVerificationSources { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
+        let store = SaslVerificationSources {
+            users: &users,
+            tokens: Some((&tokens, &key)),
+            jwt_validator: None,
+        };
         let first = |name, now_ms| {
             let message = format!("n,,n={name},r=abc,tokenauth=true");
-            begin(SaslMechanism::ScramSha512).handle_message(message.as_bytes(), &store, NONCE, now_ms)
+            begin(SaslMechanism::ScramSha512).handle_message(
+                message.as_bytes(),
+                &store,
+                NONCE,
+                now_ms,
+            )
         };
-        assert!(first("7c0a", 1_001).is_err() && first("user", 0).is_err(), "expired, and no token");
-        let Ok(SaslStepResult::Challenge(challenge, exchange)) = first("7c0a", 1_000) else { panic!("it holds") };
+        assert!(
+            first("7c0a", 1_001).is_err() && first("user", 0).is_err(),
+            "expired, and no token"
+        );
+        let Ok(SaslStepResult::Challenge(challenge, exchange)) = first("7c0a", 1_000) else {
+            panic!("it holds")
+        };
         let password = BASE64_STANDARD.encode(key.token_hmac("7c0a"));
-        let last = client_final_message(ScramHash::Sha512, "n=7c0a,r=abc,tokenauth=true", &challenge, &password);
-        let step = exchange.handle_message(last.as_bytes(), &store, "", 1_000).expect("the right proof");
+        let last = client_final_message(
+            ScramHash::Sha512,
+            "n=7c0a,r=abc,tokenauth=true",
+            &challenge,
+            &password,
+        );
+        let step =
+            exchange.handle_message(last.as_bytes(), &store, "", 1_000).expect("the right proof");
         let SaslStepResult::Authenticated { user, until_ms, credential_kind, .. } = step else {
             panic!("the exchange is complete")
         };
-        assert_eq!((user.as_str(), until_ms, credential_kind), ("app", Some(1_000), LoginCredentialKind::Delegated));
+        assert_eq!(
+            (user.as_str(), until_ms, credential_kind),
+            ("app", Some(1_000), LoginCredentialKind::Delegated)
+        );
     }
 
     #[test]

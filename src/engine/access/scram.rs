@@ -33,7 +33,9 @@ pub struct ScramCredential {
 
 impl fmt::Debug for ScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ScramCredential").field("iterations", &self.iterations).finish_non_exhaustive()
+        f.debug_struct("ScramCredential")
+            .field("iterations", &self.iterations)
+            .finish_non_exhaustive()
     }
 }
 
@@ -44,7 +46,11 @@ pub struct SecretBytes(pub Vec<u8>);
 
 impl Serialize for SecretBytes {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        if to.is_human_readable() { to.serialize_str(&BASE64_STANDARD.encode(&self.0)) } else { to.serialize_str("") }
+        if to.is_human_readable() {
+            to.serialize_str(&BASE64_STANDARD.encode(&self.0))
+        } else {
+            to.serialize_str("")
+        }
     }
 }
 
@@ -76,14 +82,16 @@ impl ScramCredential {
     pub(crate) fn matches_password(&self, hash: ScramHash, password: &str) -> bool {
         let Some(iterations) = NonZeroU32::new(self.iterations) else { return false };
         let salted = hash.salted_password(password, &self.salt.0, iterations);
-        let tried = ScramCredential::from_salted_password(hash, &salted, &self.salt.0, self.iterations);
+        let tried =
+            ScramCredential::from_salted_password(hash, &salted, &self.salt.0, self.iterations);
         constant_time_eq(&tried.stored_key.0, &self.stored_key.0)
     }
 
     /// Whether a client's proof is valid: it is the client's key, hidden by a signature of the exchanged messages.
     pub(crate) fn verify_proof(&self, hash: ScramHash, messages: &str, proof: &[u8]) -> bool {
         let signature = hash.hmac(&self.stored_key.0, messages.as_bytes());
-        let client_key: Vec<u8> = signature.as_ref().iter().zip(proof).map(|(sign, proof)| sign ^ proof).collect();
+        let client_key: Vec<u8> =
+            signature.as_ref().iter().zip(proof).map(|(sign, proof)| sign ^ proof).collect();
         proof.len() == signature.as_ref().len()
             && constant_time_eq(hash.digest(&client_key).as_ref(), &self.stored_key.0)
     }
@@ -125,7 +133,8 @@ mod tests {
         let stored = credential("pencil");
         assert!(stored.matches_password(ScramHash::Sha256, "pencil"));
         assert!(
-            !stored.matches_password(ScramHash::Sha256, "pen") && !stored.matches_password(ScramHash::Sha512, "pencil")
+            !stored.matches_password(ScramHash::Sha256, "pen")
+                && !stored.matches_password(ScramHash::Sha512, "pencil")
         );
         assert_eq!(format!("{stored:?}"), "ScramCredential { iterations: 4096, .. }");
     }
@@ -134,7 +143,10 @@ mod tests {
     fn a_credential_round_trips_and_a_short_proof_is_invalid() {
         let stored = credential("pencil");
         let text = serde_json::to_string(&stored).expect("text");
-        assert_eq!(serde_json::from_str::<ScramCredential>(&text).expect("it was just written"), stored);
+        assert_eq!(
+            serde_json::from_str::<ScramCredential>(&text).expect("it was just written"),
+            stored
+        );
         assert!(
             !stored.verify_proof(ScramHash::Sha256, "messages", b"")
                 && !stored.verify_proof(ScramHash::Sha256, "messages", &[0; 32])

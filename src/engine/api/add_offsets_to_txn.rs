@@ -17,14 +17,21 @@ use std::sync::Arc;
 
 /// Adds a group's partition.
 impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
-    fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, header, .. }: RequestContext, request: Self) {
+    fn handle(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        RequestContext { token, header, .. }: RequestContext,
+        request: Self,
+    ) {
         let version = header.version;
         let partition = match group::partition_of(&broker.image, &request.group_id) {
             Some(partition) => partition.partition,
             None => {
                 // No client has looked for a group coordinator yet.
                 broker.create_internal_topic(cx, &header, OFFSETS_TOPIC);
-                let partitions = usize::try_from(broker.config.cluster.offsets_topic_num_partitions).unwrap_or(1);
+                let partitions =
+                    usize::try_from(broker.config.cluster.offsets_topic_num_partitions)
+                        .unwrap_or(1);
                 group::hash_to_partition(&request.group_id, partitions)
             }
         };
@@ -35,11 +42,22 @@ impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
                 return Err(ErrorCode::InvalidRequest);
             }
             txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, id| {
-                match shard.require_settled_state(id)?.add_partitions(producer, &partitions, 0, cx.wall.0)? {
+                match shard.require_settled_state(id)?.add_partitions(
+                    producer,
+                    &partitions,
+                    0,
+                    cx.wall.0,
+                )? {
                     None => Ok(true),
                     Some(next) => {
                         let response = add_offsets_response(version, ErrorCode::None).into();
-                        shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::Respond { token, response });
+                        shard.write_state(
+                            cx,
+                            context,
+                            id,
+                            Some(next),
+                            TxnWriteFollowUp::Respond { token, response },
+                        );
                         Ok(false)
                     }
                 }

@@ -9,7 +9,9 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
 use crate::txn::responses::txn_error_for_version;
-use crate::txn::{AddPartitionsRequestOrigin, AddPartitionsResult, TransactionCoordinators, TxnWriteFollowUp};
+use crate::txn::{
+    AddPartitionsRequestOrigin, AddPartitionsResult, TransactionCoordinators, TxnWriteFollowUp,
+};
 use indexmap::IndexMap;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
@@ -107,17 +109,23 @@ fn add_or_verify_partitions(
     };
     let mut results: Vec<AddPartitionsResult> = requested.iter().map(empty_result).collect();
     let mut is_refused = vec![false; requested.len()];
-    for (at, requested) in requested.iter().enumerate().filter(|(_, requested)| !requested.verify_only) {
+    for (at, requested) in
+        requested.iter().enumerate().filter(|(_, requested)| !requested.verify_only)
+    {
         let is_client = matches!(origin, AddPartitionsRequestOrigin::Client(_, version) if version < BROKERS_FROM);
-        is_refused[at] = reject_invalid_partitions(context.env.image, requested, is_client, &mut results[at]);
+        is_refused[at] =
+            reject_invalid_partitions(context.env.image, requested, is_client, &mut results[at]);
     }
     let request = txns.shared.begin_add_partitions(origin, results);
     for (index, requested) in requested.iter().enumerate() {
         if is_refused[index] {
-            txns.shared.set_add_partitions_results(request, index, |_| ErrorCode::OperationNotAttempted);
+            txns.shared
+                .set_add_partitions_results(request, index, |_| ErrorCode::OperationNotAttempted);
         } else if requested.verify_only {
             verify_partitions(txns, context, request, index, requested);
-        } else if let Err(error) = add_to_transaction(txns, cx, context, (request, index), client_version, requested) {
+        } else if let Err(error) =
+            add_to_transaction(txns, cx, context, (request, index), client_version, requested)
+        {
             txns.shared.set_add_partitions_results(request, index, |_| error);
         }
     }
@@ -157,10 +165,13 @@ fn verify_partitions(
             return Err(ErrorCode::InvalidRequest);
         }
         let shard = txns.shard_for_key(context, &requested.transactional_id)?;
-        shard.state_for_verification(&requested.transactional_id)?.verify_partition(producer, partition)
+        shard
+            .state_for_verification(&requested.transactional_id)?
+            .verify_partition(producer, partition)
     };
     let checked = |partition| (partition, check(txns, partition).err().unwrap_or(ErrorCode::None));
-    let results: BTreeMap<&TopicPartition, ErrorCode> = requested.partitions.iter().map(checked).collect();
+    let results: BTreeMap<&TopicPartition, ErrorCode> =
+        requested.partitions.iter().map(checked).collect();
     txns.shared.set_add_partitions_results(request, index, |partition| results[partition]);
 }
 
@@ -177,18 +188,26 @@ fn add_to_transaction(
     }
     let producer = (requested.producer_id, requested.producer_epoch);
     let partitions: BTreeSet<TopicPartition> = requested.partitions.iter().cloned().collect();
-    let is_added = txns.with_shard(cx, context, &requested.transactional_id, |shard, cx, context, id| {
-        let state = shard.require_settled_state(id)?;
-        let is_trusted = cx.has_mutant(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;
-        let producer = if is_trusted { (producer.0, state.producer_epoch) } else { producer };
-        match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
-            None => Ok(true),
-            Some(next) => {
-                shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::CompleteAdd { request, index });
-                Ok(false)
+    let is_added =
+        txns.with_shard(cx, context, &requested.transactional_id, |shard, cx, context, id| {
+            let state = shard.require_settled_state(id)?;
+            let is_trusted =
+                cx.has_mutant(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;
+            let producer = if is_trusted { (producer.0, state.producer_epoch) } else { producer };
+            match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
+                None => Ok(true),
+                Some(next) => {
+                    shard.write_state(
+                        cx,
+                        context,
+                        id,
+                        Some(next),
+                        TxnWriteFollowUp::CompleteAdd { request, index },
+                    );
+                    Ok(false)
+                }
             }
-        }
-    })?;
+        })?;
     if is_added? {
         txns.shared.set_add_partitions_results(request, index, |_| ErrorCode::None);
     }
@@ -198,7 +217,8 @@ fn add_to_transaction(
 /// The response in the form of the protocol.
 pub(crate) fn build_response(version: i16, results: Vec<AddPartitionsResult>) -> Response {
     let topics = |added: &AddPartitionsResult| -> Vec<wire::AddPartitionsToTxnTopicResult> {
-        let mut topics: IndexMap<&str, Vec<wire::AddPartitionsToTxnPartitionResult>> = IndexMap::new();
+        let mut topics: IndexMap<&str, Vec<wire::AddPartitionsToTxnPartitionResult>> =
+            IndexMap::new();
         for ((topic, number), error) in &added.results {
             let result = wire::AddPartitionsToTxnPartitionResult::default()
                 .with_partition_index(*number)
@@ -221,7 +241,8 @@ pub(crate) fn build_response(version: i16, results: Vec<AddPartitionsResult>) ->
                 .with_transactional_id(TransactionalId(StrBytes::from_string(added.id.to_string())))
                 .with_topic_results(topics(added))
         };
-        AddPartitionsToTxnResponse::default().with_results_by_transaction(results.iter().map(one).collect())
+        AddPartitionsToTxnResponse::default()
+            .with_results_by_transaction(results.iter().map(one).collect())
     };
     Response::AddPartitionsToTxn(response)
 }

@@ -7,11 +7,15 @@
 use crate::api::describe_log_dirs::find_log_dir;
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{
+    ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id,
+};
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
-use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
+use kafka_protocol::messages::{
+    AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName,
+};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 
@@ -24,7 +28,9 @@ impl ReplicaManagerRequest for AlterReplicaLogDirsRequest {
         request: &Self,
     ) {
         let response = build_response(request, |path, topic, partition| {
-            move_replica_to_dir(replicas, cx, env, path, topic, partition).err().unwrap_or(ErrorCode::None)
+            move_replica_to_dir(replicas, cx, env, path, topic, partition)
+                .err()
+                .unwrap_or(ErrorCode::None)
         });
         cx.respond(token, response);
     }
@@ -62,10 +68,13 @@ pub(crate) fn build_response(
         for topic in &dir.topics {
             let partition = |number: &i32| {
                 let error = result_for(&dir.path, &topic.name, *number);
-                AlterReplicaLogDirPartitionResult::default().with_partition_index(*number).with_error_code(error.code())
+                AlterReplicaLogDirPartitionResult::default()
+                    .with_partition_index(*number)
+                    .with_error_code(error.code())
             };
             let partitions = topic.partitions.iter().map(partition).collect();
-            let result = AlterReplicaLogDirTopicResult::default().with_topic_name(topic.name.clone());
+            let result =
+                AlterReplicaLogDirTopicResult::default().with_topic_name(topic.name.clone());
             results.push(result.with_partitions(partitions));
         }
     }

@@ -13,7 +13,10 @@ use kafkarium_protocol::versions::{FinalizedFeatures, SupportedFeature, api_vers
 impl BrokerWideRequestHandler for ApiVersionsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         broker.telemetry.on_api_versions(caller.connection, &request);
-        cx.respond(caller.token, build_response(&broker.metadata_context(), &caller.header, &request));
+        cx.respond(
+            caller.token,
+            build_response(&broker.metadata_context(), &caller.header, &request),
+        );
     }
 }
 
@@ -36,12 +39,17 @@ fn build_response(
         && !(is_valid_software_name(&request.client_software_name)
             && is_valid_software_name(&request.client_software_version))
     {
-        let response = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
+        let response =
+            ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
         return Response::ApiVersions(response);
     }
     let supported: Vec<SupportedFeature> = FEATURES
         .iter()
-        .map(|feature| SupportedFeature { name: feature.name, min_level: feature.min, max_level: feature.max })
+        .map(|feature| SupportedFeature {
+            name: feature.name,
+            min_level: feature.min,
+            max_level: feature.max,
+        })
         .collect();
     let levels = image.features.iter().map(|(name, level)| (name.clone(), *level)).collect();
     let finalized = FinalizedFeatures { epoch: image.end_offset - 1, levels };

@@ -44,7 +44,11 @@ impl AutoTopicCreation {
 }
 
 /// Notes that topics are requested now, and drops expired attempts: a refused topic changes no metadata, which would drop them too.
-fn record_attempts(creations: &mut BTreeMap<String, AutoTopicCreation>, topics: &[CreatableTopic], now: Instant) {
+fn record_attempts(
+    creations: &mut BTreeMap<String, AutoTopicCreation>,
+    topics: &[CreatableTopic],
+    now: Instant,
+) {
     let retry_at = now.plus_millis(RETRY_AFTER_MS);
     for topic in topics {
         let creation = creations.entry(topic.name.to_string());
@@ -55,7 +59,12 @@ fn record_attempts(creations: &mut BTreeMap<String, AutoTopicCreation>, topics: 
 
 impl Broker {
     /// Requests the creation of missing topics in a Metadata request.
-    pub(crate) fn auto_create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, request: &MetadataRequest) {
+    pub(crate) fn auto_create_topics(
+        &mut self,
+        cx: &mut Ctx,
+        header: &RequestHeader,
+        request: &MetadataRequest,
+    ) {
         let allowed = header.version < 4 || request.allow_auto_topic_creation;
         if !allowed || !self.config.cluster.auto_create_topics_enable {
             return;
@@ -74,16 +83,28 @@ impl Broker {
     }
 
     /// Creates a topic for coordinators, unless it exists or its creation was just requested.
-    pub(crate) fn create_internal_topic(&mut self, cx: &mut Ctx, header: &RequestHeader, name: &str) {
+    pub(crate) fn create_internal_topic(
+        &mut self,
+        cx: &mut Ctx,
+        header: &RequestHeader,
+        name: &str,
+    ) {
         if self.should_create_topic(cx, name) {
             self.create_topics_with_defaults(cx, header, vec![name.to_owned()]);
         }
     }
 
     /// Creates the internal topics of a Kafka Streams application.
-    pub(crate) fn create_streams_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, topics: Vec<CreatableTopic>) {
-        let missing: Vec<CreatableTopic> =
-            topics.into_iter().filter(|topic| self.should_create_topic(cx, topic.name.as_str())).collect();
+    pub(crate) fn create_streams_topics(
+        &mut self,
+        cx: &mut Ctx,
+        header: &RequestHeader,
+        topics: Vec<CreatableTopic>,
+    ) {
+        let missing: Vec<CreatableTopic> = topics
+            .into_iter()
+            .filter(|topic| self.should_create_topic(cx, topic.name.as_str()))
+            .collect();
         self.send_create_topics(cx, header, missing);
     }
 
@@ -103,22 +124,36 @@ impl Broker {
     pub(crate) fn auto_create_errors(&self, now: Instant) -> BTreeMap<String, String> {
         let recent = self.auto_creating.iter().filter(|(_, creation)| !creation.is_expired(now));
         recent
-            .filter_map(|(name, creation)| creation.error.as_ref().map(|error| (name.clone(), error.clone())))
+            .filter_map(|(name, creation)| {
+                creation.error.as_ref().map(|error| (name.clone(), error.clone()))
+            })
             .collect()
     }
 
     /// Whether a topic does not exist, and its creation was not just requested. After the pause an attempt counts as failed.
     fn should_create_topic(&self, cx: &Ctx, name: &str) -> bool {
-        let is_in_flight = self.auto_creating.get(name).is_some_and(|creation| creation.retry_at > cx.now);
+        let is_in_flight =
+            self.auto_creating.get(name).is_some_and(|creation| creation.retry_at > cx.now);
         !is_in_flight && !self.image.topic_ids.contains_key(name)
     }
 
-    fn create_topics_with_defaults(&mut self, cx: &mut Ctx, header: &RequestHeader, names: Vec<String>) {
-        let topics = names.iter().map(|name| build_creatable_topic(&self.config.cluster, name)).collect();
+    fn create_topics_with_defaults(
+        &mut self,
+        cx: &mut Ctx,
+        header: &RequestHeader,
+        names: Vec<String>,
+    ) {
+        let topics =
+            names.iter().map(|name| build_creatable_topic(&self.config.cluster, name)).collect();
         self.send_create_topics(cx, header, topics);
     }
 
-    fn send_create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, topics: Vec<CreatableTopic>) {
+    fn send_create_topics(
+        &mut self,
+        cx: &mut Ctx,
+        header: &RequestHeader,
+        topics: Vec<CreatableTopic>,
+    ) {
         let Some(controller) = self.controller_id().filter(|_| !topics.is_empty()) else { return };
         record_attempts(&mut self.auto_creating, &topics, cx.now);
         let create = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(30_000);
@@ -138,7 +173,8 @@ impl Broker {
 /// A topic for automatic creation: with the brokers' defaults, or with `offsets.topic.*`, `transaction.state.log.*` or
 /// `share.coordinator.state.topic.*`.
 fn build_creatable_topic(config: &ClusterConfig, name: &str) -> CreatableTopic {
-    let topic = CreatableTopic::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
+    let topic =
+        CreatableTopic::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
     let config_of = |name: &'static str, value: String| {
         CreatableTopicConfig::default()
             .with_name(StrBytes::from_static_str(name))
@@ -184,7 +220,8 @@ mod tests {
     fn attempts_expire_without_a_change_of_the_metadata() {
         let mut creations = BTreeMap::new();
         for second in 0..1_000 {
-            let topic = CreatableTopic::default().with_name(TopicName(StrBytes::from_string(format!("t{second}"))));
+            let topic = CreatableTopic::default()
+                .with_name(TopicName(StrBytes::from_string(format!("t{second}"))));
             record_attempts(&mut creations, &[topic], Instant::from_millis(second * 1_000));
         }
         assert_eq!(creations.len() as u64, (RETRY_AFTER_MS + ERROR_RETENTION_MS) / 1_000);

@@ -9,8 +9,12 @@ use crate::group::consumer::record::{ConsumerGroupMember, PartitionSet};
 use crate::group::consumer::update::select_assignor;
 use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
-use kafka_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
-use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName};
+use kafka_protocol::messages::consumer_group_describe_response::{
+    Assignment, DescribedGroup, Member, TopicPartitions,
+};
+use kafka_protocol::messages::{
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -31,31 +35,45 @@ impl GroupRequestHandler for ConsumerGroupDescribeRequest {
     ) {
         // Returns each group once, because a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
-        let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let mut described = match groups.group_for_read(context, ModernGroupKind::Consumer, id) {
-                Ok(group) => describe_group(context, &group.consumer, header.version),
-                Err((error, message)) => group_error_entry(error, message),
-            };
-            described.authorized_operations =
-                visible::group_authorized_operations(request.include_authorized_operations, described.error_code);
-            described.with_group_id(id.clone())
-        });
+        let described =
+            request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
+                let mut described =
+                    match groups.group_for_read(context, ModernGroupKind::Consumer, id) {
+                        Ok(group) => describe_group(context, &group.consumer, header.version),
+                        Err((error, message)) => group_error_entry(error, message),
+                    };
+                described.authorized_operations = visible::group_authorized_operations(
+                    request.include_authorized_operations,
+                    described.error_code,
+                );
+                described.with_group_id(id.clone())
+            });
         let response = ConsumerGroupDescribeResponse::default().with_groups(described.collect());
         cx.respond(token, Response::ConsumerGroupDescribe(response));
     }
 }
 
 fn group_error_entry(error: ErrorCode, message: Option<String>) -> DescribedGroup {
-    DescribedGroup::default().with_error_code(error.code()).with_error_message(message.map(StrBytes::from_string))
+    DescribedGroup::default()
+        .with_error_code(error.code())
+        .with_error_message(message.map(StrBytes::from_string))
 }
 
-fn describe_group(context: &CoordinatorContext, group: &ConsumerGroupImage, version: i16) -> DescribedGroup {
-    let members = group.members().map(|(id, member)| describe_member(context.env.image, group, id, member, version));
+fn describe_group(
+    context: &CoordinatorContext,
+    group: &ConsumerGroupImage,
+    version: i16,
+) -> DescribedGroup {
+    let members = group
+        .members()
+        .map(|(id, member)| describe_member(context.env.image, group, id, member, version));
     DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state().name()))
         .with_group_epoch(group.epoch())
         .with_assignment_epoch(group.target_epoch())
-        .with_assignor_name(StrBytes::from_static_str(select_assignor(group, context.env.config).name()))
+        .with_assignor_name(StrBytes::from_static_str(
+            select_assignor(group, context.env.config).name(),
+        ))
         .with_members(members.collect())
 }
 
@@ -74,7 +92,9 @@ fn describe_member(
         .with_member_epoch(group.member_epoch(id))
         .with_client_id(to_str_bytes(&member.client_id))
         .with_client_host(to_str_bytes(&member.client_host))
-        .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect())
+        .with_subscribed_topic_names(
+            member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect(),
+        )
         // Empty and not null if there is none, as in Kafka.
         .with_subscribed_topic_regex(Some(nullable(&member.regex).unwrap_or_default()))
         .with_assignment(describe_assignment(metadata, &group.current_assignment(id).assigned))

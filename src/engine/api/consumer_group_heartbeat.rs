@@ -41,11 +41,14 @@ impl GroupRequestHandler for ConsumerGroupHeartbeatRequest {
         if let Some(api_error) = api_error {
             return cx.respond(token, heartbeat_error_response(&api_error));
         }
-        let heartbeat =
-            ConsumerHeartbeat { client: client.clone(), ..parse_heartbeat(cx, connection, header, request) };
-        let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-            shard.handle_consumer_heartbeat(cx, context, group, &heartbeat, token);
-        });
+        let heartbeat = ConsumerHeartbeat {
+            client: client.clone(),
+            ..parse_heartbeat(cx, connection, header, request)
+        };
+        let found =
+            groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                shard.handle_consumer_heartbeat(cx, context, group, &heartbeat, token);
+            });
         if let Err(error) = found {
             cx.respond(token, heartbeat_error_response(&GroupCoordinatorError::new(error, "")));
         }
@@ -58,9 +61,11 @@ fn validate_request(
     version: i16,
     request: &ConsumerGroupHeartbeatRequest,
 ) -> Result<(), GroupCoordinatorError> {
-    let invalid = |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
-    let is_blank =
-        |text: &Option<kafka_protocol::protocol::StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
+    let invalid =
+        |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
+    let is_blank = |text: &Option<kafka_protocol::protocol::StrBytes>| {
+        text.as_ref().is_some_and(|text| text.trim().is_empty())
+    };
     if request.group_id.trim().is_empty() {
         return invalid("GroupId can't be empty.");
     }
@@ -70,7 +75,9 @@ fn validate_request(
     if is_blank(&request.rack_id) {
         return invalid("RackId can't be empty.");
     }
-    if (version >= CLIENT_MEMBER_ID_FROM || request.member_epoch != 0) && request.member_id.trim().is_empty() {
+    if (version >= CLIENT_MEMBER_ID_FROM || request.member_epoch != 0)
+        && request.member_id.trim().is_empty()
+    {
         return invalid("MemberId can't be empty.");
     }
     match request.member_epoch {
@@ -80,10 +87,16 @@ fn validate_request(
         0 if request.topic_partitions.as_ref().is_none_or(|owned| !owned.is_empty()) => {
             return invalid("TopicPartitions must be empty when (re-)joining.");
         }
-        0 if request.subscribed_topic_names.is_none() && request.subscribed_topic_regex.is_none() => {
-            return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.");
+        0 if request.subscribed_topic_names.is_none()
+            && request.subscribed_topic_regex.is_none() =>
+        {
+            return invalid(
+                "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",
+            );
         }
-        STATIC_LEAVE_EPOCH if request.instance_id.is_none() => return invalid("InstanceId can't be null."),
+        STATIC_LEAVE_EPOCH if request.instance_id.is_none() => {
+            return invalid("InstanceId can't be null.");
+        }
         epoch if epoch < 0 && ![LEAVE_EPOCH, STATIC_LEAVE_EPOCH].contains(&epoch) => {
             return invalid("MemberEpoch is invalid.");
         }
@@ -98,16 +111,21 @@ fn validate_assignor_and_regex(
 ) -> Result<(), GroupCoordinatorError> {
     let supported = &context.env.config.group_consumer_assignors;
     if let Some(requested) = &request.server_assignor
-        && ServerSideAssignor::from_name(requested).is_none_or(|requested| !supported.contains(&requested))
+        && ServerSideAssignor::from_name(requested)
+            .is_none_or(|requested| !supported.contains(&requested))
     {
         let names: Vec<&str> = supported.iter().map(|assignor| assignor.name()).collect();
-        let message =
-            format!("ServerAssignor {requested} is not supported. Supported assignors: {}.", names.join(", "));
+        let message = format!(
+            "ServerAssignor {requested} is not supported. Supported assignors: {}.",
+            names.join(", ")
+        );
         return Err(GroupCoordinatorError::new(ErrorCode::UnsupportedAssignor, message));
     }
     if let Some(expression) = &request.subscribed_topic_regex {
         pattern::compile_full_match(expression).map_err(|reason| {
-            let message = format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {reason}");
+            let message = format!(
+                "SubscribedTopicRegex `{expression}` is not a valid regular expression: {reason}"
+            );
             GroupCoordinatorError::new(ErrorCode::InvalidRegularExpression, message)
         })?;
     }
@@ -137,7 +155,8 @@ fn parse_heartbeat(
         epoch: request.member_epoch,
         instance: arc(&request.instance_id),
         rack: arc(&request.rack_id),
-        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout_ms| *timeout_ms >= 0),
+        rebalance_timeout_ms: Some(request.rebalance_timeout_ms)
+            .filter(|timeout_ms| *timeout_ms >= 0),
         topics: request
             .subscribed_topic_names
             .as_ref()

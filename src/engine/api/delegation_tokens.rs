@@ -36,8 +36,10 @@ pub(crate) fn check_token_requester<'a>(
     view: &BrokerMetadataContext<'a>,
     caller: &'a RequestContext,
 ) -> Result<(&'a DelegationSecretKey, &'a ClientPrincipalAndHost), ErrorCode> {
-    let key = view.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
-    let client = caller.login.as_deref().filter(|client| client.credential_kind == LoginCredentialKind::Own);
+    let key =
+        view.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
+    let client =
+        caller.login.as_deref().filter(|client| client.credential_kind == LoginCredentialKind::Own);
     Ok((key, client.ok_or(ErrorCode::DelegationTokenRequestNotAllowed)?))
 }
 
@@ -52,8 +54,9 @@ pub(crate) fn authorizer_for<'a>(
 impl BrokerWideRequestHandler for DescribeDelegationTokenRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let response = describe_tokens(&broker.metadata_context(), &caller, &request);
-        let response =
-            response.unwrap_or_else(|error| DescribeDelegationTokenResponse::default().with_error_code(error.code()));
+        let response = response.unwrap_or_else(|error| {
+            DescribeDelegationTokenResponse::default().with_error_code(error.code())
+        });
         cx.respond(caller.token, response);
     }
 }
@@ -65,28 +68,44 @@ fn describe_tokens(
 ) -> Result<DescribeDelegationTokenResponse, ErrorCode> {
     let (key, client) = check_token_requester(view, caller)?;
     let owners = request.owners.as_ref().map(|owners| {
-        owners.iter().map(|one| format!("{}:{}", one.principal_type, one.principal_name)).collect::<Vec<_>>()
+        owners
+            .iter()
+            .map(|one| format!("{}:{}", one.principal_type, one.principal_name))
+            .collect::<Vec<_>>()
     });
     let is_requested = |token: &DelegationToken| {
-        owners.as_ref().is_none_or(|owners| owners.iter().any(|owner| token.is_owner_or_renewer(owner)))
+        owners
+            .as_ref()
+            .is_none_or(|owners| owners.iter().any(|owner| token.is_owner_or_renewer(owner)))
     };
     let may_see = |token: &DelegationToken| {
         token.is_owner_or_renewer(&client.principal)
             || authorizer_for(view, caller).is_none_or(|authorizer| {
                 authorizer.allows(Operation::Describe, ResourceType::DelegationToken, &token.id)
-                    || authorizer.allows(Operation::DescribeTokens, ResourceType::User, &token.owner)
+                    || authorizer.allows(
+                        Operation::DescribeTokens,
+                        ResourceType::User,
+                        &token.owner,
+                    )
             })
     };
-    let tokens = view.image.access.tokens.values().filter(|token| is_requested(token) && may_see(token));
+    let tokens =
+        view.image.access.tokens.values().filter(|token| is_requested(token) && may_see(token));
     let tokens = tokens.map(|token| describe_token(token, key, caller.header.version)).collect();
     Ok(DescribeDelegationTokenResponse::default().with_tokens(tokens))
 }
 
-fn describe_token(token: &DelegationToken, key: &DelegationSecretKey, version: i16) -> DescribedDelegationToken {
+fn describe_token(
+    token: &DelegationToken,
+    key: &DelegationSecretKey,
+    version: i16,
+) -> DescribedDelegationToken {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
     let renewer = |principal: &String| {
         let (kind, name) = split_principal(principal);
-        DescribedDelegationTokenRenewer::default().with_principal_type(text(kind)).with_principal_name(text(name))
+        DescribedDelegationTokenRenewer::default()
+            .with_principal_type(text(kind))
+            .with_principal_name(text(name))
     };
     let (kind, name) = split_principal(&token.owner);
     let (requester_kind, requester_name) = split_principal(&token.requester);

@@ -20,8 +20,10 @@ impl GroupRequestHandler for DeleteGroupsRequest {
     ) {
         // A group that is named twice gets one result.
         let mut unique = BTreeSet::new();
-        let names: Vec<&GroupId> = request.groups_names.iter().filter(|id| unique.insert(*id)).collect();
-        let results = names.iter().map(|id| DeletableGroupResult::default().with_group_id((*id).clone()));
+        let names: Vec<&GroupId> =
+            request.groups_names.iter().filter(|id| unique.insert(*id)).collect();
+        let results =
+            names.iter().map(|id| DeletableGroupResult::default().with_group_id((*id).clone()));
         let response = DeleteGroupsResponse::default().with_results(results.collect());
         if response.results.is_empty() {
             return cx.respond(token, Response::DeleteGroups(response));

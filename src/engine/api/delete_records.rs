@@ -5,9 +5,15 @@
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex};
-use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
-use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
+use crate::replica::purgatory::{
+    DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex,
+};
+use crate::replica::{
+    ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id,
+};
+use kafka_protocol::messages::delete_records_response::{
+    DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
+};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -38,7 +44,8 @@ impl ReplicaManagerRequest for DeleteRecordsRequest {
                 };
                 let outcome = found.and_then(|topic| {
                     let id = PartitionId::new(topic, requested.partition_index);
-                    advance_log_start_offset(replicas, cx, env, id, requested.offset).map(|offset| (id, offset))
+                    advance_log_start_offset(replicas, cx, env, id, requested.offset)
+                        .map(|offset| (id, offset))
                 });
                 let mut result = DeleteRecordsPartitionResult::default()
                     .with_partition_index(requested.partition_index)
@@ -55,9 +62,11 @@ impl ReplicaManagerRequest for DeleteRecordsRequest {
                 }
                 partitions.push(result);
             }
-            response
-                .topics
-                .push(DeleteRecordsTopicResult::default().with_name(topic.name.clone()).with_partitions(partitions));
+            response.topics.push(
+                DeleteRecordsTopicResult::default()
+                    .with_name(topic.name.clone())
+                    .with_partitions(partitions),
+            );
         }
         let deadline = cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
         let waits: Vec<PartitionId> = parked.iter().map(|entry| entry.partition).collect();

@@ -23,10 +23,18 @@ impl MetadataBackedRequestHandler for DescribeAclsRequest {
         request: &Self,
     ) -> Response {
         if !config.has_authorizer {
-            return error_response(ErrorCode::SecurityDisabled, "No Authorizer is configured on the broker").into();
+            return error_response(
+                ErrorCode::SecurityDisabled,
+                "No Authorizer is configured on the broker",
+            )
+            .into();
         }
         let Some(filter) = AclBindingFilter::from_describe_request(request) else {
-            return error_response(ErrorCode::InvalidRequest, "The filter contains UNKNOWN elements").into();
+            return error_response(
+                ErrorCode::InvalidRequest,
+                "The filter contains UNKNOWN elements",
+            )
+            .into();
         };
         let mut resources: Vec<DescribeAclsResource> = Vec::new();
         let text = |text: &str| StrBytes::from_string(text.to_owned());
@@ -39,7 +47,8 @@ impl MetadataBackedRequestHandler for DescribeAclsRequest {
             // The ACLs are sorted by resource.
             if !resources.last().is_some_and(is_same_resource) {
                 let entry = DescribeAclsResource::default().with_resource_type(resource.code());
-                resources.push(entry.with_resource_name(text(name)).with_pattern_type(pattern.code()));
+                resources
+                    .push(entry.with_resource_name(text(name)).with_pattern_type(pattern.code()));
             }
             let description = AclDescription::default()
                 .with_principal(text(&acl.principal))

@@ -27,11 +27,19 @@ impl MetadataBackedRequestHandler for DescribeClientQuotasRequest {
             Ok(filter) => filter,
             Err((error, message)) => {
                 let message = Some(StrBytes::from_string(message));
-                return response.with_error_code(error.code()).with_error_message(message).with_entries(None).into();
+                return response
+                    .with_error_code(error.code())
+                    .with_error_message(message)
+                    .with_entries(None)
+                    .into();
             }
         };
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
-        response.with_entries(Some(found.map(|(entity, quotas)| build_quota_entry(entity, quotas)).collect())).into()
+        response
+            .with_entries(Some(
+                found.map(|(entity, quotas)| build_quota_entry(entity, quotas)).collect(),
+            ))
+            .into()
     }
 }
 
@@ -42,7 +50,10 @@ struct QuotaFilter<'a> {
 }
 
 impl<'a> QuotaFilter<'a> {
-    fn new(components: &'a [ComponentData], is_strict: bool) -> Result<QuotaFilter<'a>, (ErrorCode, String)> {
+    fn new(
+        components: &'a [ComponentData],
+        is_strict: bool,
+    ) -> Result<QuotaFilter<'a>, (ErrorCode, String)> {
         let invalid = |message: String| Err((ErrorCode::InvalidRequest, message));
         let mut parts = BTreeMap::new();
         for component in components {
@@ -52,17 +63,24 @@ impl<'a> QuotaFilter<'a> {
                 return invalid("Invalid empty entity type.".to_owned());
             }
             if parts.contains_key(kind) {
-                return invalid(format!("Entity type {kind} cannot appear more than once in the filter."));
+                return invalid(format!(
+                    "Entity type {kind} cannot appear more than once in the filter."
+                ));
             }
             if !matches!(kind, "user" | "client-id" | "ip") {
-                return Err((ErrorCode::UnsupportedVersion, format!("Unsupported entity type {kind}")));
+                return Err((
+                    ErrorCode::UnsupportedVersion,
+                    format!("Unsupported entity type {kind}"),
+                ));
             }
             let pattern = match (component.match_type, name) {
                 (EXACT, Some(name)) => Some(name),
                 (DEFAULT, None) => Some(""),
                 (SPECIFIED, None) => None,
                 (EXACT, None) => return invalid("An exact match needs a match string.".to_owned()),
-                (DEFAULT | SPECIFIED, Some(_)) => return invalid("This match type has no match string.".to_owned()),
+                (DEFAULT | SPECIFIED, Some(_)) => {
+                    return invalid("This match type has no match string.".to_owned());
+                }
                 (other, _) => return invalid(format!("Unknown match type {other}")),
             };
             parts.insert(kind, pattern);
@@ -75,19 +93,26 @@ impl<'a> QuotaFilter<'a> {
 
     fn matches(&self, entity: &QuotaEntity) -> bool {
         let has = |(kind, pattern): (&&str, &Option<&str>)| {
-            entity.components().any(|(own, name)| own == *kind && pattern.is_none_or(|pattern| pattern == name))
+            entity
+                .components()
+                .any(|(own, name)| own == *kind && pattern.is_none_or(|pattern| pattern == name))
         };
-        (!self.is_strict || entity.components().count() == self.parts.len()) && self.parts.iter().all(has)
+        (!self.is_strict || entity.components().count() == self.parts.len())
+            && self.parts.iter().all(has)
     }
 }
 
 fn build_quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaType, QuotaLimit>) -> EntryData {
     let part = |(kind, name): (&'static str, &str)| {
         let name = (!name.is_empty()).then(|| StrBytes::from_string(name.to_owned()));
-        EntityData::default().with_entity_type(StrBytes::from_static_str(kind)).with_entity_name(name)
+        EntityData::default()
+            .with_entity_type(StrBytes::from_static_str(kind))
+            .with_entity_name(name)
     };
     let value = |(key, limit): (&QuotaType, &QuotaLimit)| {
-        ValueData::default().with_key(StrBytes::from_static_str(key.name())).with_value(limit.to_wire())
+        ValueData::default()
+            .with_key(StrBytes::from_static_str(key.name()))
+            .with_value(limit.to_wire())
     };
     EntryData::default()
         .with_entity(entity.components().map(part).collect())
@@ -106,7 +131,9 @@ mod tests {
         match pattern {
             "*" => component.with_match_type(DEFAULT).with_match(None),
             "" => component.with_match_type(SPECIFIED).with_match(None),
-            name => component.with_match_type(EXACT).with_match(Some(StrBytes::from_static_str(name))),
+            name => {
+                component.with_match_type(EXACT).with_match(Some(StrBytes::from_static_str(name)))
+            }
         }
     }
 
@@ -127,7 +154,8 @@ mod tests {
             quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
         }
         let found = |filter: &[&'static str], is_strict: bool| {
-            let components: Vec<ComponentData> = filter.iter().map(|part| component(part)).collect();
+            let components: Vec<ComponentData> =
+                filter.iter().map(|part| component(part)).collect();
             let filter = QuotaFilter::new(&components, is_strict).expect("a filter");
             let found = quotas.iter().filter(|(entity, _)| filter.matches(entity));
             found.map(|(entity, _)| entity.to_string()).collect::<Vec<_>>()

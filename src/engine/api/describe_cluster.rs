@@ -5,7 +5,9 @@
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler, visible};
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
-use kafka_protocol::messages::{BrokerId as WireBrokerId, DescribeClusterRequest, DescribeClusterResponse};
+use kafka_protocol::messages::{
+    BrokerId as WireBrokerId, DescribeClusterRequest, DescribeClusterResponse,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -35,7 +37,12 @@ impl MetadataBackedRequestHandler for DescribeClusterRequest {
                     "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER",
                 );
             }
-            _ => return error_response(ErrorCode::UnsupportedEndpointType, "Unsupported endpoint type"),
+            _ => {
+                return error_response(
+                    ErrorCode::UnsupportedEndpointType,
+                    "Unsupported endpoint type",
+                );
+            }
         }
         let with_fenced = header.version >= 2 && request.include_fenced_brokers;
         let listed = image.brokers.iter().filter(|(_, broker)| with_fenced || !broker.fenced);

@@ -33,10 +33,9 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
         let with_docs = header.version >= 3 && request.include_documentation;
         // Each resource once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
-        let new = request
-            .resources
-            .iter()
-            .filter(|resource| unique.insert((resource.resource_type, resource.resource_name.as_str())));
+        let new = request.resources.iter().filter(|resource| {
+            unique.insert((resource.resource_type, resource.resource_name.as_str()))
+        });
         let results = new.map(|resource| {
             let result = DescribeConfigsResult::default()
                 .with_resource_type(resource.resource_type)
@@ -45,19 +44,24 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
                 Ok(entries) => {
                     // An empty list requests all keys, like a missing one.
                     let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-                    let is_requested =
-                        |entry: &ConfigEntry| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == entry.name));
+                    let is_requested = |entry: &ConfigEntry| {
+                        keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == entry.name))
+                    };
                     let unique = entries.into_iter().filter(is_requested);
                     result.with_configs(
-                        unique.map(|entry| entry_to_wire(entry, request.include_synonyms, with_docs)).collect(),
+                        unique
+                            .map(|entry| entry_to_wire(entry, request.include_synonyms, with_docs))
+                            .collect(),
                     )
                 }
-                Err((error, message)) => {
-                    result.with_error_code(error.code()).with_error_message(Some(StrBytes::from_string(message)))
-                }
+                Err((error, message)) => result
+                    .with_error_code(error.code())
+                    .with_error_message(Some(StrBytes::from_string(message))),
             }
         });
-        Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(results.collect()))
+        Response::DescribeConfigs(
+            DescribeConfigsResponse::default().with_results(results.collect()),
+        )
     }
 }
 
@@ -69,39 +73,59 @@ fn resource_config_entries(
 ) -> Result<Vec<ConfigEntry>, (ErrorCode, String)> {
     let name = resource.resource_name.as_str();
     match resource.resource_type {
-        2 if name.is_empty() => Err((ErrorCode::InvalidRequest, "Topic name must not be empty".to_owned())),
+        2 if name.is_empty() => {
+            Err((ErrorCode::InvalidRequest, "Topic name must not be empty".to_owned()))
+        }
         2 => {
-            topic_names::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
+            topic_names::validate_name(name)
+                .map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !image.topic_ids.contains_key(name) {
                 let message = "This server does not host this topic-partition.";
                 return Err((ErrorCode::UnknownTopicOrPartition, message.to_owned()));
             }
-            let own = image.configs.get(&ConfigResource::Topic(name.to_owned())).cloned().unwrap_or_default();
+            let own = image
+                .configs
+                .get(&ConfigResource::Topic(name.to_owned()))
+                .cloned()
+                .unwrap_or_default();
             Ok(config_entries::topic_entries(image, config, Some(broker), &own))
         }
         4 if name.is_empty() => Ok(config_entries::cluster_entries(image)),
-        4 if name == broker.to_string() => Ok(config_entries::broker_entries(image, config, broker)),
+        4 if name == broker.to_string() => {
+            Ok(config_entries::broker_entries(image, config, broker))
+        }
         4 => {
-            let message = format!("Unexpected broker id, expected {broker} or empty string, but received {name}");
+            let message = format!(
+                "Unexpected broker id, expected {broker} or empty string, but received {name}"
+            );
             Err((ErrorCode::InvalidRequest, message))
         }
-        BROKER_LOGGER if name.is_empty() => Err((ErrorCode::InvalidRequest, "Broker id must not be empty".to_owned())),
+        BROKER_LOGGER if name.is_empty() => {
+            Err((ErrorCode::InvalidRequest, "Broker id must not be empty".to_owned()))
+        }
         BROKER_LOGGER if name == broker.to_string() => Ok(Vec::new()),
         BROKER_LOGGER => {
             let message = format!("Unexpected broker id, expected {broker} but received {name}");
             Err((ErrorCode::InvalidRequest, message))
         }
-        32 if name.is_empty() => Err((ErrorCode::InvalidRequest, "Group name must not be empty".to_owned())),
-        32 => Ok(config_entries::group_entries(image, config, name)),
-        16 if name.is_empty() => {
-            Err((ErrorCode::InvalidRequest, "Client metrics subscription name must not be empty".to_owned()))
+        32 if name.is_empty() => {
+            Err((ErrorCode::InvalidRequest, "Group name must not be empty".to_owned()))
         }
+        32 => Ok(config_entries::group_entries(image, config, name)),
+        16 if name.is_empty() => Err((
+            ErrorCode::InvalidRequest,
+            "Client metrics subscription name must not be empty".to_owned(),
+        )),
         16 => Ok(config_entries::client_metrics_entries(image, name)),
         other => Err((ErrorCode::InvalidRequest, format!("Unsupported resource type: {other}"))),
     }
 }
 
-fn entry_to_wire(entry: ConfigEntry, with_synonyms: bool, with_docs: bool) -> DescribeConfigsResourceResult {
+fn entry_to_wire(
+    entry: ConfigEntry,
+    with_synonyms: bool,
+    with_docs: bool,
+) -> DescribeConfigsResourceResult {
     let synonyms = if with_synonyms { entry.synonyms } else { Vec::new() };
     let synonyms = synonyms.into_iter().map(|(name, value, source)| {
         DescribeConfigsSynonym::default()
@@ -117,5 +141,7 @@ fn entry_to_wire(entry: ConfigEntry, with_synonyms: bool, with_docs: bool) -> De
         .with_config_source(entry.source as i8)
         .with_synonyms(synonyms.collect())
         .with_config_type(entry.def.map_or(0, |def| def.kind as i8))
-        .with_documentation(entry.def.filter(|_| with_docs).map(|def| StrBytes::from_static_str(def.doc)))
+        .with_documentation(
+            entry.def.filter(|_| with_docs).map(|def| StrBytes::from_static_str(def.doc)),
+        )
 }

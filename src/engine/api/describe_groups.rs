@@ -41,8 +41,10 @@ impl GroupRequestHandler for DescribeGroupsRequest {
                     None => dead_group_entry(id, "not found", header.version),
                 },
             };
-            described.authorized_operations =
-                visible::group_authorized_operations(request.include_authorized_operations, described.error_code);
+            described.authorized_operations = visible::group_authorized_operations(
+                request.include_authorized_operations,
+                described.error_code,
+            );
             described.with_group_id(id.clone())
         });
         let response = DescribeGroupsResponse::default().with_groups(described.collect());
@@ -60,12 +62,14 @@ fn dead_group_entry(id: &GroupId, reason: &str, version: i16) -> DescribedGroup 
         return dead;
     }
     let message = format!("Group {} {reason}.", id.as_str());
-    dead.with_error_code(ErrorCode::GroupIdNotFound.code()).with_error_message(Some(StrBytes::from_string(message)))
+    dead.with_error_code(ErrorCode::GroupIdNotFound.code())
+        .with_error_message(Some(StrBytes::from_string(message)))
 }
 
 fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
-    let text_or_empty =
-        |value: Option<&std::sync::Arc<str>>| value.map(|value| to_str_bytes(value)).unwrap_or_default();
+    let text_or_empty = |value: Option<&std::sync::Arc<str>>| {
+        value.map(|value| to_str_bytes(value)).unwrap_or_default()
+    };
     let protocol = group.protocol().filter(|_| group.state() == ClassicGroupState::Stable);
     let member = |member: &ClassicGroupMember| {
         let mut described = DescribedGroupMember::default()

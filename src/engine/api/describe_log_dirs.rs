@@ -68,16 +68,26 @@ impl ReplicaManagerRequest for DescribeLogDirsRequest {
         &RequestContext { token, .. }: &RequestContext,
         request: &Self,
     ) {
-        let requested: Option<BTreeSet<(&str, i32)>> =
-            request.topics.as_ref().map(|topics| topics.iter().flat_map(requested_partitions).collect());
+        let requested: Option<BTreeSet<(&str, i32)>> = request
+            .topics
+            .as_ref()
+            .map(|topics| topics.iter().flat_map(requested_partitions).collect());
         let is_requested = |topic: &str, id: PartitionId| {
             requested.as_ref().is_none_or(|requested| requested.contains(&(topic, id.partition)))
         };
         let mut dirs: BTreeMap<LogDirNumber, LogsByTopic> =
-            LogDirNumber::first_n(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
-        for (id, replica) in replicas.replicas().filter(|(id, replica)| is_requested(&replica.topic, *id)) {
+            LogDirNumber::first_n(env.config.log_dirs)
+                .map(|dir| (dir, LogsByTopic::new()))
+                .collect();
+        for (id, replica) in
+            replicas.replicas().filter(|(id, replica)| is_requested(&replica.topic, *id))
+        {
             for (dir, log) in describe_logs(replicas, id, replica) {
-                dirs.entry(dir).or_default().entry(replica.topic.to_string()).or_default().push(log);
+                dirs.entry(dir)
+                    .or_default()
+                    .entry(replica.topic.to_string())
+                    .or_default()
+                    .push(log);
             }
         }
         let results = dirs.into_iter().map(|(dir, topics)| {

@@ -5,8 +5,12 @@
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
-use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
+use crate::replica::{
+    ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id,
+};
+use kafka_protocol::messages::describe_producers_response::{
+    PartitionResponse, ProducerState, TopicResponse,
+};
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
@@ -34,8 +38,9 @@ impl ReplicaManagerRequest for DescribeProducersRequest {
                 Err(ErrorCode::InvalidTopicException)
             };
             let describe_partition = |index: &i32| {
-                let producers =
-                    found.and_then(|topic| active_producers(replicas, env, PartitionId::new(topic, *index)));
+                let producers = found.and_then(|topic| {
+                    active_producers(replicas, env, PartitionId::new(topic, *index))
+                });
                 let (error, producers) = match producers {
                     Ok(producers) => (ErrorCode::None, producers),
                     Err(error) => (error, Vec::new()),
@@ -43,14 +48,24 @@ impl ReplicaManagerRequest for DescribeProducersRequest {
                 PartitionResponse::default()
                     .with_partition_index(*index)
                     .with_error_code(error.code())
-                    .with_error_message((!error.is_none()).then(|| StrBytes::from_static_str(error.name())))
+                    .with_error_message(
+                        (!error.is_none()).then(|| StrBytes::from_static_str(error.name())),
+                    )
                     .with_active_producers(producers)
             };
-            let new = topic.partition_indexes.iter().filter(|index| unique.insert((topic.name.as_str(), **index)));
+            let new = topic
+                .partition_indexes
+                .iter()
+                .filter(|index| unique.insert((topic.name.as_str(), **index)));
             let partitions = new.map(describe_partition).collect();
-            results.push(TopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions));
+            results.push(
+                TopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions),
+            );
         }
-        cx.respond(token, Response::DescribeProducers(DescribeProducersResponse::default().with_topics(results)));
+        cx.respond(
+            token,
+            Response::DescribeProducers(DescribeProducersResponse::default().with_topics(results)),
+        );
     }
 }
 

@@ -6,8 +6,12 @@ use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::quorum::Quorum;
 use kafka_protocol::messages::describe_quorum_request::TopicData as RequestedTopic;
-use kafka_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
-use kafka_protocol::messages::{BrokerId as WireBrokerId, DescribeQuorumRequest, DescribeQuorumResponse, TopicName};
+use kafka_protocol::messages::describe_quorum_response::{
+    Listener, Node, PartitionData, ReplicaState, TopicData,
+};
+use kafka_protocol::messages::{
+    BrokerId as WireBrokerId, DescribeQuorumRequest, DescribeQuorumResponse, TopicName,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::codec::Response;
@@ -21,10 +25,19 @@ const DIRECTORIES_FROM: i16 = 2;
 
 /// Responds with the leader's state of the quorum.
 impl QuorumAdminRequestHandler for DescribeQuorumRequest {
-    fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response {
-        let is_log = |topic: &RequestedTopic, number: i32| topic.topic_name.0.as_str() == TOPIC && number == 0;
-        let is_described =
-            |topic: &RequestedTopic| topic.partitions.iter().any(|one| is_log(topic, one.partition_index));
+    fn handle(
+        quorum: &Quorum,
+        image: &MetadataImage,
+        cx: &Ctx,
+        version: i16,
+        request: &Self,
+    ) -> Response {
+        let is_log = |topic: &RequestedTopic, number: i32| {
+            topic.topic_name.0.as_str() == TOPIC && number == 0
+        };
+        let is_described = |topic: &RequestedTopic| {
+            topic.partitions.iter().any(|one| is_log(topic, one.partition_index))
+        };
         let includes_nodes = version >= DIRECTORIES_FROM && request.topics.iter().any(is_described);
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
@@ -52,9 +65,13 @@ impl QuorumAdminRequestHandler for DescribeQuorumRequest {
                     .with_host(StrBytes::from_string(broker.host.clone()))
                     .with_port(broker.port)
             });
-            Node::default().with_node_id(WireBrokerId(voter.0)).with_listeners(listener.into_iter().collect())
+            Node::default()
+                .with_node_id(WireBrokerId(voter.0))
+                .with_listeners(listener.into_iter().collect())
         });
-        let response = DescribeQuorumResponse::default().with_topics(topics.collect()).with_nodes(nodes.collect());
+        let response = DescribeQuorumResponse::default()
+            .with_topics(topics.collect())
+            .with_nodes(nodes.collect());
         Response::DescribeQuorum(response)
     }
 }
@@ -67,22 +84,35 @@ fn describe_metadata_partition(
     version: i16,
 ) -> PartitionData {
     let snapshot = quorum.status();
-    let replicas =
-        quorum.describe(now).map(|described| [described.voters, described.observers].concat()).unwrap_or_default();
+    let replicas = quorum
+        .describe(now)
+        .map(|described| [described.voters, described.observers].concat())
+        .unwrap_or_default();
     let to_wall_ms = |at: Option<Instant>| match at {
-        Some(at) => wall.0 - i64::try_from(now.duration_since(at).as_millis()).expect("less than 292 million years"),
+        Some(at) => {
+            wall.0
+                - i64::try_from(now.duration_since(at).as_millis())
+                    .expect("less than 292 million years")
+        }
         None => -1,
     };
     let state = |id: BrokerId| {
         let follower = snapshot.followers.iter().find(|(follower, _, _)| *follower == id);
         let is_self = snapshot.leader == Some(id);
-        let log_end = if is_self { snapshot.log_end } else { follower.map_or(-1, |(_, end, _)| *end) };
+        let log_end =
+            if is_self { snapshot.log_end } else { follower.map_or(-1, |(_, end, _)| *end) };
         let fetched_ms = if is_self { wall.0 } else { to_wall_ms(follower.map(|(_, _, at)| *at)) };
-        let caught_up =
-            to_wall_ms(replicas.iter().find(|replica| replica.broker == id).and_then(|replica| replica.last_caught_up));
-        let directory = image.brokers.get(&id).map(|broker| &broker.directory).or(image.voters.get(&id));
+        let caught_up = to_wall_ms(
+            replicas
+                .iter()
+                .find(|replica| replica.broker == id)
+                .and_then(|replica| replica.last_caught_up),
+        );
         let directory =
-            directory.filter(|_| version >= DIRECTORIES_FROM).map_or(uuid::Uuid::nil(), |directory| directory.0);
+            image.brokers.get(&id).map(|broker| &broker.directory).or(image.voters.get(&id));
+        let directory = directory
+            .filter(|_| version >= DIRECTORIES_FROM)
+            .map_or(uuid::Uuid::nil(), |directory| directory.0);
         ReplicaState::default()
             .with_replica_id(WireBrokerId(id.0))
             .with_replica_directory_id(directory)
@@ -90,7 +120,8 @@ fn describe_metadata_partition(
             .with_last_fetch_timestamp(fetched_ms)
             .with_last_caught_up_timestamp(caught_up)
     };
-    let observers = snapshot.followers.iter().map(|(id, _, _)| *id).filter(|id| !snapshot.voters.contains(id));
+    let observers =
+        snapshot.followers.iter().map(|(id, _, _)| *id).filter(|id| !snapshot.voters.contains(id));
     PartitionData::default()
         .with_partition_index(0)
         .with_leader_id(WireBrokerId(snapshot.leader.map_or(-1, |leader| leader.0)))
@@ -112,7 +143,8 @@ mod tests {
     #[test]
     fn a_dead_voter_keeps_the_time_when_it_was_last_caught_up() {
         let mut world = World::new(3);
-        let controller = (1..=3).find(|id| world.process(*id).controller_id().is_some_and(|known| known.0 == *id));
+        let controller = (1..=3)
+            .find(|id| world.process(*id).controller_id().is_some_and(|known| known.0 == *id));
         let controller = controller.expect("a controller");
         let dead = controller % 3 + 1;
         world.kill(dead);
@@ -122,12 +154,18 @@ mod tests {
         let topic = TopicData::default()
             .with_topic_name(TopicName(to_str_bytes("__cluster_metadata")))
             .with_partitions(vec![PartitionData::default()]);
-        let request = Request::DescribeQuorum(DescribeQuorumRequest::default().with_topics(vec![topic]));
-        let Response::DescribeQuorum(response) = world.request(controller, 1, request) else { panic!("another API") };
+        let request =
+            Request::DescribeQuorum(DescribeQuorumRequest::default().with_topics(vec![topic]));
+        let Response::DescribeQuorum(response) = world.request(controller, 1, request) else {
+            panic!("another API")
+        };
         let quorum = &response.topics[0].partitions[0];
-        let voter = |id: i32| quorum.current_voters.iter().find(|voter| voter.replica_id.0 == id).expect("a voter");
+        let voter = |id: i32| {
+            quorum.current_voters.iter().find(|voter| voter.replica_id.0 == id).expect("a voter")
+        };
         assert!(voter(dead).log_end_offset < quorum.high_watermark);
-        let behind_ms = voter(controller).last_caught_up_timestamp - voter(dead).last_caught_up_timestamp;
+        let behind_ms =
+            voter(controller).last_caught_up_timestamp - voter(dead).last_caught_up_timestamp;
         assert!((3_000..4_000).contains(&behind_ms), "{behind_ms}");
     }
 }

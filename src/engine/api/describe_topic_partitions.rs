@@ -11,7 +11,8 @@ use kafka_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 use kafka_protocol::messages::{
-    BrokerId as WireBrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName,
+    BrokerId as WireBrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
+    TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
@@ -25,21 +26,28 @@ impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
         _header: &RequestHeader,
         request: &Self,
     ) -> Response {
-        let limit = configs::broker_config_value(image, config, broker, "max.request.partition.size.limit");
+        let limit =
+            configs::broker_config_value(image, config, broker, "max.request.partition.size.limit");
         let limit = limit.and_then(|limit| limit.parse::<i32>().ok()).unwrap_or(2_000);
-        let limit = usize::try_from(request.response_partition_limit.min(limit)).unwrap_or(0).max(1);
+        let limit =
+            usize::try_from(request.response_partition_limit.min(limit)).unwrap_or(0).max(1);
         let requested: BTreeSet<&str> = if request.topics.is_empty() {
             image.topic_ids.keys().map(String::as_str).collect()
         } else {
             request.topics.iter().map(|topic| topic.name.0.as_str()).collect()
         };
-        let start = request.cursor.as_ref().map(|cursor| (cursor.topic_name.0.as_str(), cursor.partition_index));
+        let start = request
+            .cursor
+            .as_ref()
+            .map(|cursor| (cursor.topic_name.0.as_str(), cursor.partition_index));
         if start.is_some_and(|(_, number)| number < 0) {
             return invalid_cursor_response(&requested);
         }
         let mut page = TopicPartitionsPage { image, remaining: limit, topics: Vec::new() };
         let mut next = None;
-        for name in requested.into_iter().filter(|name| start.is_none_or(|(first, _)| *name >= first)) {
+        for name in
+            requested.into_iter().filter(|name| start.is_none_or(|(first, _)| *name >= first))
+        {
             let first = start.filter(|(topic, _)| *topic == name).map_or(0, |(_, number)| number);
             if page.remaining == 0 {
                 next = Some((name, first));
@@ -54,7 +62,9 @@ impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
             let name = TopicName(StrBytes::from_string(name.to_owned()));
             Cursor::default().with_topic_name(name).with_partition_index(number)
         });
-        let response = DescribeTopicPartitionsResponse::default().with_topics(page.topics).with_next_cursor(cursor);
+        let response = DescribeTopicPartitionsResponse::default()
+            .with_topics(page.topics)
+            .with_next_cursor(cursor);
         Response::DescribeTopicPartitions(response)
     }
 }
@@ -67,7 +77,9 @@ fn invalid_cursor_response(requested: &BTreeSet<&str>) -> Response {
             .with_error_code(ErrorCode::InvalidRequest.code())
     };
     let topics = requested.iter().map(topic).collect();
-    Response::DescribeTopicPartitions(DescribeTopicPartitionsResponse::default().with_topics(topics))
+    Response::DescribeTopicPartitions(
+        DescribeTopicPartitionsResponse::default().with_topics(topics),
+    )
 }
 
 struct TopicPartitionsPage<'a> {
@@ -88,7 +100,11 @@ impl TopicPartitionsPage<'_> {
                 ErrorCode::InvalidTopicException
             };
             let operations = visible::TOPIC_OPERATIONS;
-            self.topics.push(described.with_error_code(error.code()).with_topic_authorized_operations(operations));
+            self.topics.push(
+                described
+                    .with_error_code(error.code())
+                    .with_topic_authorized_operations(operations),
+            );
             return None;
         };
         let (partitions, rest) = self.describe_partitions(topic, first);
@@ -109,12 +125,19 @@ impl TopicPartitionsPage<'_> {
         first: i32,
     ) -> (Vec<DescribeTopicPartitionsResponsePartition>, Option<i32>) {
         let mut rest = topic.partitions.range(first..);
-        let described =
-            rest.by_ref().take(self.remaining).map(|(number, state)| self.describe_partition(*number, state)).collect();
+        let described = rest
+            .by_ref()
+            .take(self.remaining)
+            .map(|(number, state)| self.describe_partition(*number, state))
+            .collect();
         (described, rest.next().map(|(number, _)| *number))
     }
 
-    fn describe_partition(&self, number: i32, state: &PartitionState) -> DescribeTopicPartitionsResponsePartition {
+    fn describe_partition(
+        &self,
+        number: i32,
+        state: &PartitionState,
+    ) -> DescribeTopicPartitionsResponsePartition {
         let leader = visible::visible_leader(self.image, state);
         DescribeTopicPartitionsResponsePartition::default()
             .with_partition_index(number)

@@ -7,7 +7,8 @@ use crate::txn::TransactionCoordinators;
 use crate::txn::metadata::TransactionMetadata;
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use kafka_protocol::messages::{
-    DescribeTransactionsRequest, DescribeTransactionsResponse, ProducerId, TopicName, TransactionalId,
+    DescribeTransactionsRequest, DescribeTransactionsResponse, ProducerId, TopicName,
+    TransactionalId,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
@@ -22,11 +23,15 @@ impl TxnCoordinatorRequestHandler for DescribeTransactionsRequest {
         &RequestContext { token, .. }: &RequestContext,
         request: &Self,
     ) {
-        let states = request.transactional_ids.iter().map(|id| match find_transaction(txns, context, id) {
-            Ok(state) => describe_transaction(id, &state),
-            Err(error) => TransactionState::default().with_transactional_id(id.clone()).with_error_code(error.code()),
-        });
-        let response = DescribeTransactionsResponse::default().with_transaction_states(states.collect());
+        let states =
+            request.transactional_ids.iter().map(|id| match find_transaction(txns, context, id) {
+                Ok(state) => describe_transaction(id, &state),
+                Err(error) => TransactionState::default()
+                    .with_transactional_id(id.clone())
+                    .with_error_code(error.code()),
+            });
+        let response =
+            DescribeTransactionsResponse::default().with_transaction_states(states.collect());
         cx.respond(token, Response::DescribeTransactions(response));
     }
 }
@@ -39,7 +44,10 @@ fn find_transaction(
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    txns.shard_for_key(context, id)?.committed_state(id).cloned().ok_or(ErrorCode::TransactionalIdNotFound)
+    txns.shard_for_key(context, id)?
+        .committed_state(id)
+        .cloned()
+        .ok_or(ErrorCode::TransactionalIdNotFound)
 }
 
 fn describe_transaction(id: &TransactionalId, state: &TransactionMetadata) -> TransactionState {

@@ -6,7 +6,9 @@ use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use kafka_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
-use kafka_protocol::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse};
+use kafka_protocol::messages::{
+    DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -14,7 +16,8 @@ use kafkarium_protocol::sasl::SaslMechanism;
 use kafkarium_protocol::sasl::mechanism_code;
 use std::collections::BTreeMap;
 
-const DUPLICATE_USER_MESSAGE: &str = "Cannot describe SCRAM credentials for the same user twice in a single request";
+const DUPLICATE_USER_MESSAGE: &str =
+    "Cannot describe SCRAM credentials for the same user twice in a single request";
 const UNKNOWN_USER_MESSAGE: &str = "Attempt to describe a user credential that does not exist";
 
 /// Responds with the requested users, or all.
@@ -28,13 +31,21 @@ impl MetadataBackedRequestHandler for DescribeUserScramCredentialsRequest {
         // An empty list requests all users, like a missing one.
         let requested = request.users.as_ref().filter(|users| !users.is_empty());
         let results: Vec<DescribeUserScramCredentialsResult> = match requested {
-            None => users.iter().map(|(name, credentials)| describe_user(name, credentials)).collect(),
+            None => {
+                users.iter().map(|(name, credentials)| describe_user(name, credentials)).collect()
+            }
             Some(requested) => {
                 let mut times: BTreeMap<&str, usize> = BTreeMap::new();
-                requested.iter().for_each(|user| *times.entry(user.name.as_str()).or_default() += 1);
+                requested
+                    .iter()
+                    .for_each(|user| *times.entry(user.name.as_str()).or_default() += 1);
                 let result = |(name, times): (&&str, &usize)| match (users.get(*name), times) {
-                    (_, 2..) => error_result(name, ErrorCode::DuplicateResource, DUPLICATE_USER_MESSAGE),
-                    (None, _) => error_result(name, ErrorCode::ResourceNotFound, UNKNOWN_USER_MESSAGE),
+                    (_, 2..) => {
+                        error_result(name, ErrorCode::DuplicateResource, DUPLICATE_USER_MESSAGE)
+                    }
+                    (None, _) => {
+                        error_result(name, ErrorCode::ResourceNotFound, UNKNOWN_USER_MESSAGE)
+                    }
                     (Some(credentials), _) => describe_user(name, credentials),
                 };
                 times.iter().map(result).collect()
@@ -50,7 +61,11 @@ fn describe_user(
 ) -> DescribeUserScramCredentialsResult {
     let info = |(mechanism, credential): (&SaslMechanism, &ScramCredential)| {
         let iterations = i32::try_from(credential.iterations).unwrap_or(i32::MAX);
-        Some(CredentialInfo::default().with_mechanism(mechanism_code(*mechanism)?).with_iterations(iterations))
+        Some(
+            CredentialInfo::default()
+                .with_mechanism(mechanism_code(*mechanism)?)
+                .with_iterations(iterations),
+        )
     };
     DescribeUserScramCredentialsResult::default()
         .with_user(StrBytes::from_string(user.to_owned()))

@@ -43,8 +43,15 @@ impl TxnCoordinatorRequestHandler for EndTxnRequest {
                 match decided? {
                     EndTxnOutcome::AlreadyEnded => Ok(Some(state.next_id_and_epoch())),
                     EndTxnOutcome::Prepare(next) => {
-                        let response = end_txn_response(version, Ok(next.next_id_and_epoch())).into();
-                        shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::Respond { token, response });
+                        let response =
+                            end_txn_response(version, Ok(next.next_id_and_epoch())).into();
+                        shard.write_state(
+                            cx,
+                            context,
+                            id,
+                            Some(next),
+                            TxnWriteFollowUp::Respond { token, response },
+                        );
                         Ok(None)
                     }
                 }

@@ -14,10 +14,12 @@ use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
 use crate::replica::session::{
-    CachedFetchPartition, FETCH_TOPIC_IDS_VERSION, FetchContext, FetchParams, FetchPartitionSet, NO_SESSION_ID,
-    ParkedClientFetch, PartitionChangeSubscriber,
+    CachedFetchPartition, FETCH_TOPIC_IDS_VERSION, FetchContext, FetchParams, FetchPartitionSet,
+    NO_SESSION_ID, ParkedClientFetch, PartitionChangeSubscriber,
 };
-use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint, resolve_topic_id};
+use crate::replica::{
+    ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint, resolve_topic_id,
+};
 use kafka_protocol::messages::FetchRequest;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::codec::Response;
@@ -44,19 +46,24 @@ impl ReplicaManagerRequest for FetchRequest {
         caller: &RequestContext,
         request: &Self,
     ) {
-        let RequestContext { token, connection, ref header, ref client, ref injected, .. } = *caller;
+        let RequestContext { token, connection, ref header, ref client, ref injected, .. } =
+            *caller;
         if !is_valid_isolation_level(request.isolation_level) || request.max_bytes < 0 {
-            return cx.respond(token, Response::Fetch(error_response(request, ErrorCode::InvalidRequest)));
+            return cx.respond(
+                token,
+                Response::Fetch(error_response(request, ErrorCode::InvalidRequest)),
+            );
         }
 
-        let source = match replicas.new_fetch_context(cx, env, header.version, client.as_ref(), request) {
-            Ok(source) => source,
-            Err(error) => {
-                let reply = ClientFetchResponse::from_error(error);
-                cx.respond(token, Response::Fetch(reply));
-                return;
-            }
-        };
+        let source =
+            match replicas.new_fetch_context(cx, env, header.version, client.as_ref(), request) {
+                Ok(source) => source,
+                Err(error) => {
+                    let reply = ClientFetchResponse::from_error(error);
+                    cx.respond(token, Response::Fetch(reply));
+                    return;
+                }
+            };
 
         let broker_max_bytes = usize::try_from(env.config.fetch_max_bytes).unwrap_or(usize::MAX);
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(broker_max_bytes);
@@ -85,7 +92,11 @@ fn error_response(request: &FetchRequest, error: ErrorCode) -> ClientFetchRespon
     let topics = request.topics.iter().map(|topic| FetchReplyTopic {
         name: topic.topic.to_string(),
         id: TopicId(topic.topic_id),
-        partitions: topic.partitions.iter().map(|one| FetchReplyPartition::from_error(one.partition, error)).collect(),
+        partitions: topic
+            .partitions
+            .iter()
+            .map(|one| FetchReplyPartition::from_error(one.partition, error))
+            .collect(),
     });
     ClientFetchResponse { topics: topics.collect(), ..ClientFetchResponse::from_error(error) }
 }
@@ -133,7 +144,8 @@ impl FetchReadResults {
 
         // With more records behind these, the partition counts with its whole limit.
         let readable_end = readable_end_offset(params, result);
-        let has_more_records = result.records.last().is_some_and(|last| last.header.next_offset() < readable_end);
+        let has_more_records =
+            result.records.last().is_some_and(|last| last.header.next_offset() < readable_end);
         let partition_limit = bytes_left.min(usize::try_from(slot.max_bytes).unwrap_or(0));
         self.bytes += size;
         self.available += if has_more_records { size.max(partition_limit) } else { size };
@@ -165,9 +177,12 @@ impl ReplicaManager {
         };
 
         let results = self.read_partitions(cx, env, &fetch.params, &mut set, session_id, is_full);
-        let is_enough =
-            is_expired || results.must_respond_now || results.available >= fetch.params.min_bytes || set.is_empty();
-        let reply = is_enough.then(|| build_response(env.image, &mut set, results, session_id, is_full));
+        let is_enough = is_expired
+            || results.must_respond_now
+            || results.available >= fetch.params.min_bytes
+            || set.is_empty();
+        let reply =
+            is_enough.then(|| build_response(env.image, &mut set, results, session_id, is_full));
 
         match &mut fetch.source {
             FetchContext::Request(stored) => *stored = set,
@@ -204,8 +219,10 @@ impl ReplicaManager {
         let indexes = if reads_all { set.slot_indexes() } else { set.dirty_slot_indexes() };
 
         for index in indexes {
-            let budget =
-                FetchByteBudget { left: params.max_bytes.saturating_sub(results.bytes), is_first: results.bytes == 0 };
+            let budget = FetchByteBudget {
+                left: params.max_bytes.saturating_sub(results.bytes),
+                is_first: results.bytes == 0,
+            };
             if budget.is_spent() {
                 results.next_start.get_or_insert(index);
                 if !reads_all {
@@ -247,7 +264,8 @@ impl ReplicaManager {
         let reader = PartitionChangeSubscriber::Session(session_id, index);
 
         // Only `watched` finds the reader again. One that stays behind would mark a slot that no longer exists.
-        let unwatched = std::mem::replace(&mut slot.watched, watched).filter(|before| Some(*before) != watched);
+        let unwatched =
+            std::mem::replace(&mut slot.watched, watched).filter(|before| Some(*before) != watched);
         if let Some(replica) = unwatched.and_then(|id| self.replica_mut(id)) {
             replica.readers.remove(&reader);
         }
@@ -272,7 +290,8 @@ impl ReplicaManager {
 
         // Before the topic is looked up: a client without the right must not learn whether it exists.
         let rights = Authorizer::for_client(env.image, env.config, params.client.as_deref());
-        let is_denied = rights.is_some_and(|rights| !rights.allows_topic_read(&slot.topic_name, slot.topic_id));
+        let is_denied =
+            rights.is_some_and(|rights| !rights.allows_topic_read(&slot.topic_name, slot.topic_id));
         if is_denied && !cx.has_mutant(Mutant::AclsNotAsked) {
             return (failed(ErrorCode::TopicAuthorizationFailed), None);
         }
@@ -289,7 +308,9 @@ impl ReplicaManager {
         let id = match resolve_topic_id(env.image, &slot.topic_name, slot.topic_id) {
             Ok(topic) => PartitionId::new(topic, slot.partition),
             // An id of zeros is unknown too.
-            Err(_) if params.version >= FETCH_TOPIC_IDS_VERSION => return (failed(ErrorCode::UnknownTopicId), None),
+            Err(_) if params.version >= FETCH_TOPIC_IDS_VERSION => {
+                return (failed(ErrorCode::UnknownTopicId), None);
+            }
             Err(error) => return (failed(error), None),
         };
 
@@ -298,15 +319,19 @@ impl ReplicaManager {
         } else {
             RequiredReplicaRole::Leader
         };
-        let result = match self.find_serving_replica(env, id, slot.current_leader_epoch, required_role) {
-            Ok(replica) => read_from_replica(cx, env, replica, params, slot, budget),
-            Err(error) => {
-                let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
-                let current_leader =
-                    leader_hint(env.image, id).filter(|_| is_moved && params.version >= CURRENT_LEADER_VERSION);
-                FetchReplyPartition { current_leader, ..failed(error) }
-            }
-        };
+        let result =
+            match self.find_serving_replica(env, id, slot.current_leader_epoch, required_role) {
+                Ok(replica) => read_from_replica(cx, env, replica, params, slot, budget),
+                Err(error) => {
+                    let is_moved = matches!(
+                        error,
+                        ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
+                    );
+                    let current_leader = leader_hint(env.image, id)
+                        .filter(|_| is_moved && params.version >= CURRENT_LEADER_VERSION);
+                    FetchReplyPartition { current_leader, ..failed(error) }
+                }
+            };
         (result, Some(id))
     }
 }
@@ -358,7 +383,8 @@ fn read_from_replica(
     if slot.offset < start || slot.offset > end {
         // A follower with a lag does not know whether the offset exists (KIP-392).
         let may_exist = !replica.is_leader() && slot.offset > end;
-        let error = if may_exist { ErrorCode::OffsetNotAvailable } else { ErrorCode::OffsetOutOfRange };
+        let error =
+            if may_exist { ErrorCode::OffsetNotAvailable } else { ErrorCode::OffsetOutOfRange };
         return FetchReplyPartition::from_error(slot.partition, error);
     }
     if !replica.is_leader() && slot.offset > high_watermark {
@@ -370,10 +396,13 @@ fn read_from_replica(
         return result;
     }
 
-    let readable_end = match cx.has_mutant(Mutant::FollowerServesBeyondHighWatermark) && !replica.is_leader() {
-        true => end,
-        false => replica.readable_end(params.read_committed && !cx.has_mutant(Mutant::StableBeyondOpenTransaction)),
-    };
+    let readable_end =
+        match cx.has_mutant(Mutant::FollowerServesBeyondHighWatermark) && !replica.is_leader() {
+            true => end,
+            false => replica.readable_end(
+                params.read_committed && !cx.has_mutant(Mutant::StableBeyondOpenTransaction),
+            ),
+        };
     let max_bytes = budget.left.min(usize::try_from(slot.max_bytes).unwrap_or(0));
     if slot.offset >= readable_end || budget.is_spent() {
         return result;
@@ -382,17 +411,22 @@ fn read_from_replica(
     match replica.log.read(cx.log_reader(), slot.offset, max_bytes, readable_end) {
         Ok(records) => result.records = records,
         Err(error) => {
-            return FetchReplyPartition::from_error(slot.partition, ReplicaManager::on_read_error(cx, &error));
+            return FetchReplyPartition::from_error(
+                slot.partition,
+                ReplicaManager::on_read_error(cx, &error),
+            );
         }
     }
 
     if params.read_committed {
         let upper = result.records.last().map_or(slot.offset, |batch| batch.header.next_offset());
-        let aborted = replica
-            .log
-            .aborted_transactions(slot.offset, upper)
-            .into_iter()
-            .map(|aborted| AbortedTransaction { producer_id: aborted.producer_id, first_offset: aborted.first_offset });
+        let aborted =
+            replica.log.aborted_transactions(slot.offset, upper).into_iter().map(|aborted| {
+                AbortedTransaction {
+                    producer_id: aborted.producer_id,
+                    first_offset: aborted.first_offset,
+                }
+            });
         result.aborted = Some(aborted.collect());
     }
     result
@@ -408,8 +442,9 @@ fn preferred_read_replica(
 ) -> Option<BrokerId> {
     let rack = params.rack.as_ref().filter(|_| env.config.clients.selects_by_rack)?;
     let leader = replica.as_leader()?;
-    let is_in_rack =
-        |broker: BrokerId| env.image.brokers.get(&broker).is_some_and(|image| image.rack.as_ref() == Some(rack));
+    let is_in_rack = |broker: BrokerId| {
+        env.image.brokers.get(&broker).is_some_and(|image| image.rack.as_ref() == Some(rack))
+    };
     if is_in_rack(env.broker) {
         return None;
     }
@@ -431,7 +466,9 @@ fn readable_end_offset(params: &FetchParams, result: &FetchReplyPartition) -> i6
 
 /// Whether the client has to act on a result, so that waiting for records is of no use.
 fn must_respond_now(result: &FetchReplyPartition) -> bool {
-    !result.error.is_none() || result.diverging_epoch.is_some() || result.preferred_read_replica.is_some()
+    !result.error.is_none()
+        || result.diverging_epoch.is_some()
+        || result.preferred_read_replica.is_some()
 }
 
 /// Whether a session's response contains the partition (`CachedPartition.maybeUpdateResponseData`).
@@ -450,7 +487,8 @@ fn build_response(
     session_id: i32,
     is_full: bool,
 ) -> (ClientFetchResponse, usize) {
-    let mut reply = ClientFetchResponse { session_id, ..ClientFetchResponse::from_error(ErrorCode::None) };
+    let mut reply =
+        ClientFetchResponse { session_id, ..ClientFetchResponse::from_error(ErrorCode::None) };
     let mut topic_indexes: BTreeMap<(String, TopicId), usize> = BTreeMap::new();
     set.next_slot = results.next_start.unwrap_or(0);
 
@@ -487,7 +525,11 @@ fn build_response(
 }
 
 /// Adds a leader's address, once (KIP-951).
-fn add_node_endpoint(reply: &mut ClientFetchResponse, image: &MetadataImage, leader: Option<BrokerId>) {
+fn add_node_endpoint(
+    reply: &mut ClientFetchResponse,
+    image: &MetadataImage,
+    leader: Option<BrokerId>,
+) {
     let Some(broker) = leader else { return };
     let Some(found) = image.brokers.get(&broker) else { return };
     if reply.node_endpoints.iter().all(|endpoint| endpoint.broker != broker) {

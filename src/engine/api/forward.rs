@@ -20,7 +20,12 @@ const FORWARD_TIMEOUT_MS: u64 = 90_000;
 
 impl Broker {
     /// Accepts a client's request for the controller.
-    pub(crate) fn forward_to_controller(&mut self, cx: &mut Ctx, caller: RequestContext, request: AdminRequest) {
+    pub(crate) fn forward_to_controller(
+        &mut self,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: AdminRequest,
+    ) {
         let deadline = cx.now.plus_millis(FORWARD_TIMEOUT_MS);
         let principal = self.principal_of(caller.connection).to_owned();
         let forward = ForwardRequest { header: caller.header, request, principal: Some(principal) };
@@ -36,7 +41,9 @@ impl Broker {
         }
         let Some(controller) = self.controller_id() else { return };
         for token in std::mem::take(&mut self.forwards.unsent) {
-            let Some(ForwardedRequest { request: forward, .. }) = self.forwards.pending.get(&token).cloned() else {
+            let Some(ForwardedRequest { request: forward, .. }) =
+                self.forwards.pending.get(&token).cloned()
+            else {
                 continue;
             };
             if controller == self.config.broker {
@@ -44,7 +51,13 @@ impl Broker {
             } else {
                 let request = PeerRequest::Forward(Box::new(forward));
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-                self.rpc.send_request(cx, controller, RpcPurpose::Forward(token), request, timeout_ms);
+                self.rpc.send_request(
+                    cx,
+                    controller,
+                    RpcPurpose::Forward(token),
+                    request,
+                    timeout_ms,
+                );
             }
         }
     }
@@ -57,7 +70,12 @@ impl Broker {
         forward: &ForwardRequest,
     ) {
         if self.controller.is_some() {
-            self.answer_as_controller(cx, origin, AdminRequestOrigin::from_forward(forward), &forward.request);
+            self.answer_as_controller(
+                cx,
+                origin,
+                AdminRequestOrigin::from_forward(forward),
+                &forward.request,
+            );
         } else if let ControllerRequestOrigin::PeerForward { broker, correlation_id } = origin {
             let response = ForwardResponse { error: ErrorCode::NotController, response: None };
             RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
@@ -65,15 +83,26 @@ impl Broker {
     }
 
     /// Sends a response to the client, or to the broker that forwarded the request.
-    pub(super) fn send_admin_response(&mut self, cx: &mut Ctx, origin: ControllerRequestOrigin, response: Response) {
+    pub(super) fn send_admin_response(
+        &mut self,
+        cx: &mut Ctx,
+        origin: ControllerRequestOrigin,
+        response: Response,
+    ) {
         match origin {
             ControllerRequestOrigin::Client(token) => {
                 self.forwards.remove_answered(token);
                 cx.respond(token, response);
             }
             ControllerRequestOrigin::PeerForward { broker, correlation_id } => {
-                let forwarded = ForwardResponse { error: ErrorCode::None, response: Some(response) };
-                RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(forwarded));
+                let forwarded =
+                    ForwardResponse { error: ErrorCode::None, response: Some(response) };
+                RpcTracker::send_response(
+                    cx,
+                    broker,
+                    correlation_id,
+                    PeerResponse::Forward(forwarded),
+                );
             }
             _ => {}
         }
@@ -124,7 +153,14 @@ mod dispatch {
         request: &dyn ControllerAdminRequestHandler,
     ) {
         if let Some(controller) = &mut broker.controller {
-            controller.on_admin_request(cx, &mut broker.quorum, &broker.config.cluster, origin, requester, request);
+            controller.on_admin_request(
+                cx,
+                &mut broker.quorum,
+                &broker.config.cluster,
+                origin,
+                requester,
+                request,
+            );
         }
     }
 

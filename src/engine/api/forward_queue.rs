@@ -59,8 +59,12 @@ impl ForwardingManager {
 
     /// When the first pause or timeout ends.
     pub(crate) fn next_wake(&self) -> Option<Wake> {
-        let over = self.deadlines.first().map(|&(at, _)| Wake { at, reason: "admin request times out" });
-        let backoff = self.backing_off.first().map(|&(at, _)| Wake { at, reason: "passes an admin request on again" });
+        let over =
+            self.deadlines.first().map(|&(at, _)| Wake { at, reason: "admin request times out" });
+        let backoff = self
+            .backing_off
+            .first()
+            .map(|&(at, _)| Wake { at, reason: "passes an admin request on again" });
         Wake::earlier(over, backoff)
     }
 

@@ -28,7 +28,10 @@ impl GroupRequestHandler for HeartbeatRequest {
             Err(ErrorCode::CoordinatorLoadInProgress) => ErrorCode::None,
             Err(error) => error,
         };
-        cx.respond(token, Response::Heartbeat(HeartbeatResponse::default().with_error_code(error.code())));
+        cx.respond(
+            token,
+            Response::Heartbeat(HeartbeatResponse::default().with_error_code(error.code())),
+        );
     }
 }
 
@@ -62,7 +65,11 @@ fn handle_heartbeat(
 
         let response = HeartbeatResponse::default().with_error_code(status.code()).into();
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response }];
-        let outcome = GroupOperationResult { follow_ups, waits_for_earlier: true, ..GroupOperationResult::default() };
+        let outcome = GroupOperationResult {
+            follow_ups,
+            waits_for_earlier: true,
+            ..GroupOperationResult::default()
+        };
         shard.apply_operation_result(cx, context, outcome);
         Ok(())
     })?

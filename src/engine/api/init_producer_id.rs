@@ -7,7 +7,9 @@
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::{Ctx, RequestToken};
-use crate::txn::metadata::{InitProducerOutcome, InitProducerParams, NO_EPOCH, NO_PRODUCER, TransactionMetadata};
+use crate::txn::metadata::{
+    InitProducerOutcome, InitProducerParams, NO_EPOCH, NO_PRODUCER, TransactionMetadata,
+};
 use crate::txn::responses::init_producer_id_response;
 use crate::txn::shard::TxnCoordinatorShard;
 use crate::txn::{TransactionCoordinators, TxnWriteFollowUp};
@@ -27,7 +29,10 @@ impl TxnCoordinatorRequestHandler for InitProducerIdRequest {
     ) {
         if (request.producer_id.0 == NO_PRODUCER) != (request.producer_epoch == NO_EPOCH) {
             // Both or neither (`KafkaApis.handleInitProducerIdRequest`).
-            return cx.respond(token, init_producer_id_response(header.version, Err(ErrorCode::InvalidRequest)));
+            return cx.respond(
+                token,
+                init_producer_id_response(header.version, Err(ErrorCode::InvalidRequest)),
+            );
         }
         let Some(id) = &request.transactional_id else {
             return match context.producer_ids.next_id() {
@@ -63,14 +68,17 @@ fn init_transactional_id(
 ) -> Result<(), ErrorCode> {
     let current = (request.producer_id.0, request.producer_epoch);
     let timeout_ms = request.transaction_timeout_ms;
-    let init =
-        InitProducerParams { timeout_ms, expected: Some(current).filter(|(producer, _)| *producer != NO_PRODUCER) };
+    let init = InitProducerParams {
+        timeout_ms,
+        expected: Some(current).filter(|(producer, _)| *producer != NO_PRODUCER),
+    };
     // Without an available id the client retries soon, and then there is one.
     context.producer_ids.request_block();
     let state = match shard.settled_state(id)? {
         Some(state) => state.clone(),
         None => {
-            let producer_id = context.producer_ids.next_id().ok_or(ErrorCode::CoordinatorLoadInProgress)?;
+            let producer_id =
+                context.producer_ids.next_id().ok_or(ErrorCode::CoordinatorLoadInProgress)?;
             TransactionMetadata::new(producer_id, timeout_ms, cx.wall.0)
         }
     };
@@ -89,6 +97,8 @@ fn init_transactional_id(
 
 /// Sends a producer its id, with epoch 0.
 pub(crate) fn send_producer_id(cx: &mut Ctx, token: RequestToken, producer_id: i64) {
-    let response = InitProducerIdResponse::default().with_producer_id(ProducerId(producer_id)).with_producer_epoch(0);
+    let response = InitProducerIdResponse::default()
+        .with_producer_id(ProducerId(producer_id))
+        .with_producer_epoch(0);
     cx.respond(token, Response::InitProducerId(response));
 }

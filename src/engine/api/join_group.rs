@@ -88,7 +88,9 @@ fn parse_join(
         protocols: request
             .protocols
             .iter()
-            .map(|protocol| (Arc::from(protocol.name.as_str()), Bytes::copy_from_slice(&protocol.metadata)))
+            .map(|protocol| {
+                (Arc::from(protocol.name.as_str()), Bytes::copy_from_slice(&protocol.metadata))
+            })
             .collect(),
         reason: request.reason.as_deref().map(Arc::from),
         instance,

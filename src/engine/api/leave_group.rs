@@ -29,51 +29,64 @@ impl GroupRequestHandler for LeaveGroupRequest {
             vec![MemberIdentity::default().with_member_id(request.member_id.clone())]
         };
         let reject = |cx: &mut Ctx, error: ErrorCode| {
-            cx.respond(token, Response::LeaveGroup(LeaveGroupResponse::default().with_error_code(error.code())));
+            cx.respond(
+                token,
+                Response::LeaveGroup(LeaveGroupResponse::default().with_error_code(error.code())),
+            );
         };
         if request.group_id.is_empty() {
             return reject(cx, ErrorCode::InvalidGroupId);
         }
-        let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-            if shard.consumer_group(group).is_some() {
-                let named: Vec<(Arc<str>, Option<Arc<str>>)> = members.iter().map(member_identity).collect();
-                shard.on_classic_leave(cx, context, group, &named, |errors| {
-                    (token, build_response(is_batched, &members, errors))
-                });
-                return Some(());
-            }
-            shard.with_classic_group(cx, context, group, |group, at, out| {
-                let mut response = LeaveGroupResponse::default();
-                let mut departed = Vec::new();
-                for member in &members {
-                    let left = group.leave(&member.member_id, member.group_instance_id.as_deref(), out);
-                    let error = left.err().unwrap_or(ErrorCode::None);
-                    if error.is_none() {
-                        departed.push(format_leaving_member(member));
-                    }
-                    if is_batched {
-                        response.members.push(
-                            MemberResponse::default()
-                                .with_member_id(member.member_id.clone())
-                                .with_group_instance_id(member.group_instance_id.clone())
-                                .with_error_code(error.code()),
+        let found =
+            groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                if shard.consumer_group(group).is_some() {
+                    let named: Vec<(Arc<str>, Option<Arc<str>>)> =
+                        members.iter().map(member_identity).collect();
+                    shard.on_classic_leave(cx, context, group, &named, |errors| {
+                        (token, build_response(is_batched, &members, errors))
+                    });
+                    return Some(());
+                }
+                shard.with_classic_group(cx, context, group, |group, at, out| {
+                    let mut response = LeaveGroupResponse::default();
+                    let mut departed = Vec::new();
+                    for member in &members {
+                        let left = group.leave(
+                            &member.member_id,
+                            member.group_instance_id.as_deref(),
+                            out,
                         );
-                    } else {
-                        response.error_code = error.code();
+                        let error = left.err().unwrap_or(ErrorCode::None);
+                        if error.is_none() {
+                            departed.push(format_leaving_member(member));
+                        }
+                        if is_batched {
+                            response.members.push(
+                                MemberResponse::default()
+                                    .with_member_id(member.member_id.clone())
+                                    .with_group_instance_id(member.group_instance_id.clone())
+                                    .with_error_code(error.code()),
+                            );
+                        } else {
+                            response.error_code = error.code();
+                        }
                     }
-                }
-                if !departed.is_empty() {
-                    group.on_members_left(at, format!("{} left", departed.join(", ")), out);
-                }
-                out.follow_ups.push(GroupWriteFollowUp::Respond { token, response: response.into() });
-            })
-        });
+                    if !departed.is_empty() {
+                        group.on_members_left(at, format!("{} left", departed.join(", ")), out);
+                    }
+                    out.follow_ups
+                        .push(GroupWriteFollowUp::Respond { token, response: response.into() });
+                })
+            });
         match found {
             Ok(Some(())) => {}
             // An unknown group has no members: each gets UNKNOWN_MEMBER_ID.
             Ok(None) => {
                 let errors = vec![ErrorCode::UnknownMemberId; members.len()];
-                cx.respond(token, Response::LeaveGroup(build_response(is_batched, &members, &errors)));
+                cx.respond(
+                    token,
+                    Response::LeaveGroup(build_response(is_batched, &members, &errors)),
+                );
             }
             Err(error) => reject(cx, error),
         }
@@ -85,9 +98,14 @@ fn member_identity(member: &MemberIdentity) -> (Arc<str>, Option<Arc<str>>) {
 }
 
 /// The response with an error for each member.
-fn build_response(is_batched: bool, members: &[MemberIdentity], errors: &[ErrorCode]) -> LeaveGroupResponse {
+fn build_response(
+    is_batched: bool,
+    members: &[MemberIdentity],
+    errors: &[ErrorCode],
+) -> LeaveGroupResponse {
     if !is_batched {
-        return LeaveGroupResponse::default().with_error_code(errors.first().map_or(0, |error| error.code()));
+        return LeaveGroupResponse::default()
+            .with_error_code(errors.first().map_or(0, |error| error.code()));
     }
     let one = |(member, error): (&MemberIdentity, &ErrorCode)| {
         MemberResponse::default()

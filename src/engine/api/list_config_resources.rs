@@ -34,12 +34,15 @@ impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
             return Response::ListConfigResources(response.with_error_code(code));
         }
         let resource = |kind: i8, name: String| {
-            ConfigResource::default().with_resource_type(kind).with_resource_name(StrBytes::from_string(name))
+            ConfigResource::default()
+                .with_resource_type(kind)
+                .with_resource_name(StrBytes::from_string(name))
         };
         let mut resources = Vec::new();
         for kind in KINDS.into_iter().filter(|kind| kinds.contains(kind)) {
             match kind {
-                TOPIC => resources.extend(image.topic_ids.keys().map(|name| resource(kind, name.clone()))),
+                TOPIC => resources
+                    .extend(image.topic_ids.keys().map(|name| resource(kind, name.clone()))),
                 BROKER | BROKER_LOGGER => {
                     resources.extend(image.brokers.keys().map(|id| resource(kind, id.to_string())));
                 }
@@ -48,8 +51,11 @@ impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
                     _ => None,
                 })),
                 CLIENT_METRICS => {
-                    resources
-                        .extend(subscriptions::subscription_names(image).into_iter().map(|name| resource(kind, name)));
+                    resources.extend(
+                        subscriptions::subscription_names(image)
+                            .into_iter()
+                            .map(|name| resource(kind, name)),
+                    );
                 }
                 _ => {}
             }

@@ -36,12 +36,14 @@ impl GroupRequestHandler for ListGroupsRequest {
             filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))
         };
         let matches_filters = |group: &&ClassicGroup| {
-            allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CLASSIC)
+            allows(&request.states_filter, group.state().name())
+                && allows(&request.types_filter, CLASSIC)
         };
         let listed = |group: &ClassicGroup| {
             let kind = group.protocol_type().map(|kind| to_str_bytes(kind)).unwrap_or_default();
-            let mut listed =
-                ListedGroup::default().with_group_id(GroupId(to_str_bytes(group.id()))).with_protocol_type(kind);
+            let mut listed = ListedGroup::default()
+                .with_group_id(GroupId(to_str_bytes(group.id())))
+                .with_protocol_type(kind);
             if header.version >= 4 {
                 listed.group_state = StrBytes::from_static_str(group.state().name());
             }
@@ -50,11 +52,17 @@ impl GroupRequestHandler for ListGroupsRequest {
             }
             listed
         };
-        response.groups =
-            groups.shards().flat_map(GroupShard::classic_groups).filter(matches_filters).map(listed).collect();
-        let consumers = groups.shards().flat_map(GroupShard::committed_consumer_groups).filter(|(_, group)| {
-            allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CONSUMER)
-        });
+        response.groups = groups
+            .shards()
+            .flat_map(GroupShard::classic_groups)
+            .filter(matches_filters)
+            .map(listed)
+            .collect();
+        let consumers =
+            groups.shards().flat_map(GroupShard::committed_consumer_groups).filter(|(_, group)| {
+                allows(&request.states_filter, group.state().name())
+                    && allows(&request.types_filter, CONSUMER)
+            });
         let newer = |id: &str, kind: &'static str, state: &'static str| {
             let mut listed = ListedGroup::default()
                 .with_group_id(GroupId(to_str_bytes(id)))
@@ -67,15 +75,25 @@ impl GroupRequestHandler for ListGroupsRequest {
             }
             listed
         };
-        response.groups.extend(consumers.map(|(id, group)| newer(id, CONSUMER, group.state().name())));
-        let shares = groups.shards().flat_map(GroupShard::committed_share_groups).filter(|(_, group)| {
-            allows(&request.states_filter, group.state_name()) && allows(&request.types_filter, SHARE_GROUP_TYPE)
-        });
-        response.groups.extend(shares.map(|(id, group)| newer(id, SHARE_GROUP_TYPE, group.state_name())));
-        let streams = groups.shards().flat_map(GroupShard::committed_streams_groups).filter(|(_, group)| {
-            allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, STREAMS_GROUP_TYPE)
-        });
-        response.groups.extend(streams.map(|(id, group)| newer(id, STREAMS_GROUP_TYPE, group.state().name())));
+        response
+            .groups
+            .extend(consumers.map(|(id, group)| newer(id, CONSUMER, group.state().name())));
+        let shares =
+            groups.shards().flat_map(GroupShard::committed_share_groups).filter(|(_, group)| {
+                allows(&request.states_filter, group.state_name())
+                    && allows(&request.types_filter, SHARE_GROUP_TYPE)
+            });
+        response
+            .groups
+            .extend(shares.map(|(id, group)| newer(id, SHARE_GROUP_TYPE, group.state_name())));
+        let streams =
+            groups.shards().flat_map(GroupShard::committed_streams_groups).filter(|(_, group)| {
+                allows(&request.states_filter, group.state().name())
+                    && allows(&request.types_filter, STREAMS_GROUP_TYPE)
+            });
+        response
+            .groups
+            .extend(streams.map(|(id, group)| newer(id, STREAMS_GROUP_TYPE, group.state().name())));
         cx.respond(token, Response::ListGroups(response));
     }
 }

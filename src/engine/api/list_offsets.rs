@@ -7,10 +7,14 @@
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
-use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{
+    ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id,
+};
 use kafka_protocol::messages::ListOffsetsResponse;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
-use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -56,7 +60,8 @@ impl ReplicaManagerRequest for ListOffsetsRequest {
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for requested in &topic.partitions {
                 let is_duplicate = duplicates.contains(&(&topic.name, requested.partition_index));
-                let outcome = if is_duplicate || !is_valid_isolation_level(request.isolation_level) {
+                let outcome = if is_duplicate || !is_valid_isolation_level(request.isolation_level)
+                {
                     Err(ErrorCode::InvalidRequest)
                 } else {
                     resolve_topic_id(env.image, &topic.name, uuid::Uuid::nil()).and_then(|topic| {
@@ -64,11 +69,22 @@ impl ReplicaManagerRequest for ListOffsetsRequest {
                         list_offset(replicas, cx, env, id, requested, request, header.version)
                     })
                 };
-                partitions.push(partition_response(requested.partition_index, outcome, header.version));
+                partitions.push(partition_response(
+                    requested.partition_index,
+                    outcome,
+                    header.version,
+                ));
             }
-            topics.push(ListOffsetsTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions));
+            topics.push(
+                ListOffsetsTopicResponse::default()
+                    .with_name(topic.name.clone())
+                    .with_partitions(partitions),
+            );
         }
-        cx.respond(token, Response::ListOffsets(ListOffsetsResponse::default().with_topics(topics)));
+        cx.respond(
+            token,
+            Response::ListOffsets(ListOffsetsResponse::default().with_topics(topics)),
+        );
     }
 }
 
@@ -121,14 +137,19 @@ fn list_offset(
         return Err(ErrorCode::UnsupportedVersion);
     }
     let is_debugging = request.replica_id.0 == DEBUGGING_REPLICA;
-    let access = if is_debugging { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
+    let access =
+        if is_debugging { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
     let replica = replicas.find_serving_replica(env, id, requested.current_leader_epoch, access)?;
-    let visible_end =
-        if is_debugging { replica.log.end_offset() } else { replica.readable_end(request.isolation_level == 1) };
+    let visible_end = if is_debugging {
+        replica.log.end_offset()
+    } else {
+        replica.readable_end(request.isolation_level == 1)
+    };
     let epoch_start = replica.as_leader().map_or(0, |leader| leader.epoch_start);
     // Not the last stable offset: a transaction may be open since an earlier epoch.
     let is_behind = !is_debugging && epoch_start > replica.high_watermark;
-    let not_yet = if version >= 5 { ErrorCode::OffsetNotAvailable } else { ErrorCode::LeaderNotAvailable };
+    let not_yet =
+        if version >= 5 { ErrorCode::OffsetNotAvailable } else { ErrorCode::LeaderNotAvailable };
     match requested.timestamp {
         LATEST if is_behind => Err(not_yet),
         LATEST => Ok(Some(ListedOffset {
@@ -138,7 +159,11 @@ fn list_offset(
         })),
         EARLIEST | EARLIEST_LOCAL => {
             let offset = replica.log.start_offset();
-            Ok(Some(ListedOffset { timestamp: -1, offset, leader_epoch: leader_epoch_at(replica, offset) }))
+            Ok(Some(ListedOffset {
+                timestamp: -1,
+                offset,
+                leader_epoch: leader_epoch_at(replica, offset),
+            }))
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(None),
         _ => match offset_for_timestamp(cx, replica, requested.timestamp, visible_end)? {

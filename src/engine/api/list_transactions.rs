@@ -8,7 +8,9 @@ use crate::txn::TransactionCoordinators;
 use crate::txn::metadata::{TransactionMetadata, TransactionStatus};
 use crate::txn::shard::TxnCoordinatorShard;
 use kafka_protocol::messages::list_transactions_response::TransactionState;
-use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, ProducerId, TransactionalId};
+use kafka_protocol::messages::{
+    ListTransactionsRequest, ListTransactionsResponse, ProducerId, TransactionalId,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::pattern;
 use kafkarium_protocol::codec::Response;
@@ -43,19 +45,27 @@ fn list_transactions(
     let pattern = pattern.map(|pattern| pattern::compile_full_match(pattern)).transpose();
     let pattern = pattern.map_err(|_| ErrorCode::InvalidRegularExpression)?;
     let parse_status = |name: &StrBytes| TransactionStatus::from_name(name);
-    let unknown = request.state_filters.iter().filter(|name| parse_status(name).is_none()).cloned().collect();
-    let states: Vec<TransactionStatus> = request.state_filters.iter().filter_map(parse_status).collect();
+    let unknown =
+        request.state_filters.iter().filter(|name| parse_status(name).is_none()).cloned().collect();
+    let states: Vec<TransactionStatus> =
+        request.state_filters.iter().filter_map(parse_status).collect();
     let matches_filters = |id: &str, state: &TransactionMetadata| {
         let of_state = request.state_filters.is_empty() || states.contains(&state.status);
         let producer = ProducerId(state.producer_id);
-        let of_producer = request.producer_id_filters.is_empty() || request.producer_id_filters.contains(&producer);
+        let of_producer = request.producer_id_filters.is_empty()
+            || request.producer_id_filters.contains(&producer);
         // Since its start, open or not: the state has its own filter (`TransactionStateManager.listTransactionStates`).
-        let of_duration =
-            request.duration_filter < 0 || now_ms.saturating_sub(state.started_at_ms) > request.duration_filter;
-        of_state && of_producer && of_duration && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
+        let of_duration = request.duration_filter < 0
+            || now_ms.saturating_sub(state.started_at_ms) > request.duration_filter;
+        of_state
+            && of_producer
+            && of_duration
+            && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
     };
-    let found =
-        txns.shards().flat_map(TxnCoordinatorShard::committed_states).filter(|(id, state)| matches_filters(id, state));
+    let found = txns
+        .shards()
+        .flat_map(TxnCoordinatorShard::committed_states)
+        .filter(|(id, state)| matches_filters(id, state));
     let listed = found.map(|(id, state)| {
         TransactionState::default()
             .with_transactional_id(TransactionalId(StrBytes::from_string(id.to_string())))

@@ -172,7 +172,11 @@ pub(crate) trait ToErrorResponse {
 /// An admin request that the active controller decides.
 pub(crate) trait ControllerAdminRequestHandler: ToErrorResponse {
     /// The checks of the receiving broker before it forwards the request.
-    fn validate_on_broker(&self, _view: &BrokerMetadataContext, _caller: &RequestContext) -> Option<Response> {
+    fn validate_on_broker(
+        &self,
+        _view: &BrokerMetadataContext,
+        _caller: &RequestContext,
+    ) -> Option<Response> {
         None
     }
     /// Decides the request. The response waits until the records are committed.
@@ -181,15 +185,21 @@ pub(crate) trait ControllerAdminRequestHandler: ToErrorResponse {
 
 /// An admin request that the leader of the metadata quorum handles at once.
 pub(crate) trait QuorumAdminRequestHandler: ToErrorResponse {
-    fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response;
+    fn handle(
+        quorum: &Quorum,
+        image: &MetadataImage,
+        cx: &Ctx,
+        version: i16,
+        request: &Self,
+    ) -> Response;
 }
 
 /// One function for each part in the API table.
 mod dispatch {
     use super::{
-        BrokerWideRequestHandler, ControllerAdminRequestHandler, GroupRequestHandler, MetadataBackedRequestHandler,
-        QuorumAdminRequestHandler, ReplicaManagerRequest, RequestContext, SharePartitionRequestHandler,
-        TxnCoordinatorRequestHandler,
+        BrokerWideRequestHandler, ControllerAdminRequestHandler, GroupRequestHandler,
+        MetadataBackedRequestHandler, QuorumAdminRequestHandler, ReplicaManagerRequest,
+        RequestContext, SharePartitionRequestHandler, TxnCoordinatorRequestHandler,
     };
     use crate::api::raft_voters::VoterChangeApiRequest;
     use crate::broker::Broker;
@@ -223,7 +233,9 @@ mod dispatch {
         caller: RequestContext,
         request: R,
     ) {
-        broker.with_group_coordinators(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
+        broker.with_group_coordinators(cx, |groups, cx, context| {
+            R::handle(groups, cx, context, &caller, &request)
+        });
     }
 
     pub(crate) fn transactions<R: TxnCoordinatorRequestHandler>(
@@ -232,7 +244,9 @@ mod dispatch {
         caller: RequestContext,
         request: R,
     ) {
-        broker.with_txn_coordinators(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
+        broker.with_txn_coordinators(cx, |txns, cx, context| {
+            R::handle(txns, cx, context, &caller, &request)
+        });
     }
 
     pub(crate) fn shares<R: SharePartitionRequestHandler>(
@@ -241,8 +255,9 @@ mod dispatch {
         caller: RequestContext,
         request: R,
     ) {
-        broker
-            .with_share_partition_manager(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
+        broker.with_share_partition_manager(cx, |shares, cx, context| {
+            R::handle(shares, cx, context, &caller, &request)
+        });
     }
 
     pub(crate) fn broker<R: BrokerWideRequestHandler>(
@@ -302,9 +317,13 @@ impl Broker {
     /// What this broker knows about the cluster.
     pub(crate) fn metadata_context(&self) -> BrokerMetadataContext<'_> {
         // Clients send admin requests there, so Kafka names a broker also if the controller is dedicated, or there is none.
-        let mut candidates =
-            self.controller_id().into_iter().chain([self.config.broker]).chain(self.image.brokers.keys().copied());
-        let controller = candidates.find(|id| self.image.brokers.get(id).is_some_and(|broker| !broker.fenced));
+        let mut candidates = self
+            .controller_id()
+            .into_iter()
+            .chain([self.config.broker])
+            .chain(self.image.brokers.keys().copied());
+        let controller =
+            candidates.find(|id| self.image.brokers.get(id).is_some_and(|broker| !broker.fenced));
         BrokerMetadataContext {
             image: &self.image,
             config: &self.config.cluster,

@@ -11,8 +11,12 @@ use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
 use crate::group::{GroupCoordinators, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::{Ctx, RequestToken};
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::codec::Response;
@@ -34,13 +38,19 @@ impl GroupRequestHandler for OffsetCommitRequest {
             generation: request.generation_id_or_member_epoch,
             version: header.version,
         };
-        let result = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-            commit_offsets(shard, cx, context, group, token, &committer, request)
-        });
+        let result =
+            groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                commit_offsets(shard, cx, context, group, token, &committer, request)
+            });
         if let Err(error) = result.flatten() {
             cx.respond(
                 token,
-                Response::OffsetCommit(error_response(context.env.image, header.version, request, error)),
+                Response::OffsetCommit(error_response(
+                    context.env.image,
+                    header.version,
+                    request,
+                    error,
+                )),
             );
         }
     }
@@ -57,17 +67,26 @@ fn commit_offsets(
 ) -> Result<(), ErrorCode> {
     let image = context.env.image;
     let version = committer.version;
-    let requested = request.topics.iter().map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name)));
-    let requested: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> = requested.collect();
-    let topics = requested.iter().filter_map(|(topic, found)| Some((found.ok()?, &topic.partitions)));
-    let partitions = topics.flat_map(|(topic, of)| of.iter().map(move |one| (topic, one.partition_index)));
+    let requested = request
+        .topics
+        .iter()
+        .map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name)));
+    let requested: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> =
+        requested.collect();
+    let topics =
+        requested.iter().filter_map(|(topic, found)| Some((found.ok()?, &topic.partitions)));
+    let partitions =
+        topics.flat_map(|(topic, of)| of.iter().map(move |one| (topic, one.partition_index)));
     let checked = validate_commit(shard, group, committer, false, partitions);
     if !cx.has_mutant(Mutant::OldGenerationCommits) {
         checked?;
     }
     // A commit restarts the member's session.
     shard.with_classic_group(cx, context, group, |group, at, _| {
-        if matches!(group.state(), ClassicGroupState::Stable | ClassicGroupState::PreparingRebalance) {
+        if matches!(
+            group.state(),
+            ClassicGroupState::Stable | ClassicGroupState::PreparingRebalance
+        ) {
             group.renew_session(&committer.member, at.now);
         }
     });
@@ -78,16 +97,25 @@ fn commit_offsets(
         let name: Arc<str> = Arc::from(found.map_or("", |found| found.name.as_str()));
         let id = found.map_or(TopicId::NONE, |found| found.id);
         for partition in &topic.partitions {
-            let checked = found.and_then(|found| match found.partitions.contains_key(&partition.partition_index) {
-                true => check_metadata_size(partition, context.env.config.offset_metadata_max_bytes),
-                false => Err(ErrorCode::UnknownTopicOrPartition),
+            let checked = found.and_then(|found| {
+                match found.partitions.contains_key(&partition.partition_index) {
+                    true => {
+                        check_metadata_size(partition, context.env.config.offset_metadata_max_bytes)
+                    }
+                    false => Err(ErrorCode::UnknownTopicOrPartition),
+                }
             });
             if checked.is_ok() {
                 records.push(GroupRecord::Offset {
                     group: Arc::clone(group),
                     topic: Arc::clone(&name),
                     partition: partition.partition_index,
-                    value: Some(to_committed_offset(id, partition, cx.wall.0, request.retention_time_ms)),
+                    value: Some(to_committed_offset(
+                        id,
+                        partition,
+                        cx.wall.0,
+                        request.retention_time_ms,
+                    )),
                 });
             }
             result.partitions.push(
@@ -107,7 +135,10 @@ fn commit_offsets(
     Ok(())
 }
 
-fn check_metadata_size(partition: &OffsetCommitRequestPartition, max_bytes: usize) -> Result<(), ErrorCode> {
+fn check_metadata_size(
+    partition: &OffsetCommitRequestPartition,
+    max_bytes: usize,
+) -> Result<(), ErrorCode> {
     let size = partition.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
     if size > max_bytes { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(()) }
 }

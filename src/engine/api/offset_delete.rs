@@ -7,7 +7,9 @@ use crate::group::offsets::{offset_tombstone, validate_offset_delete};
 use crate::group::shard::GroupShard;
 use crate::group::{GroupCoordinators, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
-use kafka_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
+use kafka_protocol::messages::offset_delete_response::{
+    OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
+};
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
@@ -24,12 +26,15 @@ impl GroupRequestHandler for OffsetDeleteRequest {
         let decided = if request.group_id.is_empty() {
             Err(ErrorCode::InvalidGroupId)
         } else {
-            let decided = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-                let (mut outcome, response) = delete_offsets(shard, context, group, request)?;
-                outcome.follow_ups.push(GroupWriteFollowUp::Respond { token, response: response.into() });
-                shard.apply_operation_result(cx, context, outcome);
-                Ok(())
-            });
+            let decided =
+                groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                    let (mut outcome, response) = delete_offsets(shard, context, group, request)?;
+                    outcome
+                        .follow_ups
+                        .push(GroupWriteFollowUp::Respond { token, response: response.into() });
+                    shard.apply_operation_result(cx, context, outcome);
+                    Ok(())
+                });
             decided.flatten()
         };
         if let Err(error) = decided {
@@ -45,7 +50,10 @@ fn delete_offsets(
     request: &OffsetDeleteRequest,
 ) -> Result<(GroupOperationResult, OffsetDeleteResponse), ErrorCode> {
     let streams = shard.streams_group(group);
-    if shard.classic_group(group).is_none() && shard.consumer_group(group).is_none() && streams.is_none() {
+    if shard.classic_group(group).is_none()
+        && shard.consumer_group(group).is_none()
+        && streams.is_none()
+    {
         return Err(ErrorCode::GroupIdNotFound);
     }
     let image = shard.appended_image().group(group);
@@ -55,7 +63,9 @@ fn delete_offsets(
         let name: Arc<str> = Arc::from(topic.name.as_str());
         let checked = match (shard.classic_group(group), shard.consumer_group(group)) {
             (Some(classic), _) => validate_offset_delete(classic, &name),
-            (None, Some(consumers)) if consumers.is_subscribed_to(&name) => Err(ErrorCode::GroupSubscribedToTopic),
+            (None, Some(consumers)) if consumers.is_subscribed_to(&name) => {
+                Err(ErrorCode::GroupSubscribedToTopic)
+            }
             (None, Some(_)) => Ok(()),
             (None, None) if streams.is_some_and(|streams| streams.is_subscribed_to(&name)) => {
                 Err(ErrorCode::GroupSubscribedToTopic)

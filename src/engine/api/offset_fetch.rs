@@ -16,8 +16,8 @@ use crate::group::offsets::{has_mismatched_topic_id, validate_fetch};
 use crate::group::record::CommittedOffset;
 use crate::io::Ctx;
 use kafka_protocol::messages::offset_fetch_response::{
-    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
-    OffsetFetchResponseTopics,
+    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
+    OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -47,27 +47,49 @@ impl GroupRequestHandler for OffsetFetchRequest {
         let response = if header.version >= BATCHED_GROUPS_FROM {
             // Returns each group once, because a response may be thousands of times as large as the request.
             let mut unique = BTreeSet::new();
-            let results = request.groups.iter().filter(|group| unique.insert(group.group_id.as_str())).map(|group| {
-                let topics = group.topics.as_ref();
-                let mut requested: OffsetFetchTopics = topics
-                    .map(|topics| dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes))));
-                let has_ids = header.version >= TOPIC_IDS_FROM;
-                let unknown = if has_ids { resolve_topic_ids(context.env.image, &mut requested) } else { Vec::new() };
-                let reader = (group.member_id.as_deref(), group.member_epoch);
-                let found =
-                    fetch_group_offsets(groups, context, &group.group_id, requested, request.require_stable, reader);
-                let result = OffsetFetchResponseGroup::default().with_group_id(group.group_id.clone());
-                match found {
-                    Ok(topics) if has_ids => {
-                        let unknown = topic_error_entries(context.env.image, Some(unknown), ErrorCode::UnknownTopicId);
-                        let topics =
-                            topics.into_iter().filter_map(|topic| replace_name_with_id(context.env.image, topic));
-                        result.with_topics(topics.chain(unknown).collect())
-                    }
-                    Ok(topics) => result.with_topics(topics),
-                    Err(error) => result.with_error_code(error.code()),
-                }
-            });
+            let results =
+                request.groups.iter().filter(|group| unique.insert(group.group_id.as_str())).map(
+                    |group| {
+                        let topics = group.topics.as_ref();
+                        let mut requested: OffsetFetchTopics = topics.map(|topics| {
+                            dedup_partitions(
+                                topics.iter().map(|topic| (&topic.name, &topic.partition_indexes)),
+                            )
+                        });
+                        let has_ids = header.version >= TOPIC_IDS_FROM;
+                        let unknown = if has_ids {
+                            resolve_topic_ids(context.env.image, &mut requested)
+                        } else {
+                            Vec::new()
+                        };
+                        let reader = (group.member_id.as_deref(), group.member_epoch);
+                        let found = fetch_group_offsets(
+                            groups,
+                            context,
+                            &group.group_id,
+                            requested,
+                            request.require_stable,
+                            reader,
+                        );
+                        let result = OffsetFetchResponseGroup::default()
+                            .with_group_id(group.group_id.clone());
+                        match found {
+                            Ok(topics) if has_ids => {
+                                let unknown = topic_error_entries(
+                                    context.env.image,
+                                    Some(unknown),
+                                    ErrorCode::UnknownTopicId,
+                                );
+                                let topics = topics.into_iter().filter_map(|topic| {
+                                    replace_name_with_id(context.env.image, topic)
+                                });
+                                result.with_topics(topics.chain(unknown).collect())
+                            }
+                            Ok(topics) => result.with_topics(topics),
+                            Err(error) => result.with_error_code(error.code()),
+                        }
+                    },
+                );
             OffsetFetchResponse::default().with_groups(results.collect())
         } else {
             single_group_response(groups, context, header.version, request)
@@ -77,16 +99,23 @@ impl GroupRequestHandler for OffsetFetchRequest {
 }
 
 /// The topics with their partitions, without repeated ones.
-fn dedup_partitions<'a>(topics: impl Iterator<Item = (&'a TopicName, &'a Vec<i32>)>) -> Vec<(TopicName, Vec<i32>)> {
+fn dedup_partitions<'a>(
+    topics: impl Iterator<Item = (&'a TopicName, &'a Vec<i32>)>,
+) -> Vec<(TopicName, Vec<i32>)> {
     let mut unique = BTreeSet::new();
     let mut new = |name: &'a TopicName, number: &i32| unique.insert((name.as_str(), *number));
     topics
-        .map(|(name, numbers)| (name.clone(), numbers.iter().copied().filter(|number| new(name, number)).collect()))
+        .map(|(name, numbers)| {
+            (name.clone(), numbers.iter().copied().filter(|number| new(name, number)).collect())
+        })
         .collect()
 }
 
 /// Replaces the ids of requested topics with their names. Returns the topics with unknown ids.
-fn resolve_topic_ids(image: &MetadataImage, requested: &mut OffsetFetchTopics) -> Vec<(TopicName, Vec<i32>)> {
+fn resolve_topic_ids(
+    image: &MetadataImage,
+    requested: &mut OffsetFetchTopics,
+) -> Vec<(TopicName, Vec<i32>)> {
     let Some(topics) = requested else { return Vec::new() };
     let mut unknown = Vec::new();
     topics.retain_mut(|(name, numbers)| match resolve_offsets_topic(image, TOPIC_IDS_FROM, name) {
@@ -103,7 +132,10 @@ fn resolve_topic_ids(image: &MetadataImage, requested: &mut OffsetFetchTopics) -
 }
 
 /// A topic with its id instead of its name, if it still exists.
-fn replace_name_with_id(image: &MetadataImage, topic: OffsetFetchResponseTopics) -> Option<OffsetFetchResponseTopics> {
+fn replace_name_with_id(
+    image: &MetadataImage,
+    topic: OffsetFetchResponseTopics,
+) -> Option<OffsetFetchResponseTopics> {
     let id = *image.topic_ids.get(topic.name.as_str())?;
     Some(topic.with_name(id_to_placeholder(id)))
 }
@@ -115,8 +147,9 @@ fn single_group_response(
     request: &OffsetFetchRequest,
 ) -> OffsetFetchResponse {
     let topics = request.topics.as_ref();
-    let requested: OffsetFetchTopics =
-        topics.map(|topics| dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes))));
+    let requested: OffsetFetchTopics = topics.map(|topics| {
+        dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes)))
+    });
     let (topics, error) = match fetch_group_offsets(
         groups,
         context,
@@ -154,7 +187,11 @@ fn fetch_group_offsets(
                     .iter()
                     .any(|image| image.is_offset_unstable(group, topic.name.as_str(), number))
             };
-            for partition in topic.partitions.iter_mut().filter(|partition| is_unstable(partition.partition_index)) {
+            for partition in topic
+                .partitions
+                .iter_mut()
+                .filter(|partition| is_unstable(partition.partition_index))
+            {
                 *partition = OffsetFetchResponsePartitions::default()
                     .with_partition_index(partition.partition_index)
                     .with_committed_offset(INVALID_OFFSET)
@@ -174,8 +211,11 @@ fn committed_offsets(
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(requested) = requested else {
         let all = image.into_iter().flat_map(|image| &image.offsets).map(|(topic, partitions)| {
-            let of_this = partitions.iter().filter(|(_, offset)| !has_mismatched_topic_id(metadata, topic, offset));
-            let partitions = of_this.map(|(number, offset)| partition_response(*number, Some(offset)));
+            let of_this = partitions
+                .iter()
+                .filter(|(_, offset)| !has_mismatched_topic_id(metadata, topic, offset));
+            let partitions =
+                of_this.map(|(number, offset)| partition_response(*number, Some(offset)));
             OffsetFetchResponseTopics::default()
                 .with_name(TopicName(to_str_bytes(topic)))
                 .with_partitions(partitions.collect())
@@ -183,9 +223,13 @@ fn committed_offsets(
         return all.collect();
     };
     let topic = |(name, numbers): (TopicName, Vec<i32>)| {
-        let is_of_this = |offset: &&CommittedOffset| !has_mismatched_topic_id(metadata, name.as_str(), offset);
-        let find = |number: i32| image.and_then(|image| image.offset(name.as_str(), number)).filter(is_of_this);
-        let partitions = numbers.into_iter().map(|number| partition_response(number, find(number))).collect();
+        let is_of_this =
+            |offset: &&CommittedOffset| !has_mismatched_topic_id(metadata, name.as_str(), offset);
+        let find = |number: i32| {
+            image.and_then(|image| image.offset(name.as_str(), number)).filter(is_of_this)
+        };
+        let partitions =
+            numbers.into_iter().map(|number| partition_response(number, find(number))).collect();
         OffsetFetchResponseTopics::default().with_partitions(partitions).with_name(name)
     };
     requested.into_iter().map(topic).collect()
@@ -203,12 +247,17 @@ fn topic_error_entries(
     topics
 }
 
-fn partition_response(number: i32, offset: Option<&CommittedOffset>) -> OffsetFetchResponsePartitions {
+fn partition_response(
+    number: i32,
+    offset: Option<&CommittedOffset>,
+) -> OffsetFetchResponsePartitions {
     OffsetFetchResponsePartitions::default()
         .with_partition_index(number)
         .with_committed_offset(offset.map_or(INVALID_OFFSET, |offset| offset.offset))
         .with_committed_leader_epoch(offset.map_or(-1, |offset| offset.leader_epoch))
-        .with_metadata(Some(offset.map_or_else(StrBytes::default, |offset| to_str_bytes(&offset.metadata))))
+        .with_metadata(Some(
+            offset.map_or_else(StrBytes::default, |offset| to_str_bytes(&offset.metadata)),
+        ))
 }
 
 /// The topic in the format of versions before 8.
@@ -219,7 +268,11 @@ fn to_legacy_topic(topic: OffsetFetchResponseTopics, version: i16) -> OffsetFetc
             .with_committed_offset(partition.committed_offset)
             .with_metadata(partition.metadata)
             .with_error_code(partition.error_code);
-        if version >= 5 { legacy.with_committed_leader_epoch(partition.committed_leader_epoch) } else { legacy }
+        if version >= 5 {
+            legacy.with_committed_leader_epoch(partition.committed_leader_epoch)
+        } else {
+            legacy
+        }
     };
     OffsetFetchResponseTopic::default()
         .with_name(topic.name)

@@ -3,9 +3,13 @@
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{
+    ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id,
+};
 use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
-use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
+use kafka_protocol::messages::offset_for_leader_epoch_response::{
+    EpochEndOffset, OffsetForLeaderTopicResult,
+};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -25,7 +29,12 @@ impl ReplicaManagerRequest for OffsetForLeaderEpochRequest {
             let found = resolve_topic_id(env.image, &topic.topic, uuid::Uuid::nil());
             let partition_result = |requested: &OffsetForLeaderPartition| {
                 let outcome = found.and_then(|topic| {
-                    end_offset_for_epoch(replicas, env, PartitionId::new(topic, requested.partition), requested)
+                    end_offset_for_epoch(
+                        replicas,
+                        env,
+                        PartitionId::new(topic, requested.partition),
+                        requested,
+                    )
                 });
                 let (error, end) = match outcome {
                     Ok(end) => (ErrorCode::None, end),
@@ -39,10 +48,17 @@ impl ReplicaManagerRequest for OffsetForLeaderEpochRequest {
             };
             let partitions = topic.partitions.iter().map(partition_result).collect();
             topics.push(
-                OffsetForLeaderTopicResult::default().with_topic(topic.topic.clone()).with_partitions(partitions),
+                OffsetForLeaderTopicResult::default()
+                    .with_topic(topic.topic.clone())
+                    .with_partitions(partitions),
             );
         }
-        cx.respond(token, Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(topics)));
+        cx.respond(
+            token,
+            Response::OffsetForLeaderEpoch(
+                OffsetForLeaderEpochResponse::default().with_topics(topics),
+            ),
+        );
     }
 }
 
@@ -52,7 +68,11 @@ fn end_offset_for_epoch(
     id: PartitionId,
     requested: &OffsetForLeaderPartition,
 ) -> Result<EpochEnd, ErrorCode> {
-    let replica =
-        replicas.find_serving_replica(env, id, requested.current_leader_epoch, RequiredReplicaRole::Leader)?;
+    let replica = replicas.find_serving_replica(
+        env,
+        id,
+        requested.current_leader_epoch,
+        RequiredReplicaRole::Leader,
+    )?;
     Ok(replica.log.end_offset_for_epoch(requested.leader_epoch))
 }

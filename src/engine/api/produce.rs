@@ -13,9 +13,12 @@ use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::{Ctx, Effect};
 use crate::log::InvalidRecordError;
-use crate::replica::append::{ACKS_LEADER, ACKS_NONE, ProduceAppendError, ProduceAppendResult, ProduceRequestFields};
+use crate::replica::append::{
+    ACKS_LEADER, ACKS_NONE, ProduceAppendError, ProduceAppendResult, ProduceRequestFields,
+};
 use crate::replica::purgatory::{
-    DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex, set_partition_error,
+    DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex,
+    set_partition_error,
 };
 use crate::replica::verification::TxnVerificationResults;
 use crate::replica::{ReplicaManager, ReplicaManagerContext, resolve_topic_id};
@@ -50,7 +53,9 @@ pub(crate) fn append_verified_records(
     verified: &TxnVerificationResults,
 ) {
     broker.with_replica_manager(cx, |replicas, cx, rpc, env| {
-        replicas.with_step(cx, rpc, env, |replicas, cx| append_records(replicas, cx, env, caller, request, verified));
+        replicas.with_step(cx, rpc, env, |replicas, cx| {
+            append_records(replicas, cx, env, caller, request, verified)
+        });
     });
 }
 
@@ -80,14 +85,22 @@ pub(crate) fn append_records(
             Err(_) if header.version >= TOPIC_IDS_VERSION => Err(ErrorCode::UnknownTopicId),
             resolved => resolved,
         };
-        let topic_response = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
+        let topic_response =
+            TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
         add_topic_response(&mut pending, topic_response);
 
         for (partition_index, data) in topic.partition_data.into_iter().enumerate() {
             let id = PartitionId::new(topic_id.unwrap_or(TopicId::NONE), data.index);
             let outcome = topic_id.map_err(ProduceAppendError::from_code).and_then(|_| {
                 let verification = verified.get(&id).copied().transpose();
-                replicas.append_from_client(cx, env, id, data.records.as_ref(), params, verification)
+                replicas.append_from_client(
+                    cx,
+                    env,
+                    id,
+                    data.records.as_ref(),
+                    params,
+                    verification,
+                )
             });
 
             let at = ResponseIndex { topic: topic_index, partition: partition_index };
@@ -149,8 +162,18 @@ fn wait_for_acks(
     }
 
     let is_leader_enough = acks == ACKS_LEADER || env.config.has_mutant(Mutant::AckBeforeIsr);
-    let wait_for = if is_leader_enough { PurgatoryCondition::Persisted } else { PurgatoryCondition::Replicated };
-    Some(ParkedRequestPartition { at, partition: id, offset: written.next_offset, wait_for, is_done: false })
+    let wait_for = if is_leader_enough {
+        PurgatoryCondition::Persisted
+    } else {
+        PurgatoryCondition::Replicated
+    };
+    Some(ParkedRequestPartition {
+        at,
+        partition: id,
+        offset: written.next_offset,
+        wait_for,
+        is_done: false,
+    })
 }
 
 /// Adds a partition's offsets or its error to the response, as the next partition of its topic.
@@ -173,7 +196,9 @@ fn add_partition_result(
             .with_log_append_time_ms(-1)
             .with_log_start_offset(error.log_start)
             .with_error_message(error.message.map(StrBytes::from_string))
-            .with_record_errors(error.record_errors.into_iter().map(invalid_record_to_wire).collect()),
+            .with_record_errors(
+                error.record_errors.into_iter().map(invalid_record_to_wire).collect(),
+            ),
     };
 
     if let DelayedOperationResponse::Produce(response) = pending {

@@ -43,7 +43,10 @@ impl VoterChangeApiRequest for AddRaftVoterRequest {
     }
 
     fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response {
-        AddRaftVoterResponse::default().with_error_code(error.code()).with_error_message(message).into()
+        AddRaftVoterResponse::default()
+            .with_error_code(error.code())
+            .with_error_message(message)
+            .into()
     }
 }
 
@@ -57,7 +60,10 @@ impl VoterChangeApiRequest for RemoveRaftVoterRequest {
     }
 
     fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response {
-        RemoveRaftVoterResponse::default().with_error_code(error.code()).with_error_message(message).into()
+        RemoveRaftVoterResponse::default()
+            .with_error_code(error.code())
+            .with_error_message(message)
+            .into()
     }
 }
 
@@ -84,7 +90,8 @@ impl Broker {
         origin: ControllerRequestOrigin,
         request: &R,
     ) {
-        if request.cluster_id().is_some_and(|requested| requested != self.config.cluster.cluster_id) {
+        if request.cluster_id().is_some_and(|requested| requested != self.config.cluster.cluster_id)
+        {
             let message = StrBytes::from_static_str("The request is for another cluster.");
             return self.send_admin_response(
                 cx,
@@ -95,7 +102,11 @@ impl Broker {
         match request.start_change(&mut self.quorum, cx) {
             Ok(offset) => {
                 if let Some(controller) = &mut self.controller {
-                    controller.defer_response(offset + 1, origin, R::build_response(ErrorCode::None, None));
+                    controller.defer_response(
+                        offset + 1,
+                        origin,
+                        R::build_response(ErrorCode::None, None),
+                    );
                 }
             }
             Err(VoterChangeError::IsLeader) => {
@@ -104,7 +115,11 @@ impl Broker {
             }
             Err(error) => {
                 let message = StrBytes::from_string(error.to_string());
-                self.send_admin_response(cx, origin, R::build_response(voter_change_error_code(error), Some(message)));
+                self.send_admin_response(
+                    cx,
+                    origin,
+                    R::build_response(voter_change_error_code(error), Some(message)),
+                );
             }
         }
     }

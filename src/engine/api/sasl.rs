@@ -11,15 +11,29 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 
 impl BrokerWideRequestHandler for SaslHandshakeRequest {
-    fn handle(_broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, _request: Self) {
-        cx.respond(token, SaslHandshakeResponse::default().with_error_code(ErrorCode::IllegalSaslState.code()));
+    fn handle(
+        _broker: &mut Broker,
+        cx: &mut Ctx,
+        RequestContext { token, .. }: RequestContext,
+        _request: Self,
+    ) {
+        cx.respond(
+            token,
+            SaslHandshakeResponse::default().with_error_code(ErrorCode::IllegalSaslState.code()),
+        );
     }
 }
 
 impl BrokerWideRequestHandler for SaslAuthenticateRequest {
-    fn handle(_broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, _request: Self) {
+    fn handle(
+        _broker: &mut Broker,
+        cx: &mut Ctx,
+        RequestContext { token, .. }: RequestContext,
+        _request: Self,
+    ) {
         let message = "SaslAuthenticate request received after successful authentication";
-        let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::IllegalSaslState.code());
+        let response =
+            SaslAuthenticateResponse::default().with_error_code(ErrorCode::IllegalSaslState.code());
         cx.respond(token, response.with_error_message(Some(StrBytes::from_static_str(message))));
     }
 }

@@ -73,7 +73,10 @@ fn start_acknowledge(
         is_renew_ack: ACKNOWLEDGE_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0,
         deadline: cx.now,
         acks,
-        injected: InjectedShareErrors { read: None, acknowledge: caller.injected.as_ref().map(|it| it.error) },
+        injected: InjectedShareErrors {
+            read: None,
+            acknowledge: caller.injected.as_ref().map(|it| it.error),
+        },
     };
     shares.handle_request(cx, context, request, &ack_batches);
     Ok(())

@@ -7,7 +7,9 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::share::in_flight::AcknowledgementBatch;
 use crate::share::leader::{ShareMemberKey, SharePartitionManager};
-use crate::share::request::{InjectedShareErrors, PendingShareRequest, ShareFetchLimits, ShareRequestKind};
+use crate::share::request::{
+    InjectedShareErrors, PendingShareRequest, ShareFetchLimits, ShareRequestKind,
+};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use kafka_protocol::messages::share_fetch_request::FetchPartition;
 use kafka_protocol::messages::{GroupId, ShareFetchRequest, ShareFetchResponse};
@@ -62,7 +64,10 @@ fn start_fetch(
     let epoch = request.share_session_epoch;
     let is_renew_ack = FETCH_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0;
     // A renewal gets no records, since the wait for them could outlast the renewed locks.
-    if is_renew_ack && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms] != [0; 4] {
+    if is_renew_ack
+        && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms]
+            != [0; 4]
+    {
         return Err(ErrorCode::InvalidRequest);
     }
     let mut acks = Vec::new();
@@ -85,7 +90,10 @@ fn start_fetch(
     if epoch != FINAL_EPOCH {
         read.into_iter().for_each(|id| session.add_partition(id));
         for topic in &request.forgotten_topics_data {
-            let ids = topic.partitions.iter().map(|number| PartitionId::new(TopicId(topic.topic_id), *number));
+            let ids = topic
+                .partitions
+                .iter()
+                .map(|number| PartitionId::new(TopicId(topic.topic_id), *number));
             ids.for_each(|id| session.remove_partition(id));
         }
     }
@@ -106,12 +114,18 @@ fn start_fetch(
         version: caller.header.version,
         group: member.0,
         member: member.1,
-        kind: ShareRequestKind::Fetch((request.max_records > 0 && epoch != FINAL_EPOCH).then_some(limits)),
+        kind: ShareRequestKind::Fetch(
+            (request.max_records > 0 && epoch != FINAL_EPOCH).then_some(limits),
+        ),
         ends_session: epoch == FINAL_EPOCH,
         is_renew_ack,
         deadline: cx.now.plus_millis(wait_ms),
         acks,
-        injected: caller.injected.as_ref().map(|it| InjectedShareErrors::for_fetch(it.error)).unwrap_or_default(),
+        injected: caller
+            .injected
+            .as_ref()
+            .map(|it| InjectedShareErrors::for_fetch(it.error))
+            .unwrap_or_default(),
     };
     shares.handle_request(cx, context, request, &ack_batches);
     Ok(())

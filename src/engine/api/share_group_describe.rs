@@ -9,7 +9,9 @@ use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::ShareMember;
 use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
-use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
+use kafka_protocol::messages::share_group_describe_response::{
+    Assignment, DescribedGroup, Member, TopicPartitions,
+};
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -27,22 +29,28 @@ impl GroupRequestHandler for ShareGroupDescribeRequest {
     ) {
         // Each group once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
-        let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let mut described = match groups.group_for_read(context, ModernGroupKind::Share, id) {
-                Ok(group) => describe_group(context.env.image, &group.share),
-                Err((error, message)) => group_error_entry(error, message),
-            };
-            described.authorized_operations =
-                visible::group_authorized_operations(request.include_authorized_operations, described.error_code);
-            described.with_group_id(id.clone())
-        });
+        let described =
+            request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
+                let mut described = match groups.group_for_read(context, ModernGroupKind::Share, id)
+                {
+                    Ok(group) => describe_group(context.env.image, &group.share),
+                    Err((error, message)) => group_error_entry(error, message),
+                };
+                described.authorized_operations = visible::group_authorized_operations(
+                    request.include_authorized_operations,
+                    described.error_code,
+                );
+                described.with_group_id(id.clone())
+            });
         let response = ShareGroupDescribeResponse::default().with_groups(described.collect());
         cx.respond(token, response);
     }
 }
 
 fn group_error_entry(error: ErrorCode, message: Option<String>) -> DescribedGroup {
-    DescribedGroup::default().with_error_code(error.code()).with_error_message(message.map(StrBytes::from_string))
+    DescribedGroup::default()
+        .with_error_code(error.code())
+        .with_error_message(message.map(StrBytes::from_string))
 }
 
 fn describe_group(metadata: &MetadataImage, group: &ShareGroupImage) -> DescribedGroup {
@@ -63,7 +71,9 @@ fn describe_group(metadata: &MetadataImage, group: &ShareGroupImage) -> Describe
             .with_member_epoch(current.epoch)
             .with_client_id(to_str_bytes(&member.client_id))
             .with_client_host(to_str_bytes(&member.client_host))
-            .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect())
+            .with_subscribed_topic_names(
+                member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect(),
+            )
             .with_assignment(Assignment::default().with_topic_partitions(topics.collect()))
     };
     DescribedGroup::default()

@@ -40,9 +40,10 @@ impl GroupRequestHandler for ShareGroupHeartbeatRequest {
             client_id: Arc::from(header.client_id.as_deref().unwrap_or_default()),
             client_host: client_host(header),
         };
-        let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-            shard.handle_share_heartbeat(cx, context, group, &heartbeat, token);
-        });
+        let found =
+            groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                shard.handle_share_heartbeat(cx, context, group, &heartbeat, token);
+            });
         if let Err(error) = found {
             cx.respond(token, heartbeat_error_response(&GroupCoordinatorError::new(error, "")));
         }
@@ -51,7 +52,8 @@ impl GroupRequestHandler for ShareGroupHeartbeatRequest {
 
 /// Checks that do not depend on the group (`GroupCoordinatorService.throwIfShareGroupHeartbeatRequestIsInvalid`).
 fn validate_request(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupCoordinatorError> {
-    let invalid = |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
+    let invalid =
+        |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
     if request.group_id.trim().is_empty() {
         return invalid("GroupId can't be empty.");
     }

@@ -11,7 +11,8 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
 use crate::share::state_client::{
-    DescribeShareOffsetsGroup, ShareStateExchange, ShareStateOperationPurpose, ShareStateRequestBatch,
+    DescribeShareOffsetsGroup, ShareStateExchange, ShareStateOperationPurpose,
+    ShareStateRequestBatch,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{
@@ -23,7 +24,9 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::newer_versions::LAG;
-use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse};
+use kafkarium_protocol::share_state::{
+    NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -59,15 +62,22 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
         let mut requests = Vec::new();
         for group in &groups {
             let id: Arc<str> = Arc::from(group.id.as_str());
-            let partitions = group.partitions.iter().filter_map(|(.., partition_id)| partition_id.ok());
+            let partitions =
+                group.partitions.iter().filter_map(|(.., partition_id)| partition_id.ok());
             for partition in partitions {
                 let request = |op| ShareStateRequest { group: Arc::clone(&id), partition, op };
                 requests.push(request(ShareStateOperation::Summary));
-                requests
-                    .extend((caller.header.version >= LAG_FROM).then(|| request(ShareStateOperation::HighWatermark)));
+                requests.extend(
+                    (caller.header.version >= LAG_FROM)
+                        .then(|| request(ShareStateOperation::HighWatermark)),
+                );
             }
         }
-        let kind = ShareStateOperationPurpose::Describe { token: caller.token, version: caller.header.version, groups };
+        let kind = ShareStateOperationPurpose::Describe {
+            token: caller.token,
+            version: caller.header.version,
+            groups,
+        };
         broker.begin_share_operation(cx, ShareStateRequestBatch { kind, requests });
     }
 }
@@ -77,7 +87,11 @@ fn resolve_group_partitions(
     context: &CoordinatorContext,
     requested: &m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
 ) -> DescribeShareOffsetsGroup {
-    let refused = |error| DescribeShareOffsetsGroup { id: requested.group_id.clone(), error, partitions: Vec::new() };
+    let refused = |error| DescribeShareOffsetsGroup {
+        id: requested.group_id.clone(),
+        error,
+        partitions: Vec::new(),
+    };
     let shard = match groups.shard_for_read(context, &requested.group_id) {
         Ok(shard) => shard,
         Err(error) => return refused(error),
@@ -86,7 +100,8 @@ fn resolve_group_partitions(
     let image = shard.committed_image().group(&requested.group_id).map(|of| &of.share);
     let Some(image) = image.filter(|of| of.exists()) else { return refused(ErrorCode::None) };
     let metadata = context.env.image;
-    let name_of = |id: &TopicId| metadata.topics.get(id).map(|topic| Arc::from(topic.name.as_str()));
+    let name_of =
+        |id: &TopicId| metadata.topics.get(id).map(|topic| Arc::from(topic.name.as_str()));
     let partitions = match &requested.topics {
         None => image
             .partitions_with_state()
@@ -100,7 +115,9 @@ fn resolve_group_partitions(
                 let found = metadata.topic_by_name(&name);
                 for number in &topic.partitions {
                     let partition_id = match found {
-                        Some(found) if found.partitions.contains_key(number) => Ok(PartitionId::new(found.id, *number)),
+                        Some(found) if found.partitions.contains_key(number) => {
+                            Ok(PartitionId::new(found.id, *number))
+                        }
                         Some(_) => Err(ErrorCode::UnknownTopicOrPartition),
                         // A topic that does not exist has no offsets, which is not an error.
                         None => Err(ErrorCode::None),
@@ -120,10 +137,14 @@ pub(crate) fn build_describe_response(
     groups: &[DescribeShareOffsetsGroup],
     results: &[ShareStateExchange],
 ) -> m::DescribeShareGroupOffsetsResponse {
-    let high_watermarks: BTreeMap<PartitionId, i64> =
-        results.iter().filter_map(|(request, response)| Some((request.partition, response.high_watermark?))).collect();
-    let summaries = results.iter().filter(|(request, _)| request.op == ShareStateOperation::Summary);
-    let states = summaries.map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
+    let high_watermarks: BTreeMap<PartitionId, i64> = results
+        .iter()
+        .filter_map(|(request, response)| Some((request.partition, response.high_watermark?)))
+        .collect();
+    let summaries =
+        results.iter().filter(|(request, _)| request.op == ShareStateOperation::Summary);
+    let states = summaries
+        .map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
     let states: BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
     let group = |group: &DescribeShareOffsetsGroup| {
         let id: Arc<str> = Arc::from(group.id.as_str());
@@ -132,21 +153,27 @@ pub(crate) fn build_describe_response(
             if topics.last().is_none_or(|last| last.topic_name.as_str() != &**name) {
                 let topic = described::DescribeShareGroupOffsetsResponseTopic::default()
                     .with_topic_name(m::TopicName(to_str_bytes(name)))
-                    .with_topic_id(partition_id.map_or(uuid::Uuid::nil(), |partition_id| partition_id.topic.0));
+                    .with_topic_id(
+                        partition_id.map_or(uuid::Uuid::nil(), |partition_id| partition_id.topic.0),
+                    );
                 topics.push(topic);
             }
-            let state = partition_id.ok().and_then(|partition_id| states.get(&(Arc::clone(&id), partition_id)));
-            let error = partition_id.err().or_else(|| state.map(|state| state.error)).unwrap_or(ErrorCode::None);
+            let state = partition_id
+                .ok()
+                .and_then(|partition_id| states.get(&(Arc::clone(&id), partition_id)));
+            let error = partition_id
+                .err()
+                .or_else(|| state.map(|state| state.error))
+                .unwrap_or(ErrorCode::None);
             let mut partition = described::DescribeShareGroupOffsetsResponsePartition::default()
                 .with_partition_index(*number)
                 .with_start_offset(state.map_or(NO_START_OFFSET, |state| state.start_offset))
                 .with_leader_epoch(state.map_or(0, |state| state.leader_epoch))
                 .with_error_code(error.code())
                 .with_error_message(error_message(error));
-            let lag = partition_id
-                .ok()
-                .zip(state)
-                .and_then(|(partition_id, state)| share_lag(*high_watermarks.get(&partition_id)?, state));
+            let lag = partition_id.ok().zip(state).and_then(|(partition_id, state)| {
+                share_lag(*high_watermarks.get(&partition_id)?, state)
+            });
             if let Some(lag) = lag.filter(|_| version >= LAG_FROM) {
                 LAG.set_tagged_value(&mut partition.unknown_tagged_fields, lag);
             }
@@ -177,7 +204,8 @@ impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
                 .with_topic_name(requested.topic_name.clone())
                 .with_topic_id(found.map_or(uuid::Uuid::nil(), |found| found.id.0));
             for partition in &requested.partitions {
-                let existing = found.filter(|found| found.partitions.contains_key(&partition.partition_index));
+                let existing =
+                    found.filter(|found| found.partitions.contains_key(&partition.partition_index));
                 let error = match existing {
                     None => ErrorCode::UnknownTopicOrPartition,
                     Some(_) if partition.start_offset < 0 => ErrorCode::InvalidRequest,
@@ -198,16 +226,22 @@ impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
         }
         let started = broker.with_group_coordinators(cx, |groups, cx, context| {
             check_group_id(&request.group_id)?;
-            let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
-                shard.check_share_offsets_alterable(id)?;
-                let kind = ShareStateOperationPurpose::Alter { token: caller.token, group: Arc::clone(id), response };
-                shard.set_share_offsets(cx, context, id, &offsets, kind);
-                Ok(())
-            });
+            let started =
+                groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
+                    shard.check_share_offsets_alterable(id)?;
+                    let kind = ShareStateOperationPurpose::Alter {
+                        token: caller.token,
+                        group: Arc::clone(id),
+                        response,
+                    };
+                    shard.set_share_offsets(cx, context, id, &offsets, kind);
+                    Ok(())
+                });
             started.flatten()
         });
         if let Err(error) = started {
-            let refused = m::AlterShareGroupOffsetsResponse::default().with_error_code(error.code());
+            let refused =
+                m::AlterShareGroupOffsetsResponse::default().with_error_code(error.code());
             cx.respond(caller.token, refused.with_error_message(error_message(error)));
         }
     }
@@ -219,7 +253,10 @@ pub(crate) fn finish_alter_response(
     results: &[ShareStateExchange],
 ) -> m::AlterShareGroupOffsetsResponse {
     for (requested, result) in results.iter().filter(|(_, result)| !result.error.is_none()) {
-        let topics = response.responses.iter_mut().filter(|topic| topic.topic_id == requested.partition.topic.0);
+        let topics = response
+            .responses
+            .iter_mut()
+            .filter(|topic| topic.topic_id == requested.partition.topic.0);
         for partition in topics.flat_map(|topic| &mut topic.partitions) {
             if partition.partition_index == requested.partition.partition {
                 partition.error_code = result.error.code();
@@ -237,7 +274,8 @@ impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
         for requested in &request.topics {
             let found = broker.image.topic_by_name(&requested.topic_name).map(|found| found.id);
             topic_ids.extend(found);
-            let error = if found.is_some() { ErrorCode::None } else { ErrorCode::UnknownTopicOrPartition };
+            let error =
+                if found.is_some() { ErrorCode::None } else { ErrorCode::UnknownTopicOrPartition };
             response.responses.push(
                 deleted::DeleteShareGroupOffsetsResponseTopic::default()
                     .with_topic_name(requested.topic_name.clone())
@@ -248,16 +286,28 @@ impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
         }
         let started = broker.with_group_coordinators(cx, |groups, cx, context| {
             check_group_id(&request.group_id)?;
-            let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
-                shard.check_share_group_empty(id)?;
-                let kind = ShareStateOperationPurpose::Delete { token: caller.token, group: Arc::clone(id), response };
-                shard.delete_share_states(cx, context, id, |topic| topic_ids.contains(&topic), kind);
-                Ok(())
-            });
+            let started =
+                groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
+                    shard.check_share_group_empty(id)?;
+                    let kind = ShareStateOperationPurpose::Delete {
+                        token: caller.token,
+                        group: Arc::clone(id),
+                        response,
+                    };
+                    shard.delete_share_states(
+                        cx,
+                        context,
+                        id,
+                        |topic| topic_ids.contains(&topic),
+                        kind,
+                    );
+                    Ok(())
+                });
             started.flatten()
         });
         if let Err(error) = started {
-            let refused = m::DeleteShareGroupOffsetsResponse::default().with_error_code(error.code());
+            let refused =
+                m::DeleteShareGroupOffsetsResponse::default().with_error_code(error.code());
             cx.respond(caller.token, refused.with_error_message(error_message(error)));
         }
     }
@@ -269,7 +319,11 @@ pub(crate) fn finish_delete_response(
     results: &[ShareStateExchange],
 ) -> m::DeleteShareGroupOffsetsResponse {
     for (requested, result) in results.iter().filter(|(_, result)| !result.error.is_none()) {
-        for topic in response.responses.iter_mut().filter(|topic| topic.topic_id == requested.partition.topic.0) {
+        for topic in response
+            .responses
+            .iter_mut()
+            .filter(|topic| topic.topic_id == requested.partition.topic.0)
+        {
             topic.error_code = result.error.code();
             topic.error_message = error_message(result.error);
         }

@@ -5,7 +5,9 @@
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
-use crate::share::state_client::{ShareStateExchange, ShareStateOperationPurpose, ShareStateRequestBatch};
+use crate::share::state_client::{
+    ShareStateExchange, ShareStateOperationPurpose, ShareStateRequestBatch,
+};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
@@ -66,7 +68,9 @@ define_state_apis! {
     ReadShareGroupStateSummary, ReadShareGroupStateSummaryRequest, partition => ShareStateOperation::Summary;
 }
 
-fn parse_write_op(partition: &m::write_share_group_state_request::PartitionData) -> ShareStateOperation {
+fn parse_write_op(
+    partition: &m::write_share_group_state_request::PartitionData,
+) -> ShareStateOperation {
     let batches = partition.state_batches.iter().map(|batch| ShareStateBatch {
         first: batch.first_offset,
         last: batch.last_offset,
@@ -78,7 +82,8 @@ fn parse_write_op(partition: &m::write_share_group_state_request::PartitionData)
         state_epoch: partition.state_epoch,
         leader_epoch: partition.leader_epoch,
         start_offset: partition.start_offset,
-        complete_count: i32::try_from(WRITE_COMPLETE_COUNT.get(&partition.unknown_tagged_fields)).unwrap_or(-1),
+        complete_count: i32::try_from(WRITE_COMPLETE_COUNT.get(&partition.unknown_tagged_fields))
+            .unwrap_or(-1),
         batches: batches.collect(),
     }
 }
@@ -92,12 +97,16 @@ macro_rules! results {
             if results.last().is_none_or(|last| last.topic_id != topic) {
                 results.push(m::$module::$result::default().with_topic_id(topic));
             }
-            let message = (!answer.error.is_none()).then(|| StrBytes::from_static_str(answer.error.name()));
+            let message =
+                (!answer.error.is_none()).then(|| StrBytes::from_static_str(answer.error.name()));
             let partition = m::$module::PartitionResult::default()
                 .with_partition(asked.partition.partition)
                 .with_error_code(answer.error.code())
                 .with_error_message(message);
-            let told: fn(m::$module::PartitionResult, &ShareStateResponse) -> m::$module::PartitionResult = $partition;
+            let told: fn(
+                m::$module::PartitionResult,
+                &ShareStateResponse,
+            ) -> m::$module::PartitionResult = $partition;
             results.last_mut().expect("just made").partitions.push(told(partition, answer));
         }
         results
@@ -105,7 +114,11 @@ macro_rules! results {
 }
 
 /// The response if the complete request is refused.
-pub(crate) fn error_response(api: ApiKey, requests: Vec<ShareStateRequest>, error: ErrorCode) -> Response {
+pub(crate) fn error_response(
+    api: ApiKey,
+    requests: Vec<ShareStateRequest>,
+    error: ErrorCode,
+) -> Response {
     let with_error = |request: ShareStateRequest| {
         let response = ShareStateResponse::from_error(request.api_name(), error);
         (request, response)
@@ -116,30 +129,47 @@ pub(crate) fn error_response(api: ApiKey, requests: Vec<ShareStateRequest>, erro
 pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> Response {
     match api {
         ApiKey::InitializeShareGroupState => {
-            let results =
-                results!(responses, initialize_share_group_state_response::InitializeStateResult, |result, _| result);
+            let results = results!(
+                responses,
+                initialize_share_group_state_response::InitializeStateResult,
+                |result, _| result
+            );
             m::InitializeShareGroupStateResponse::default().with_results(results).into()
         }
         ApiKey::ReadShareGroupState => {
-            let results = results!(responses, read_share_group_state_response::ReadStateResult, |result, state| {
-                let batches = state.batches.iter().map(|batch| {
-                    m::read_share_group_state_response::StateBatch::default()
-                        .with_first_offset(batch.first)
-                        .with_last_offset(batch.last)
-                        .with_delivery_state(batch.state.code())
-                        .with_delivery_count(batch.count)
-                });
-                let result = result.with_state_epoch(state.state_epoch).with_start_offset(state.start_offset);
-                result.with_state_batches(batches.collect())
-            });
+            let results = results!(
+                responses,
+                read_share_group_state_response::ReadStateResult,
+                |result, state| {
+                    let batches = state.batches.iter().map(|batch| {
+                        m::read_share_group_state_response::StateBatch::default()
+                            .with_first_offset(batch.first)
+                            .with_last_offset(batch.last)
+                            .with_delivery_state(batch.state.code())
+                            .with_delivery_count(batch.count)
+                    });
+                    let result = result
+                        .with_state_epoch(state.state_epoch)
+                        .with_start_offset(state.start_offset);
+                    result.with_state_batches(batches.collect())
+                }
+            );
             m::ReadShareGroupStateResponse::default().with_results(results).into()
         }
         ApiKey::WriteShareGroupState => {
-            let results = results!(responses, write_share_group_state_response::WriteStateResult, |result, _| result);
+            let results = results!(
+                responses,
+                write_share_group_state_response::WriteStateResult,
+                |result, _| result
+            );
             m::WriteShareGroupStateResponse::default().with_results(results).into()
         }
         ApiKey::DeleteShareGroupState => {
-            let results = results!(responses, delete_share_group_state_response::DeleteStateResult, |result, _| result);
+            let results = results!(
+                responses,
+                delete_share_group_state_response::DeleteStateResult,
+                |result, _| result
+            );
             m::DeleteShareGroupStateResponse::default().with_results(results).into()
         }
         _ => {
@@ -152,8 +182,10 @@ pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> R
                         .with_leader_epoch(state.leader_epoch)
                         .with_start_offset(state.start_offset);
                     if state.complete_count >= 0 {
-                        READ_COMPLETE_COUNT
-                            .set_tagged_value(&mut result.unknown_tagged_fields, i64::from(state.complete_count));
+                        READ_COMPLETE_COUNT.set_tagged_value(
+                            &mut result.unknown_tagged_fields,
+                            i64::from(state.complete_count),
+                        );
                     }
                     result
                 }

@@ -11,9 +11,12 @@ use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{
-    Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, Endpoint, KeyValue, TopicInfo,
+    Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, Endpoint,
+    KeyValue, TopicInfo,
 };
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, to_str_bytes};
+use kafkarium_protocol::messages::{
+    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, to_str_bytes,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -27,15 +30,18 @@ impl GroupRequestHandler for StreamsGroupDescribeRequest {
     ) {
         // Each group once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
-        let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let described = match groups.group_for_read(context, ModernGroupKind::Streams, id) {
-                Ok(group) => describe_group(context, &group.streams),
-                Err((error, message)) => group_error_entry(error, message),
-            };
-            let authorized_operations =
-                visible::group_authorized_operations(request.include_authorized_operations, described.error_code);
-            DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
-        });
+        let described =
+            request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
+                let described = match groups.group_for_read(context, ModernGroupKind::Streams, id) {
+                    Ok(group) => describe_group(context, &group.streams),
+                    Err((error, message)) => group_error_entry(error, message),
+                };
+                let authorized_operations = visible::group_authorized_operations(
+                    request.include_authorized_operations,
+                    described.error_code,
+                );
+                DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
+            });
         let groups = described.collect();
         cx.respond(token, StreamsGroupDescribeResponse { throttle_time_ms: 0, groups });
     }
@@ -61,9 +67,13 @@ fn describe_group(context: &CoordinatorContext, group: &StreamsGroupImage) -> De
 }
 
 /// The topology. Its internal topics have their actual numbers of partitions once it is ready.
-fn describe_topology(context: &CoordinatorContext, group: &StreamsGroupImage) -> Option<DescribedTopology> {
+fn describe_topology(
+    context: &CoordinatorContext,
+    group: &StreamsGroupImage,
+) -> Option<DescribedTopology> {
     let topology = group.topology()?;
-    let configured = resolve_topology(topology, context.env.image).ok().filter(ConfiguredTopology::is_ready);
+    let configured =
+        resolve_topology(topology, context.env.image).ok().filter(ConfiguredTopology::is_ready);
     let counts = configured.map(|configured| configured.partitions).unwrap_or_default();
     let sized = |infos: &[TopicInfo]| {
         let size = |info: &TopicInfo| {
@@ -82,7 +92,11 @@ fn describe_topology(context: &CoordinatorContext, group: &StreamsGroupImage) ->
     Some(DescribedTopology { epoch: topology.epoch, subtopologies: Some(subtopologies.collect()) })
 }
 
-fn describe_member(group: &StreamsGroupImage, id: &Arc<str>, member: &StreamsMember) -> DescribedMember {
+fn describe_member(
+    group: &StreamsGroupImage,
+    id: &Arc<str>,
+    member: &StreamsMember,
+) -> DescribedMember {
     let current = group.current_assignment(id);
     let assignment = |tasks: &TasksByRole| Assignment {
         active_tasks: tasks_to_wire(&tasks.active),
@@ -98,7 +112,10 @@ fn describe_member(group: &StreamsGroupImage, id: &Arc<str>, member: &StreamsMem
         client_host: to_str_bytes(&member.client_host),
         topology_epoch: member.topology_epoch,
         process_id: to_str_bytes(&member.process),
-        user_endpoint: member.endpoint.as_ref().map(|(host, port)| Endpoint { host: to_str_bytes(host), port: *port }),
+        user_endpoint: member
+            .endpoint
+            .as_ref()
+            .map(|(host, port)| Endpoint { host: to_str_bytes(host), port: *port }),
         client_tags: member
             .tags
             .iter()

@@ -48,15 +48,20 @@ impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
         });
         match found {
             Ok(missing) => broker.create_streams_topics(cx, &caller.header, missing),
-            Err(error) => cx.respond(caller.token, heartbeat_error_response(&GroupCoordinatorError::new(error, ""))),
+            Err(error) => cx.respond(
+                caller.token,
+                heartbeat_error_response(&GroupCoordinatorError::new(error, "")),
+            ),
         }
     }
 }
 
 /// Checks that do not depend on the group (`GroupCoordinatorService.throwIfStreamsGroupHeartbeatRequestIsInvalid`).
 fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupCoordinatorError> {
-    let invalid = |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
-    let is_blank = |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
+    let invalid =
+        |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
+    let is_blank =
+        |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
     let subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let has_warmup_tasks = request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty());
     for (is_used, message) in [
@@ -92,14 +97,17 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
             if request.rebalance_timeout_ms < 0 {
                 return invalid("RebalanceTimeoutMs must be provided in first request.");
             }
-            if let Some((_, name)) = tasks.iter().find(|(tasks, _)| tasks.as_ref().is_none_or(|all| !all.is_empty())) {
+            if let Some((_, name)) =
+                tasks.iter().find(|(tasks, _)| tasks.as_ref().is_none_or(|all| !all.is_empty()))
+            {
                 return invalid(&format!("{name} must be empty when (re-)joining."));
             }
             if request.topology.is_none() {
                 return invalid("Topology must be non-null when (re-)joining.");
             }
-            if let Some(info) =
-                subtopologies.flat_map(|one| &one.state_changelog_topics).find(|info| info.partitions != 0)
+            if let Some(info) = subtopologies
+                .flat_map(|one| &one.state_changelog_topics)
+                .find(|info| info.partitions != 0)
             {
                 let message = format!(
                     "Changelog topic {} must have an undefined partition count, but it is set to {}.",
@@ -109,11 +117,17 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
                 return Err(GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, message));
             }
         }
-        STATIC_LEAVE_EPOCH if request.instance_id.is_none() => return invalid("InstanceId can't be null."),
-        epoch if epoch < STATIC_LEAVE_EPOCH => {
-            return invalid(&format!("MemberEpoch is {epoch}, but must be greater than or equal to -2."));
+        STATIC_LEAVE_EPOCH if request.instance_id.is_none() => {
+            return invalid("InstanceId can't be null.");
         }
-        _ if request.topology.is_some() => return invalid("Topology can only be provided when (re-)joining."),
+        epoch if epoch < STATIC_LEAVE_EPOCH => {
+            return invalid(&format!(
+                "MemberEpoch is {epoch}, but must be greater than or equal to -2."
+            ));
+        }
+        _ if request.topology.is_some() => {
+            return invalid("Topology can only be provided when (re-)joining.");
+        }
         _ => {}
     }
     let present = tasks.iter().filter(|(tasks, _)| tasks.is_some()).count();
@@ -123,11 +137,16 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
     Ok(())
 }
 
-fn parse_heartbeat(header: &RequestHeader, request: &StreamsGroupHeartbeatRequest) -> StreamsHeartbeat {
+fn parse_heartbeat(
+    header: &RequestHeader,
+    request: &StreamsGroupHeartbeatRequest,
+) -> StreamsHeartbeat {
     let arc = |text: &StrBytes| Arc::from(text.as_str());
     let tasks = |ids: &Option<Vec<TaskIds>>| -> SubtopologyTasks {
         let filled = ids.iter().flatten().filter(|ids| !ids.partitions.is_empty());
-        filled.map(|ids| (arc(&ids.subtopology_id), ids.partitions.iter().copied().collect())).collect()
+        filled
+            .map(|ids| (arc(&ids.subtopology_id), ids.partitions.iter().copied().collect()))
+            .collect()
     };
     let owned = || TasksByRole {
         active: tasks(&request.active_tasks),
@@ -139,11 +158,15 @@ fn parse_heartbeat(header: &RequestHeader, request: &StreamsGroupHeartbeatReques
         epoch: request.member_epoch,
         instance: request.instance_id.as_ref().map(arc),
         rack: request.rack_id.as_ref().map(arc),
-        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout_ms| *timeout_ms >= 0),
+        rebalance_timeout_ms: Some(request.rebalance_timeout_ms)
+            .filter(|timeout_ms| *timeout_ms >= 0),
         topology: request.topology.as_ref().map(normalized_topology),
         owned: request.active_tasks.is_some().then(owned),
         process: request.process_id.as_ref().map(arc),
-        endpoint: request.user_endpoint.as_ref().map(|endpoint| (arc(&endpoint.host), endpoint.port)),
+        endpoint: request
+            .user_endpoint
+            .as_ref()
+            .map(|endpoint| (arc(&endpoint.host), endpoint.port)),
         tags: request
             .client_tags
             .as_ref()

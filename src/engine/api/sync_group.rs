@@ -26,17 +26,21 @@ impl GroupRequestHandler for SyncGroupRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let reject =
-            |cx: &mut Ctx, error| cx.respond(token, sync_response(header.version, error, None, None, Bytes::new()));
+        let reject = |cx: &mut Ctx, error| {
+            cx.respond(token, sync_response(header.version, error, None, None, Bytes::new()))
+        };
         if request.group_id.is_empty() {
             return reject(cx, ErrorCode::InvalidGroupId);
         }
-        if header.version >= PROTOCOLS_FROM && (request.protocol_type.is_none() || request.protocol_name.is_none()) {
+        if header.version >= PROTOCOLS_FROM
+            && (request.protocol_type.is_none() || request.protocol_name.is_none())
+        {
             return reject(cx, ErrorCode::InconsistentGroupProtocol);
         }
-        let assignment = |given: &kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment| {
-            (Arc::from(given.member_id.as_str()), Bytes::copy_from_slice(&given.assignment))
-        };
+        let assignment =
+            |given: &kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment| {
+                (Arc::from(given.member_id.as_str()), Bytes::copy_from_slice(&given.assignment))
+            };
         let sync = SyncGroupParams {
             request: WaitingGroupRequest { token, version: header.version },
             member: Arc::from(request.member_id.as_str()),
@@ -46,15 +50,18 @@ impl GroupRequestHandler for SyncGroupRequest {
             protocol: request.protocol_name.as_deref().map(Arc::from),
             assignment: request.assignments.iter().map(assignment).collect(),
         };
-        let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-            if shard.consumer_group(group).is_some() {
-                if let Err(error) = shard.on_classic_sync(cx, context, group, &sync) {
-                    cx.respond(token, sync_error_response(&sync, error));
+        let found =
+            groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                if shard.consumer_group(group).is_some() {
+                    if let Err(error) = shard.on_classic_sync(cx, context, group, &sync) {
+                        cx.respond(token, sync_error_response(&sync, error));
+                    }
+                    return Some(());
                 }
-                return Some(());
-            }
-            shard.with_classic_group(cx, context, group, |group, at, out| group.sync(at, sync, out))
-        });
+                shard.with_classic_group(cx, context, group, |group, at, out| {
+                    group.sync(at, sync, out)
+                })
+            });
         match found {
             Ok(Some(())) => {}
             Ok(None) => reject(cx, ErrorCode::UnknownMemberId),

@@ -9,7 +9,9 @@ use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
 use crate::group::{self, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
-use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults, VerificationGuard, is_enabled};
+use crate::replica::verification::{
+    TxnVerificationRequest, TxnVerificationResults, VerificationGuard, is_enabled,
+};
 use crate::txn::verification::{DeferredTxnRequest, TransactionalWriteRequest};
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition;
 use kafka_protocol::messages::txn_offset_commit_response::{
@@ -39,7 +41,10 @@ impl BrokerWideRequestHandler for TxnOffsetCommitRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         broker.verify_transaction_then_handle(
             cx,
-            DeferredTxnRequest { caller, request: TransactionalWriteRequest::TxnOffsetCommit(request) },
+            DeferredTxnRequest {
+                caller,
+                request: TransactionalWriteRequest::TxnOffsetCommit(request),
+            },
         );
     }
 }
@@ -74,13 +79,18 @@ pub(crate) fn commit_verified_offsets(
         groups
             .with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 let guard = verified.get(&shard.id()).copied().transpose();
-                let guard = guard.map_err(|error| map_verification_error(error, caller.header.version))?;
+                let guard =
+                    guard.map_err(|error| map_verification_error(error, caller.header.version))?;
                 commit_offsets(shard, cx, context, group, caller, request, guard)
             })
             .flatten()
     });
     if let Err(error) = result {
-        let error = if caller.header.version < LOAD_IN_PROGRESS_FROM { to_legacy_error(error) } else { error };
+        let error = if caller.header.version < LOAD_IN_PROGRESS_FROM {
+            to_legacy_error(error)
+        } else {
+            error
+        };
         cx.respond(caller.token, Response::TxnOffsetCommit(error_response(request, error)));
     }
 }
@@ -117,8 +127,12 @@ fn commit_offsets(
         version: caller.header.version,
     };
     let image = context.env.image;
-    let topics = request.topics.iter().filter_map(|topic| Some((image.topic_by_name(&topic.name)?, &topic.partitions)));
-    let partitions = topics.flat_map(|(topic, of)| of.iter().map(move |one| (&**topic, one.partition_index)));
+    let topics = request
+        .topics
+        .iter()
+        .filter_map(|topic| Some((image.topic_by_name(&topic.name)?, &topic.partitions)));
+    let partitions =
+        topics.flat_map(|(topic, of)| of.iter().map(move |one| (&**topic, one.partition_index)));
     let checked = validate_commit(shard, group, &committer, true, partitions);
     if !cx.has_mutant(Mutant::OldGenerationCommitsInTransaction) {
         checked?;
@@ -133,8 +147,13 @@ fn commit_offsets(
         let found = context.env.image.topic_by_name(&topic.name);
         let mut result = TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone());
         for partition in &topic.partitions {
-            let is_known = found.is_some_and(|found| found.partitions.contains_key(&partition.partition_index));
-            let error = validate_partition(partition, is_known, context.env.config.offset_metadata_max_bytes);
+            let is_known = found
+                .is_some_and(|found| found.partitions.contains_key(&partition.partition_index));
+            let error = validate_partition(
+                partition,
+                is_known,
+                context.env.config.offset_metadata_max_bytes,
+            );
             if error.is_none() {
                 records.push(GroupRecord::Offset {
                     group: Arc::clone(group),
@@ -155,16 +174,26 @@ fn commit_offsets(
         }
         response.topics.push(result);
     }
-    let follow_ups = vec![GroupWriteFollowUp::Respond { token: caller.token, response: response.into() }];
+    let follow_ups =
+        vec![GroupWriteFollowUp::Respond { token: caller.token, response: response.into() }];
     shard.apply_operation_result(
         cx,
         context,
-        GroupOperationResult { records, producer: Some(producer), follow_ups, ..GroupOperationResult::default() },
+        GroupOperationResult {
+            records,
+            producer: Some(producer),
+            follow_ups,
+            ..GroupOperationResult::default()
+        },
     );
     Ok(())
 }
 
-fn validate_partition(partition: &TxnOffsetCommitRequestPartition, is_known: bool, max_bytes: usize) -> ErrorCode {
+fn validate_partition(
+    partition: &TxnOffsetCommitRequestPartition,
+    is_known: bool,
+    max_bytes: usize,
+) -> ErrorCode {
     let size = partition.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
     match is_known {
         false => ErrorCode::UnknownTopicOrPartition,
@@ -208,7 +237,10 @@ mod tests {
 
     #[test]
     fn the_oldest_producers_do_not_get_coordinator_load_in_progress() {
-        assert_eq!(to_legacy_error(ErrorCode::CoordinatorLoadInProgress), ErrorCode::CoordinatorNotAvailable);
+        assert_eq!(
+            to_legacy_error(ErrorCode::CoordinatorLoadInProgress),
+            ErrorCode::CoordinatorNotAvailable
+        );
         assert_eq!(to_legacy_error(ErrorCode::NotCoordinator), ErrorCode::NotCoordinator);
     }
 }

@@ -7,7 +7,9 @@ use crate::io::Ctx;
 use crate::replica::resolve_topic_id;
 use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults};
 use crate::rpc::RpcPurpose;
-use crate::txn::verification::{DeferredTxnRequest, PendingTxnVerification, TransactionalWriteRequest};
+use crate::txn::verification::{
+    DeferredTxnRequest, PendingTxnVerification, TransactionalWriteRequest,
+};
 use crate::txn::{AddPartitionsRequestOrigin, coordinator_of};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -23,15 +25,20 @@ const RETRY_MAX_MS: u64 = 100;
 impl Broker {
     /// Handles a request after a coordinator has verified its transaction, and after the earlier requests of the same
     /// connection.
-    pub(crate) fn verify_transaction_then_handle(&mut self, cx: &mut Ctx, deferred: DeferredTxnRequest) {
+    pub(crate) fn verify_transaction_then_handle(
+        &mut self,
+        cx: &mut Ctx,
+        deferred: DeferredTxnRequest,
+    ) {
         if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
             return queued.push_back(deferred);
         }
         let version = deferred.caller.header.version;
         let verification = match &deferred.request {
-            TransactionalWriteRequest::Produce(request) => self.with_replica_manager(cx, |replicas, _, _, env| {
-                replicas.begin_produce_verification(env, version, request)
-            }),
+            TransactionalWriteRequest::Produce(request) => self
+                .with_replica_manager(cx, |replicas, _, _, env| {
+                    replicas.begin_produce_verification(env, version, request)
+                }),
             TransactionalWriteRequest::TxnOffsetCommit(request) => {
                 txn_offset_commit::build_verification_request(self, cx, version, request)
             }
@@ -59,13 +66,20 @@ impl Broker {
     }
 
     /// Sends a verification request. The client's request is handled after the response.
-    fn start_verification(&mut self, cx: &mut Ctx, deferred: DeferredTxnRequest, verification: TxnVerificationRequest) {
+    fn start_verification(
+        &mut self,
+        cx: &mut Ctx,
+        deferred: DeferredTxnRequest,
+        verification: TxnVerificationRequest,
+    ) {
         let connection = deferred.caller.connection;
         self.verifications.last += 1;
         let number = self.verifications.last;
         self.verifications.queued.entry(connection).or_default();
         let retry_until = cx.now.plus_millis(RETRY_MAX_MS);
-        self.verifications.pending.insert(number, PendingTxnVerification { deferred, verification, retry_until });
+        self.verifications
+            .pending
+            .insert(number, PendingTxnVerification { deferred, verification, retry_until });
         self.send_verification(cx, number);
     }
 
@@ -90,7 +104,13 @@ impl Broker {
             Some(coordinator) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
                 let request = PeerRequest::AddPartitionsToTxn(request);
-                self.rpc.send_request(cx, coordinator, RpcPurpose::Verification(number), request, timeout_ms);
+                self.rpc.send_request(
+                    cx,
+                    coordinator,
+                    RpcPurpose::Verification(number),
+                    request,
+                    timeout_ms,
+                );
             }
         }
     }
@@ -110,16 +130,24 @@ impl Broker {
     }
 
     /// Handles the coordinator's response, with a result for each partition; `None` if there was none.
-    pub(crate) fn on_verification_result(&mut self, cx: &mut Ctx, number: u64, results: Option<Vec<ErrorCode>>) {
+    pub(crate) fn on_verification_result(
+        &mut self,
+        cx: &mut Ctx,
+        number: u64,
+        results: Option<Vec<ErrorCode>>,
+    ) {
         let Some(pending) = self.verifications.pending.get(&number) else { return };
-        let is_busy = results.as_ref().is_some_and(|results| results.contains(&ErrorCode::ConcurrentTransactions));
+        let is_busy = results
+            .as_ref()
+            .is_some_and(|results| results.contains(&ErrorCode::ConcurrentTransactions));
         if is_busy && pending.verification.adds_partitions && cx.now < pending.retry_until {
             self.verifications.retries.insert((cx.now.plus_millis(RETRY_MS), number));
             return;
         }
         let PendingTxnVerification { deferred, verification, .. } =
             self.verifications.pending.remove(&number).expect("just seen");
-        let results = results.unwrap_or_else(|| vec![ErrorCode::NetworkException; verification.partitions.len()]);
+        let results = results
+            .unwrap_or_else(|| vec![ErrorCode::NetworkException; verification.partitions.len()]);
         let refused = verification.refused.into_iter().map(|(name, id, error)| {
             // The topic may exist by now, and was requested by name.
             let topic = resolve_topic_id(&self.image, &name, id.topic.0).unwrap_or(id.topic);

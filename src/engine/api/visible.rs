@@ -14,10 +14,12 @@ use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, placeholder_to_id};
 pub(crate) const OPERATIONS_OMITTED: i32 = i32::MIN;
 
 /// Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs.
-pub(crate) const TOPIC_OPERATIONS: i32 = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
+pub(crate) const TOPIC_OPERATIONS: i32 =
+    1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite.
-pub(crate) const CLUSTER_OPERATIONS: i32 = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12;
+pub(crate) const CLUSTER_OPERATIONS: i32 =
+    1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12;
 
 /// Read, Delete, Describe, DescribeConfigs, AlterConfigs.
 pub(crate) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
@@ -45,7 +47,9 @@ pub(crate) fn resolve_offsets_topic<'a>(
 }
 
 /// The brokers that clients can see.
-pub(crate) fn visible_brokers(image: &MetadataImage) -> impl Iterator<Item = (BrokerId, &BrokerImage)> {
+pub(crate) fn visible_brokers(
+    image: &MetadataImage,
+) -> impl Iterator<Item = (BrokerId, &BrokerImage)> {
     image.brokers.iter().filter(|(_, broker)| !broker.fenced).map(|(id, broker)| (*id, broker))
 }
 
@@ -55,12 +59,21 @@ pub(crate) fn is_broker_visible(image: &MetadataImage, broker: BrokerId) -> bool
 }
 
 /// The leader, if clients can reach it.
-pub(crate) fn visible_leader(image: &MetadataImage, partition: &PartitionState) -> Result<BrokerId, ErrorCode> {
-    partition.leader.filter(|leader| is_broker_visible(image, *leader)).ok_or(ErrorCode::LeaderNotAvailable)
+pub(crate) fn visible_leader(
+    image: &MetadataImage,
+    partition: &PartitionState,
+) -> Result<BrokerId, ErrorCode> {
+    partition
+        .leader
+        .filter(|leader| is_broker_visible(image, *leader))
+        .ok_or(ErrorCode::LeaderNotAvailable)
 }
 
 /// The replicas on brokers that clients cannot see.
-pub(crate) fn offline_replicas(image: &MetadataImage, partition: &PartitionState) -> Vec<WireBrokerId> {
+pub(crate) fn offline_replicas(
+    image: &MetadataImage,
+    partition: &PartitionState,
+) -> Vec<WireBrokerId> {
     partition
         .replicas
         .iter()

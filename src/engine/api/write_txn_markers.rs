@@ -10,7 +10,9 @@ use crate::replica::resolve_topic_id;
 use crate::rpc::RpcTracker;
 use crate::txn::markers::{PendingMarkerWrite, TxnMarkerId, TxnMarkerRequester};
 use indexmap::IndexMap;
-use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use kafka_protocol::messages::write_txn_markers_request::{
+    WritableTxnMarker, WritableTxnMarkerTopic,
+};
 use kafka_protocol::messages::{
     ProducerId, TopicName, WriteTxnMarkersRequest, WriteTxnMarkersResponse as WireResponse,
     write_txn_markers_response as wire,
@@ -24,10 +26,19 @@ use kafkarium_protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse}
 use std::sync::Arc;
 
 impl BrokerWideRequestHandler for WriteTxnMarkersRequest {
-    fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, request: Self) {
+    fn handle(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        RequestContext { token, .. }: RequestContext,
+        request: Self,
+    ) {
         let topic = |topic: &WritableTxnMarkerTopic| {
             let name: Arc<str> = Arc::from(topic.name.as_str());
-            topic.partition_indexes.iter().map(|number| (Arc::clone(&name), *number)).collect::<Vec<_>>()
+            topic
+                .partition_indexes
+                .iter()
+                .map(|number| (Arc::clone(&name), *number))
+                .collect::<Vec<_>>()
         };
         let marker = |marker: &WritableTxnMarker| TxnMarker {
             producer_id: marker.producer_id.0,
@@ -35,7 +46,8 @@ impl BrokerWideRequestHandler for WriteTxnMarkersRequest {
             commits: marker.transaction_result,
             coordinator_epoch: marker.coordinator_epoch,
             // Version 1 does not have it: transaction version 0 applies.
-            transaction_version: i16::try_from(MARKER_VERSION.get(&marker.unknown_tagged_fields)).unwrap_or(0),
+            transaction_version: i16::try_from(MARKER_VERSION.get(&marker.unknown_tagged_fields))
+                .unwrap_or(0),
             partitions: marker.topics.iter().flat_map(topic).collect(),
         };
         let markers = request.markers.iter().map(marker).collect();
@@ -45,15 +57,21 @@ impl BrokerWideRequestHandler for WriteTxnMarkersRequest {
 
 impl Broker {
     /// Writes markers. The request is answered when each has its result.
-    pub(crate) fn write_markers(&mut self, cx: &mut Ctx, requester: TxnMarkerRequester, markers: Vec<TxnMarker>) {
+    pub(crate) fn write_markers(
+        &mut self,
+        cx: &mut Ctx,
+        requester: TxnMarkerRequester,
+        markers: Vec<TxnMarker>,
+    ) {
         self.marker_writes.last += 1;
         let write = self.marker_writes.last;
         let results: Vec<Vec<ErrorCode>> =
             markers.iter().map(|marker| vec![ErrorCode::None; marker.partitions.len()]).collect();
         let left = results.iter().map(Vec::len).sum();
-        self.marker_writes
-            .writes
-            .insert(write, PendingMarkerWrite { requester, markers: markers.clone(), results, left });
+        self.marker_writes.writes.insert(
+            write,
+            PendingMarkerWrite { requester, markers: markers.clone(), results, left },
+        );
         for (at, marker) in markers.iter().enumerate() {
             for (index, (topic, number)) in marker.partitions.iter().enumerate() {
                 let marker_id = TxnMarkerId { write, marker: at, partition: index };
@@ -88,7 +106,12 @@ impl Broker {
     }
 
     /// Stores the result of a marker.
-    pub(crate) fn on_marker_result(&mut self, cx: &mut Ctx, marker_id: TxnMarkerId, error: ErrorCode) {
+    pub(crate) fn on_marker_result(
+        &mut self,
+        cx: &mut Ctx,
+        marker_id: TxnMarkerId,
+        error: ErrorCode,
+    ) {
         let Some(write) = self.marker_writes.writes.get_mut(&marker_id.write) else { return };
         write.results[marker_id.marker][marker_id.partition] = error;
         write.left -= 1;
@@ -105,7 +128,9 @@ impl Broker {
                 cx.respond(token, Response::WriteTxnMarkers(response));
             }
             TxnMarkerRequester::Peer(broker, correlation_id) => {
-                let response = PeerResponse::WriteTxnMarkers(WriteTxnMarkersResponse { results: done.results });
+                let response = PeerResponse::WriteTxnMarkers(WriteTxnMarkersResponse {
+                    results: done.results,
+                });
                 RpcTracker::send_response(cx, broker, correlation_id, response);
             }
             TxnMarkerRequester::Local(number) => {
@@ -119,7 +144,8 @@ impl Broker {
 
 fn to_wire_response(markers: &[TxnMarker], results: &[Vec<ErrorCode>]) -> WireResponse {
     let one = |(marker, results): (&TxnMarker, &Vec<ErrorCode>)| {
-        let mut topics: IndexMap<&str, Vec<wire::WritableTxnMarkerPartitionResult>> = IndexMap::new();
+        let mut topics: IndexMap<&str, Vec<wire::WritableTxnMarkerPartitionResult>> =
+            IndexMap::new();
         for ((topic, number), error) in marker.partitions.iter().zip(results) {
             let result = wire::WritableTxnMarkerPartitionResult::default()
                 .with_partition_index(*number)
@@ -132,7 +158,9 @@ fn to_wire_response(markers: &[TxnMarker], results: &[Vec<ErrorCode>]) -> WireRe
                 .with_partitions(partitions)
         };
         let topics = topics.into_iter().map(of_topic).collect();
-        wire::WritableTxnMarkerResult::default().with_producer_id(ProducerId(marker.producer_id)).with_topics(topics)
+        wire::WritableTxnMarkerResult::default()
+            .with_producer_id(ProducerId(marker.producer_id))
+            .with_topics(topics)
     };
     WireResponse::default().with_markers(markers.iter().zip(results).map(one).collect())
 }

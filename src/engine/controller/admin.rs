@@ -29,7 +29,9 @@ impl AdminRequestOrigin<'_> {
         AdminRequestOrigin {
             version: forward.header.version,
             principal: principal.unwrap_or(ANONYMOUS),
-            user: principal.map_or("", |principal| principal.split_once(':').map_or(principal, |(_, name)| name)),
+            user: principal.map_or("", |principal| {
+                principal.split_once(':').map_or(principal, |(_, name)| name)
+            }),
             client_id: forward.header.client_id.as_deref().unwrap_or_default(),
         }
     }
@@ -66,10 +68,13 @@ impl ControllerAdminRequestHandler for m::DeleteTopicsRequest {
 
 impl ToErrorResponse for m::DeleteTopicsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        let failed = m::delete_topics_response::DeletableTopicResult::default().with_error_code(error.code());
-        let by_name = self.topic_names.iter().map(|name| failed.clone().with_name(Some(name.clone())));
-        let by_name_or_id =
-            self.topics.iter().map(|topic| failed.clone().with_name(topic.name.clone()).with_topic_id(topic.topic_id));
+        let failed = m::delete_topics_response::DeletableTopicResult::default()
+            .with_error_code(error.code());
+        let by_name =
+            self.topic_names.iter().map(|name| failed.clone().with_name(Some(name.clone())));
+        let by_name_or_id = self.topics.iter().map(|topic| {
+            failed.clone().with_name(topic.name.clone()).with_topic_id(topic.topic_id)
+        });
 
         let responses = by_name.chain(by_name_or_id).collect();
         Response::DeleteTopics(m::DeleteTopicsResponse::default().with_responses(responses))
@@ -131,7 +136,9 @@ impl ToErrorResponse for m::IncrementalAlterConfigsRequest {
                 .with_error_message(error_message(error))
         };
         let responses = self.resources.iter().map(result).collect();
-        Response::IncrementalAlterConfigs(m::IncrementalAlterConfigsResponse::default().with_responses(responses))
+        Response::IncrementalAlterConfigs(
+            m::IncrementalAlterConfigsResponse::default().with_responses(responses),
+        )
     }
 }
 
@@ -158,7 +165,9 @@ impl ToErrorResponse for m::ElectLeadersRequest {
 
         let response = m::ElectLeadersResponse::default()
             .with_error_code(if version >= 1 { error.code() } else { 0 })
-            .with_replica_election_results(self.topic_partitions.iter().flatten().map(topic).collect());
+            .with_replica_election_results(
+                self.topic_partitions.iter().flatten().map(topic).collect(),
+            );
         Response::ElectLeaders(response)
     }
 }
@@ -186,19 +195,30 @@ impl_top_level_error! {
 
 impl ControllerAdminRequestHandler for m::AlterPartitionReassignmentsRequest {
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
-        Response::AlterPartitionReassignments(reassign::alter_reassignments(context.draft, context.version, self))
+        Response::AlterPartitionReassignments(reassign::alter_reassignments(
+            context.draft,
+            context.version,
+            self,
+        ))
     }
 }
 
 impl ControllerAdminRequestHandler for m::ListPartitionReassignmentsRequest {
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
-        Response::ListPartitionReassignments(reassign::list_reassignments(context.draft.image, self))
+        Response::ListPartitionReassignments(reassign::list_reassignments(
+            context.draft.image,
+            self,
+        ))
     }
 }
 
 impl ControllerAdminRequestHandler for m::UnregisterBrokerRequest {
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
-        Response::UnregisterBroker(brokers::unregister_broker(context.sessions, context.draft, self))
+        Response::UnregisterBroker(brokers::unregister_broker(
+            context.sessions,
+            context.draft,
+            self,
+        ))
     }
 }
 
@@ -212,31 +232,48 @@ impl ControllerAdminRequestHandler for m::UpdateFeaturesRequest {
 mod tests {
     use super::*;
     use kafkarium_protocol::api::ApiKey;
-    use kafkarium_protocol::codec::{AdminRequest, RequestHeader, decode_response, encode_response};
+    use kafkarium_protocol::codec::{
+        AdminRequest, RequestHeader, decode_response, encode_response,
+    };
 
     /// One request of each API with something to refuse, and the first version that can express it.
     fn requests() -> Vec<(ApiKey, i16, AdminRequest)> {
         let name = || m::TopicName(StrBytes::from_static_str("orders"));
         let text = || StrBytes::from_static_str("orders");
         let create = m::create_topics_request::CreatableTopic::default().with_name(name());
-        let delete = m::delete_topics_request::DeleteTopicState::default().with_topic_id(uuid::Uuid::from_u128(9));
+        let delete = m::delete_topics_request::DeleteTopicState::default()
+            .with_topic_id(uuid::Uuid::from_u128(9));
         let grow = m::create_partitions_request::CreatePartitionsTopic::default().with_name(name());
-        let alter = m::alter_configs_request::AlterConfigsResource::default().with_resource_name(text());
-        let change = m::incremental_alter_configs_request::AlterConfigsResource::default().with_resource_name(text());
-        let elect = m::elect_leaders_request::TopicPartitions::default().with_topic(name()).with_partitions(vec![1]);
+        let alter =
+            m::alter_configs_request::AlterConfigsResource::default().with_resource_name(text());
+        let change = m::incremental_alter_configs_request::AlterConfigsResource::default()
+            .with_resource_name(text());
+        let elect = m::elect_leaders_request::TopicPartitions::default()
+            .with_topic(name())
+            .with_partitions(vec![1]);
         let all_from_first = |api: ApiKey, request: AdminRequest| (api, api.min_version(), request);
         vec![
-            all_from_first(ApiKey::CreateTopics, m::CreateTopicsRequest::default().with_topics(vec![create]).into()),
+            all_from_first(
+                ApiKey::CreateTopics,
+                m::CreateTopicsRequest::default().with_topics(vec![create]).into(),
+            ),
             all_from_first(
                 ApiKey::DeleteTopics,
                 m::DeleteTopicsRequest::default().with_topic_names(vec![name()]).into(),
             ),
-            (ApiKey::DeleteTopics, 6, m::DeleteTopicsRequest::default().with_topics(vec![delete]).into()),
+            (
+                ApiKey::DeleteTopics,
+                6,
+                m::DeleteTopicsRequest::default().with_topics(vec![delete]).into(),
+            ),
             all_from_first(
                 ApiKey::CreatePartitions,
                 m::CreatePartitionsRequest::default().with_topics(vec![grow]).into(),
             ),
-            all_from_first(ApiKey::AlterConfigs, m::AlterConfigsRequest::default().with_resources(vec![alter]).into()),
+            all_from_first(
+                ApiKey::AlterConfigs,
+                m::AlterConfigsRequest::default().with_resources(vec![alter]).into(),
+            ),
             all_from_first(
                 ApiKey::IncrementalAlterConfigs,
                 m::IncrementalAlterConfigsRequest::default().with_resources(vec![change]).into(),
@@ -245,12 +282,18 @@ mod tests {
                 ApiKey::ElectLeaders,
                 m::ElectLeadersRequest::default().with_topic_partitions(Some(vec![elect])).into(),
             ),
-            all_from_first(ApiKey::ElectLeaders, m::ElectLeadersRequest::default().with_topic_partitions(None).into()),
+            all_from_first(
+                ApiKey::ElectLeaders,
+                m::ElectLeadersRequest::default().with_topic_partitions(None).into(),
+            ),
             all_from_first(
                 ApiKey::AlterPartitionReassignments,
                 m::AlterPartitionReassignmentsRequest::default().into(),
             ),
-            all_from_first(ApiKey::ListPartitionReassignments, m::ListPartitionReassignmentsRequest::default().into()),
+            all_from_first(
+                ApiKey::ListPartitionReassignments,
+                m::ListPartitionReassignmentsRequest::default().into(),
+            ),
             all_from_first(ApiKey::DescribeQuorum, m::DescribeQuorumRequest::default().into()),
             all_from_first(
                 ApiKey::CreateAcls,
@@ -262,15 +305,28 @@ mod tests {
             ),
             all_from_first(
                 ApiKey::AlterUserScramCredentials,
-                m::AlterUserScramCredentialsRequest::default().with_deletions(vec![Default::default()]).into(),
+                m::AlterUserScramCredentialsRequest::default()
+                    .with_deletions(vec![Default::default()])
+                    .into(),
             ),
             all_from_first(
                 ApiKey::AlterClientQuotas,
-                m::AlterClientQuotasRequest::default().with_entries(vec![Default::default()]).into(),
+                m::AlterClientQuotasRequest::default()
+                    .with_entries(vec![Default::default()])
+                    .into(),
             ),
-            all_from_first(ApiKey::CreateDelegationToken, m::CreateDelegationTokenRequest::default().into()),
-            all_from_first(ApiKey::RenewDelegationToken, m::RenewDelegationTokenRequest::default().into()),
-            all_from_first(ApiKey::ExpireDelegationToken, m::ExpireDelegationTokenRequest::default().into()),
+            all_from_first(
+                ApiKey::CreateDelegationToken,
+                m::CreateDelegationTokenRequest::default().into(),
+            ),
+            all_from_first(
+                ApiKey::RenewDelegationToken,
+                m::RenewDelegationTokenRequest::default().into(),
+            ),
+            all_from_first(
+                ApiKey::ExpireDelegationToken,
+                m::ExpireDelegationTokenRequest::default().into(),
+            ),
             all_from_first(ApiKey::UnregisterBroker, m::UnregisterBrokerRequest::default().into()),
             all_from_first(ApiKey::UpdateFeatures, m::UpdateFeaturesRequest::default().into()),
             all_from_first(ApiKey::AddRaftVoter, m::AddRaftVoterRequest::default().into()),
@@ -282,9 +338,16 @@ mod tests {
     fn every_version_can_encode_an_error_response() {
         for (api, first, request) in requests() {
             for version in first..=api.max_version() {
-                let header = RequestHeader { api, version, correlation_id: 7, client_id: None, client_host: None };
+                let header = RequestHeader {
+                    api,
+                    version,
+                    correlation_id: 7,
+                    client_id: None,
+                    client_host: None,
+                };
                 let response = request.error_response(version, ErrorCode::RequestTimedOut);
-                let frame = encode_response(&header, &response).unwrap_or_else(|error| panic!("{error}"));
+                let frame =
+                    encode_response(&header, &response).unwrap_or_else(|error| panic!("{error}"));
                 decode_response(api, version, frame.to_bytes().slice(4..)).expect("decodes");
             }
         }
@@ -295,7 +358,9 @@ mod tests {
         let elect = m::elect_leaders_request::TopicPartitions::default().with_partitions(vec![1]);
         let elect = m::ElectLeadersRequest::default().with_topic_partitions(Some(vec![elect]));
         for version in 0..=2 {
-            let Response::ElectLeaders(response) = elect.error_response(version, ErrorCode::RequestTimedOut) else {
+            let Response::ElectLeaders(response) =
+                elect.error_response(version, ErrorCode::RequestTimedOut)
+            else {
                 panic!("another API's")
             };
             let code = ErrorCode::RequestTimedOut.code();

@@ -2,9 +2,9 @@
 
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{
-    AllocateProducerIdsRequest, AllocateProducerIdsResponse, AlterPartitionRequest, AlterPartitionResponse,
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerRequest, PeerResponse, RegisterBrokerRequest,
-    RegisterBrokerResponse,
+    AllocateProducerIdsRequest, AllocateProducerIdsResponse, AlterPartitionRequest,
+    AlterPartitionResponse, BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerRequest,
+    PeerResponse, RegisterBrokerRequest, RegisterBrokerResponse,
 };
 
 /// One of the requests among brokers that only the active controller decides.
@@ -27,17 +27,26 @@ impl BrokerToControllerRequest {
             BrokerToControllerRequest::Register(_) => {
                 PeerResponse::RegisterBroker(RegisterBrokerResponse { error, broker_epoch: -1 })
             }
-            BrokerToControllerRequest::Heartbeat(_) => PeerResponse::BrokerHeartbeat(BrokerHeartbeatResponse {
-                error,
-                is_caught_up: false,
-                is_fenced: true,
-                should_shut_down: false,
-            }),
+            BrokerToControllerRequest::Heartbeat(_) => {
+                PeerResponse::BrokerHeartbeat(BrokerHeartbeatResponse {
+                    error,
+                    is_caught_up: false,
+                    is_fenced: true,
+                    should_shut_down: false,
+                })
+            }
             BrokerToControllerRequest::AlterPartition(_) => {
-                PeerResponse::AlterPartition(AlterPartitionResponse { error, partitions: Vec::new() })
+                PeerResponse::AlterPartition(AlterPartitionResponse {
+                    error,
+                    partitions: Vec::new(),
+                })
             }
             BrokerToControllerRequest::AllocateProducerIds(_) => {
-                PeerResponse::AllocateProducerIds(AllocateProducerIdsResponse { error, first: -1, length: 0 })
+                PeerResponse::AllocateProducerIds(AllocateProducerIdsResponse {
+                    error,
+                    first: -1,
+                    length: 0,
+                })
             }
         }
     }
@@ -48,8 +57,12 @@ impl From<BrokerToControllerRequest> for PeerRequest {
         match request {
             BrokerToControllerRequest::Register(request) => PeerRequest::RegisterBroker(request),
             BrokerToControllerRequest::Heartbeat(request) => PeerRequest::BrokerHeartbeat(request),
-            BrokerToControllerRequest::AlterPartition(request) => PeerRequest::AlterPartition(request),
-            BrokerToControllerRequest::AllocateProducerIds(request) => PeerRequest::AllocateProducerIds(request),
+            BrokerToControllerRequest::AlterPartition(request) => {
+                PeerRequest::AlterPartition(request)
+            }
+            BrokerToControllerRequest::AllocateProducerIds(request) => {
+                PeerRequest::AllocateProducerIds(request)
+            }
         }
     }
 }

@@ -11,7 +11,9 @@ use crate::telemetry::subscriptions;
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode};
 use kafkarium_base::config_ignored::IGNORED_CONFIGS;
-use kafkarium_base::config_table::{self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS};
+use kafkarium_base::config_table::{
+    self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS,
+};
 use kafkarium_base::secrets;
 use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
 use std::collections::BTreeMap;
@@ -36,10 +38,15 @@ pub struct ConfigEntry {
 
 impl ConfigEntry {
     /// The entry for a configuration with these values, the effective one first.
-    fn new(def: &'static ConfigDef, is_read_only: bool, layers: &[ConfigLayerValue]) -> ConfigEntry {
+    fn new(
+        def: &'static ConfigDef,
+        is_read_only: bool,
+        layers: &[ConfigLayerValue],
+    ) -> ConfigEntry {
         // The synonyms are the topic's own value, and then the others from the first one that Kafka lists.
         let is_own = |layer: &&ConfigLayerValue| layer.source == ConfigSource::Topic;
-        let inherited = layers.iter().skip_while(|layer| is_own(layer) || is_omitted_synonym(def, layer));
+        let inherited =
+            layers.iter().skip_while(|layer| is_own(layer) || is_omitted_synonym(def, layer));
         let synonyms = layers.iter().take_while(is_own).chain(inherited);
 
         let effective = layers.first();
@@ -63,7 +70,15 @@ impl ConfigEntry {
         let is_sensitive = secrets::is_secret(name);
         let value = (!is_sensitive).then(|| value.to_owned());
         let synonyms = vec![(name.to_owned(), value.clone(), source)];
-        ConfigEntry { name: name.to_owned(), value, source, is_read_only: false, is_sensitive, synonyms, def: None }
+        ConfigEntry {
+            name: name.to_owned(),
+            value,
+            source,
+            is_read_only: false,
+            is_sensitive,
+            synonyms,
+            def: None,
+        }
     }
 }
 
@@ -72,7 +87,9 @@ impl ConfigEntry {
 fn is_omitted_synonym(def: &ConfigDef, value: &ConfigLayerValue) -> bool {
     let first_synonym = def.synonyms.first().map(|synonym| synonym.name);
     let scope_omits_defaults = matches!(def.scope, ConfigScope::Topic | ConfigScope::ClientMetrics);
-    scope_omits_defaults && value.source == ConfigSource::Default && first_synonym != Some(value.name)
+    scope_omits_defaults
+        && value.source == ConfigSource::Default
+        && first_synonym != Some(value.name)
 }
 
 /// A topic's configurations on a broker; `own` are those set for the topic.
@@ -90,7 +107,11 @@ pub fn topic_entries(
 }
 
 /// A group's configurations, whether or not it exists (`ConfigHelper.createGroupConfigEntry`).
-pub(crate) fn group_entries(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> Vec<ConfigEntry> {
+pub(crate) fn group_entries(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    group: &str,
+) -> Vec<ConfigEntry> {
     let own = image.configs.get(&ConfigResource::Group(group.to_owned()));
     let entry = |def: &'static ConfigDef| {
         let own = own.and_then(|own| own.get(def.name)).map(String::as_str);
@@ -102,30 +123,46 @@ pub(crate) fn group_entries(image: &MetadataImage, cluster: &ClusterConfig, grou
 /// The configurations of a subscription of clients' metrics.
 pub(crate) fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEntry> {
     let entry = |def: &'static ConfigDef| {
-        let is_own = image.config_override(&ConfigResource::ClientMetrics(name.to_owned()), def.name).is_some();
+        let is_own = image
+            .config_override(&ConfigResource::ClientMetrics(name.to_owned()), def.name)
+            .is_some();
         let source = if is_own { ConfigSource::ClientMetrics } else { ConfigSource::Default };
         let value = Some(subscriptions::config_value(image, name, def.name));
-        ConfigEntry::new(def, false, &[ConfigLayerValue { name: def.name, value, source, factor: 1 }])
+        ConfigEntry::new(
+            def,
+            false,
+            &[ConfigLayerValue { name: def.name, value, source, factor: 1 }],
+        )
     };
     CLIENT_METRICS_CONFIGS.iter().map(entry).collect()
 }
 
 /// A broker's configurations, including its id, address and rack.
-pub(crate) fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId) -> Vec<ConfigEntry> {
+pub(crate) fn broker_entries(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: BrokerId,
+) -> Vec<ConfigEntry> {
     let identity = broker_identity_configs(image, cluster, broker);
-    let mut entries: Vec<ConfigEntry> = Vec::with_capacity(BROKER_CONFIGS.len() + IGNORED_CONFIGS.len());
+    let mut entries: Vec<ConfigEntry> =
+        Vec::with_capacity(BROKER_CONFIGS.len() + IGNORED_CONFIGS.len());
     for def in BROKER_CONFIGS.iter().chain(IGNORED_CONFIGS) {
         let mut layers = resolve_layers(&image.configs, cluster, Some(broker), None, def);
         if let Some(value) = identity.get(def.name) {
             let value = Some(value.clone());
-            layers.insert(0, ConfigLayerValue { name: def.name, value, source: ConfigSource::Static, factor: 1 });
+            layers.insert(
+                0,
+                ConfigLayerValue { name: def.name, value, source: ConfigSource::Static, factor: 1 },
+            );
         }
         entries.push(ConfigEntry::new(def, def.update == ConfigUpdateMode::ReadOnly, &layers));
     }
 
     // Dynamic values can have names that no table has. The broker's own value hides that of the cluster.
-    let dynamic_sources =
-        [(ConfigResource::Broker(broker), ConfigSource::Broker), (ConfigResource::Cluster, ConfigSource::Cluster)];
+    let dynamic_sources = [
+        (ConfigResource::Broker(broker), ConfigSource::Broker),
+        (ConfigResource::Cluster, ConfigSource::Cluster),
+    ];
     for (resource, source) in dynamic_sources {
         for (name, value) in image.configs.get(&resource).into_iter().flatten() {
             let is_listed = entries.iter().any(|entry| entry.name == *name);
@@ -153,12 +190,14 @@ fn broker_identity_configs(
     config: &ClusterConfig,
     broker: BrokerId,
 ) -> BTreeMap<&'static str, String> {
-    let mut assigned = BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
+    let mut assigned =
+        BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
 
     if let Some(registration) = image.brokers.get(&broker) {
         // As Kafka writes it: an IPv6 address in brackets.
         let is_ipv6 = registration.host.contains(':');
-        let host = if is_ipv6 { format!("[{}]", registration.host) } else { registration.host.clone() };
+        let host =
+            if is_ipv6 { format!("[{}]", registration.host) } else { registration.host.clone() };
         let listener = format!("PLAINTEXT://{host}:{}", registration.port);
 
         let roles = if registration.is_controller { "broker,controller" } else { "broker" };

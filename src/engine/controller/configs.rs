@@ -10,7 +10,9 @@
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 use crate::controller::timeouts::{KAFKA_GROUP_SESSION_MS, timeout_for_interval};
-use kafkarium_base::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
+use kafkarium_base::config::{
+    ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig,
+};
 use kafkarium_base::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope};
 use kafkarium_base::{config_table, static_config};
 use kafkarium_protocol::ids::BrokerId;
@@ -38,12 +40,19 @@ pub struct GroupHeartbeatTimeouts {
 impl GroupHeartbeatTimeouts {
     /// These defaults with the values that a group sets. A session timeout that the group does not set follows its
     /// heartbeat interval.
-    pub(crate) fn with_overrides(self, heartbeat_ms: Option<u64>, session_ms: Option<u64>) -> GroupHeartbeatTimeouts {
-        let derived_session_ms = heartbeat_ms
-            .map(|interval_ms| timeout_for_interval(interval_ms, self.session_timeout_ms, KAFKA_GROUP_SESSION_MS));
+    pub(crate) fn with_overrides(
+        self,
+        heartbeat_ms: Option<u64>,
+        session_ms: Option<u64>,
+    ) -> GroupHeartbeatTimeouts {
+        let derived_session_ms = heartbeat_ms.map(|interval_ms| {
+            timeout_for_interval(interval_ms, self.session_timeout_ms, KAFKA_GROUP_SESSION_MS)
+        });
         GroupHeartbeatTimeouts {
             heartbeat_interval_ms: heartbeat_ms.unwrap_or(self.heartbeat_interval_ms),
-            session_timeout_ms: session_ms.or(derived_session_ms).unwrap_or(self.session_timeout_ms),
+            session_timeout_ms: session_ms
+                .or(derived_session_ms)
+                .unwrap_or(self.session_timeout_ms),
         }
     }
 
@@ -111,7 +120,9 @@ impl ConfigLayerValue {
         let value = self.value.clone()?;
         // A negative value stands for "no limit", in every unit.
         match (self.factor, value.trim().parse::<i64>()) {
-            (2.., Ok(number)) if number >= 0 => Some(number.saturating_mul(self.factor).to_string()),
+            (2.., Ok(number)) if number >= 0 => {
+                Some(number.saturating_mul(self.factor).to_string())
+            }
             _ => Some(value),
         }
     }
@@ -129,7 +140,8 @@ pub(super) fn resolve_layers(
     let mut layers = Vec::new();
     if let Some(value) = own {
         let value = Some(value.to_owned());
-        let source = if def.scope == ConfigScope::Group { ConfigSource::Group } else { ConfigSource::Topic };
+        let source =
+            if def.scope == ConfigScope::Group { ConfigSource::Group } else { ConfigSource::Topic };
         layers.push(ConfigLayerValue { name: def.name, value, source, factor: 1 });
     }
 
@@ -148,7 +160,8 @@ pub(super) fn resolve_layers(
         }
     };
 
-    let dynamic_value = |resource: &ConfigResource, name: &str| dynamic.get(resource)?.get(name).cloned();
+    let dynamic_value =
+        |resource: &ConfigResource, name: &str| dynamic.get(resource)?.get(name).cloned();
     if let Some(broker) = broker {
         let resource = ConfigResource::Broker(broker);
         add_layer(ConfigSource::Broker, &|name| dynamic_value(&resource, name));
@@ -162,7 +175,12 @@ pub(super) fn resolve_layers(
     // Without a broker configuration to fall back on, its own default applies.
     if def.scope != ConfigScope::Broker && def.synonyms.is_empty() {
         let value = def.default.map(str::to_owned);
-        layers.push(ConfigLayerValue { name: def.name, value, source: ConfigSource::Default, factor: 1 });
+        layers.push(ConfigLayerValue {
+            name: def.name,
+            value,
+            source: ConfigSource::Default,
+            factor: 1,
+        });
     }
     layers
 }
@@ -175,9 +193,15 @@ fn topic_layers(
     own: Option<&BTreeMap<String, String>>,
     name: &str,
 ) -> Vec<ConfigLayerValue> {
-    let def =
-        config_table::find_config_def(ConfigScope::Topic, name).expect("the requested configurations are in the table");
-    resolve_layers(dynamic, cluster, broker, own.and_then(|own| own.get(name)).map(String::as_str), def)
+    let def = config_table::find_config_def(ConfigScope::Topic, name)
+        .expect("the requested configurations are in the table");
+    resolve_layers(
+        dynamic,
+        cluster,
+        broker,
+        own.and_then(|own| own.get(name)).map(String::as_str),
+        def,
+    )
 }
 
 /// The effective value of the topic configuration `name`, in its own unit; empty for null.
@@ -190,7 +214,11 @@ fn topic_config_value(
 ) -> String {
     let layers = topic_layers(dynamic, cluster, broker, own, name);
     // Spaces around a value do not count (`ConfigDef.parseType`).
-    layers.first().and_then(ConfigLayerValue::scaled_value).map(|value| value.trim().to_owned()).unwrap_or_default()
+    layers
+        .first()
+        .and_then(ConfigLayerValue::scaled_value)
+        .map(|value| value.trim().to_owned())
+        .unwrap_or_default()
 }
 
 /// Whether `min.compaction.lag.ms` is at most `max.compaction.lag.ms` (`LogConfig.validateTopicLogConfigValues`).
@@ -205,11 +233,13 @@ pub(super) fn validate_compaction_lags(
     const MIN_LAG: &str = "min.compaction.lag.ms";
     const MAX_LAG: &str = "max.compaction.lag.ms";
 
-    let lag_ms = |name: &str| topic_config_value(dynamic, cluster, None, Some(own), name).parse::<i64>().ok();
+    let lag_ms = |name: &str| {
+        topic_config_value(dynamic, cluster, None, Some(own), name).parse::<i64>().ok()
+    };
     match (lag_ms(MIN_LAG), lag_ms(MAX_LAG)) {
-        (Some(min_ms), Some(max_ms)) if min_ms > max_ms => {
-            Err(format!("conflict topic config setting {MIN_LAG} ({min_ms}) > {MAX_LAG} ({max_ms})"))
-        }
+        (Some(min_ms), Some(max_ms)) if min_ms > max_ms => Err(format!(
+            "conflict topic config setting {MIN_LAG} ({min_ms}) > {MAX_LAG} ({max_ms})"
+        )),
         _ => Ok(()),
     }
 }
@@ -220,16 +250,30 @@ pub fn min_insync_replicas(image: &MetadataImage, cluster: &ClusterConfig, topic
 }
 
 /// A topic's `min.insync.replicas` under these dynamic configurations, which need not be those of an image yet.
-pub(super) fn resolve_min_insync_replicas(dynamic: &DynamicConfigs, cluster: &ClusterConfig, topic: &str) -> i32 {
+pub(super) fn resolve_min_insync_replicas(
+    dynamic: &DynamicConfigs,
+    cluster: &ClusterConfig,
+    topic: &str,
+) -> i32 {
     let own = dynamic.get(&ConfigResource::Topic(topic.to_owned()));
     let value = topic_config_value(dynamic, cluster, None, own, "min.insync.replicas");
     value.parse().unwrap_or(cluster.min_insync_replicas)
 }
 
 /// `unclean.leader.election.enable` of a topic.
-pub fn allows_unclean_election(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> bool {
+pub fn allows_unclean_election(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    topic: &str,
+) -> bool {
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
-    is_true(&topic_config_value(&image.configs, cluster, None, own, "unclean.leader.election.enable"))
+    is_true(&topic_config_value(
+        &image.configs,
+        cluster,
+        None,
+        own,
+        "unclean.leader.election.enable",
+    ))
 }
 
 /// A topic's configuration on brokers without a dynamic configuration of their own.
@@ -254,9 +298,15 @@ pub(crate) fn consumer_group_timeouts(
     cluster: &ClusterConfig,
     group: &str,
 ) -> GroupHeartbeatTimeouts {
-    let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
-    let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse().ok());
-    GroupHeartbeatTimeouts::consumer_defaults(cluster).with_overrides(value(GROUP_HEARTBEAT), value(GROUP_SESSION))
+    let own = if image.configs.is_empty() {
+        None
+    } else {
+        image.configs.get(&ConfigResource::Group(group.to_owned()))
+    };
+    let value =
+        |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse().ok());
+    GroupHeartbeatTimeouts::consumer_defaults(cluster)
+        .with_overrides(value(GROUP_HEARTBEAT), value(GROUP_SESSION))
 }
 
 /// The settings of a Streams group.
@@ -276,8 +326,14 @@ pub(crate) fn streams_group_settings(
     cluster: &ClusterConfig,
     group: &str,
 ) -> ResolvedStreamsConfig {
-    let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
-    let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok());
+    let own = if image.configs.is_empty() {
+        None
+    } else {
+        image.configs.get(&ConfigResource::Group(group.to_owned()))
+    };
+    let value = |name: &str| {
+        own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok())
+    };
 
     let defaults = GroupHeartbeatTimeouts::streams_defaults(cluster);
     let timeouts = defaults.with_overrides(value(STREAMS_HEARTBEAT), value(STREAMS_SESSION));
@@ -294,7 +350,10 @@ pub(crate) fn streams_group_settings(
 ///
 /// # Errors
 /// Kafka's message.
-pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<String, String>) -> Result<(), String> {
+pub(super) fn validate_group_configs(
+    cluster: &ClusterConfig,
+    values: &BTreeMap<String, String>,
+) -> Result<(), String> {
     for (name, value) in values {
         let Some(def) = config_table::find_config_def(ConfigScope::Group, name) else {
             return Err(format!("Unknown group config name: {name}"));
@@ -304,7 +363,9 @@ pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<
         // A share group has the same limits as the brokers.
         if name.starts_with("share.") {
             for synonym in def.synonyms {
-                if let Some(broker_def) = config_table::find_config_def(ConfigScope::Broker, synonym.name) {
+                if let Some(broker_def) =
+                    config_table::find_config_def(ConfigScope::Broker, synonym.name)
+                {
                     broker_def.validate(value)?;
                 }
             }
@@ -313,13 +374,31 @@ pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<
 
     let streams = &cluster.streams;
     let consumer_bounds = consumer_timeout_bounds(cluster);
-    validate_timeouts("consumer", GroupHeartbeatTimeouts::consumer_defaults(cluster), consumer_bounds, values)?;
-    validate_timeouts("share", GroupHeartbeatTimeouts::share_defaults(cluster), cluster.share.bounds, values)?;
-    validate_timeouts("streams", GroupHeartbeatTimeouts::streams_defaults(cluster), streams.bounds, values)?;
+    validate_timeouts(
+        "consumer",
+        GroupHeartbeatTimeouts::consumer_defaults(cluster),
+        consumer_bounds,
+        values,
+    )?;
+    validate_timeouts(
+        "share",
+        GroupHeartbeatTimeouts::share_defaults(cluster),
+        cluster.share.bounds,
+        values,
+    )?;
+    validate_timeouts(
+        "streams",
+        GroupHeartbeatTimeouts::streams_defaults(cluster),
+        streams.bounds,
+        values,
+    )?;
 
-    let standbys = values.get(STREAMS_STANDBYS).and_then(|value| value.trim().parse::<usize>().ok());
+    let standbys =
+        values.get(STREAMS_STANDBYS).and_then(|value| value.trim().parse::<usize>().ok());
     if standbys.is_some_and(|standbys| standbys > streams.max_standby_replicas) {
-        return Err(format!("{STREAMS_STANDBYS} must be less than or equal to group.streams.max.standby.replicas"));
+        return Err(format!(
+            "{STREAMS_STANDBYS} must be less than or equal to group.streams.max.standby.replicas"
+        ));
     }
     Ok(())
 }
@@ -341,7 +420,9 @@ fn validate_timeouts(
     bounds: GroupTimeoutBounds,
     values: &BTreeMap<String, String>,
 ) -> Result<(), String> {
-    let own = |what: &str| values.get(&format!("{kind}.{what}")).and_then(|value| value.trim().parse::<u64>().ok());
+    let own = |what: &str| {
+        values.get(&format!("{kind}.{what}")).and_then(|value| value.trim().parse::<u64>().ok())
+    };
     let heartbeat = "heartbeat.interval.ms";
     let session = "session.timeout.ms";
 
@@ -351,10 +432,14 @@ fn validate_timeouts(
     ] {
         let Some(value) = own(what) else { continue };
         if value < min {
-            return Err(format!("{kind}.{what} must be greater than or equal to group.{kind}.min.{what}"));
+            return Err(format!(
+                "{kind}.{what} must be greater than or equal to group.{kind}.min.{what}"
+            ));
         }
         if value > max {
-            return Err(format!("{kind}.{what} must be less than or equal to group.{kind}.max.{what}"));
+            return Err(format!(
+                "{kind}.{what} must be less than or equal to group.{kind}.max.{what}"
+            ));
         }
     }
 
@@ -382,8 +467,14 @@ fn resolve_topic_config(
 
     let defaults = TopicConfig::default();
     let policies = value("cleanup.policy");
-    let has_policy = |policy: &str| config_table::split_list(&policies).any(|element| element == policy);
-    let validation = effective_broker_config_value(image, cluster, broker, "compressed.records.validation.enable");
+    let has_policy =
+        |policy: &str| config_table::split_list(&policies).any(|element| element == policy);
+    let validation = effective_broker_config_value(
+        image,
+        cluster,
+        broker,
+        "compressed.records.validation.enable",
+    );
 
     TopicConfig {
         min_insync_replicas: min_insync_replicas(image, cluster, topic),
@@ -401,17 +492,26 @@ fn resolve_topic_config(
         },
         timestamp_before_max_ms: unsigned("message.timestamp.before.max.ms")
             .unwrap_or(defaults.timestamp_before_max_ms),
-        timestamp_after_max_ms: unsigned("message.timestamp.after.max.ms").unwrap_or(defaults.timestamp_after_max_ms),
+        timestamp_after_max_ms: unsigned("message.timestamp.after.max.ms")
+            .unwrap_or(defaults.timestamp_after_max_ms),
         cleanup_delete: has_policy("delete"),
         cleanup_compact: has_policy("compact"),
-        delete_retention_ms: unsigned("delete.retention.ms").unwrap_or(defaults.delete_retention_ms),
-        min_compaction_lag_ms: unsigned("min.compaction.lag.ms").unwrap_or(defaults.min_compaction_lag_ms),
-        max_compaction_lag_ms: unsigned("max.compaction.lag.ms").unwrap_or(defaults.max_compaction_lag_ms),
+        delete_retention_ms: unsigned("delete.retention.ms")
+            .unwrap_or(defaults.delete_retention_ms),
+        min_compaction_lag_ms: unsigned("min.compaction.lag.ms")
+            .unwrap_or(defaults.min_compaction_lag_ms),
+        max_compaction_lag_ms: unsigned("max.compaction.lag.ms")
+            .unwrap_or(defaults.max_compaction_lag_ms),
         min_cleanable_dirty_millionths: parse_millionths(&value("min.cleanable.dirty.ratio"))
             .unwrap_or(defaults.min_cleanable_dirty_millionths),
         compression_type: value("compression.type"),
         validates_compressed_records: validation.is_none_or(|value| is_true(&value)),
-        leader_throttle: leader_throttle(image, cluster, broker, &value("leader.replication.throttled.replicas")),
+        leader_throttle: leader_throttle(
+            image,
+            cluster,
+            broker,
+            &value("leader.replication.throttled.replicas"),
+        ),
     }
 }
 
@@ -423,7 +523,12 @@ fn leader_throttle(
     replicas: &str,
 ) -> Option<LeaderThrottle> {
     let broker = broker.filter(|_| !replicas.is_empty())?;
-    let rate = effective_broker_config_value(image, cluster, Some(broker), "leader.replication.throttled.rate")?;
+    let rate = effective_broker_config_value(
+        image,
+        cluster,
+        Some(broker),
+        "leader.replication.throttled.rate",
+    )?;
     let rate: u64 = rate.trim().parse().ok()?;
     let is_unlimited = rate >= i64::MAX.unsigned_abs();
     if is_unlimited {
@@ -440,7 +545,8 @@ fn leader_throttle(
         }
         partition.trim().parse().ok()
     };
-    let partitions: Vec<i32> = config_table::split_list(replicas).filter_map(partition_on_this_broker).collect();
+    let partitions: Vec<i32> =
+        config_table::split_list(replicas).filter_map(partition_on_this_broker).collect();
     (!partitions.is_empty()).then_some(LeaderThrottle { partitions: Some(partitions), rate })
 }
 
@@ -498,7 +604,10 @@ mod tests {
         let cluster = ClusterConfig::for_timing(Timing::Kafka, "test", 1);
         assert_eq!(topic_config(&MetadataImage::default(), &cluster, "orders"), {
             // As in Kafka, 2^63−1 means "no bound".
-            TopicConfig { timestamp_before_max_ms: 9_223_372_036_854_775_807, ..TopicConfig::default() }
+            TopicConfig {
+                timestamp_before_max_ms: 9_223_372_036_854_775_807,
+                ..TopicConfig::default()
+            }
         });
     }
 
@@ -511,7 +620,8 @@ mod tests {
         };
         static_config::set_static_config(&mut cluster, "log.retention.hours", "2").expect("valid");
         assert_eq!(retention(&image, &cluster), Some(7_200_000));
-        static_config::set_static_config(&mut cluster, "log.retention.minutes", "3").expect("valid");
+        static_config::set_static_config(&mut cluster, "log.retention.minutes", "3")
+            .expect("valid");
         assert_eq!(retention(&image, &cluster), Some(180_000), "the finer unit wins");
         set(&mut image, ConfigResource::Cluster, "log.retention.ms", "4");
         assert_eq!(retention(&image, &cluster), Some(4));
@@ -548,7 +658,10 @@ mod tests {
         assert_eq!(timeouts(&image), (5_000, 50_000));
 
         let error_message = |values: &[(&str, &str)]| {
-            let values = values.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+            let values = values
+                .iter()
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+                .collect();
             validate_group_configs(&cluster, &values).err().unwrap_or_default()
         };
         assert_eq!(error_message(&[(GROUP_SESSION, "50000"), (GROUP_HEARTBEAT, "15000")]), "");
@@ -563,22 +676,31 @@ mod tests {
         assert_eq!(error_message(&[("session", "1")]), "Unknown group config name: session");
         assert!(error_message(&[(GROUP_SESSION, "soon")]).contains("Not a number"));
         for kind in ["share", "streams"] {
-            let [heartbeat, session] =
-                ["heartbeat.interval.ms", "session.timeout.ms"].map(|what| format!("{kind}.{what}"));
+            let [heartbeat, session] = ["heartbeat.interval.ms", "session.timeout.ms"]
+                .map(|what| format!("{kind}.{what}"));
             assert_eq!(error_message(&[(&session, "50000"), (&heartbeat, "15000")]), "");
             assert!(
                 error_message(&[(&session, "1")])
                     .ends_with(&format!("or equal to group.{kind}.min.session.timeout.ms"))
             );
-            assert!(error_message(&[(&heartbeat, "15001")]).contains("must be less than or equal to"));
+            assert!(
+                error_message(&[(&heartbeat, "15001")]).contains("must be less than or equal to")
+            );
         }
         assert_eq!(error_message(&[(STREAMS_STANDBYS, "2")]), "");
-        assert!(error_message(&[(STREAMS_STANDBYS, "3")]).ends_with("group.streams.max.standby.replicas"));
+        assert!(
+            error_message(&[(STREAMS_STANDBYS, "3")])
+                .ends_with("group.streams.max.standby.replicas")
+        );
         let mut odd = cluster.clone();
         odd.group_consumer_min_session_timeout_ms = 1;
         let values = BTreeMap::from([(GROUP_SESSION.to_owned(), "5000".to_owned())]);
-        let message = validate_group_configs(&odd, &values).expect_err("as long as a heartbeat's interval");
-        assert_eq!(message, "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms");
+        let message =
+            validate_group_configs(&odd, &values).expect_err("as long as a heartbeat's interval");
+        assert_eq!(
+            message,
+            "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms"
+        );
     }
 
     #[test]

@@ -5,7 +5,9 @@
 //! It does not copy the whole image, because a copy of 10,000 partitions for each heartbeat would be too slow.
 
 use crate::controller::image::{ELIGIBLE_LEADER_REPLICAS, MetadataImage};
-use crate::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, PartitionElectionRules};
+use crate::controller::partition_change::{
+    PartitionChangeBuilder, PartitionChangeResult, PartitionElectionRules,
+};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::controller::{ControllerDecision, ControllerDecisionResponse, configs};
 use crate::observe::{EventKind, PartitionElectionReason};
@@ -178,13 +180,24 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Reports how a partition has changed: its leader, its ISR or ELR, and the end of a reassignment.
-    fn emit_change_events(&mut self, id: PartitionId, before: &PartitionState, changed: &PartitionChangeResult) {
+    fn emit_change_events(
+        &mut self,
+        id: PartitionId,
+        before: &PartitionState,
+        changed: &PartitionChangeResult,
+    ) {
         let after = &changed.state;
         if let Some(reason) = changed.election {
-            let reason = if after.leader.is_none() { PartitionElectionReason::NoneEligible } else { reason };
+            let reason =
+                if after.leader.is_none() { PartitionElectionReason::NoneEligible } else { reason };
             let leader = after.leader;
             let leader_epoch = after.leader_epoch;
-            self.events.push(EventKind::LeaderElected { partition: id, leader, leader_epoch, reason });
+            self.events.push(EventKind::LeaderElected {
+                partition: id,
+                leader,
+                leader_epoch,
+                reason,
+            });
         }
 
         if before.isr != after.isr || before.elr != after.elr {
@@ -195,7 +208,10 @@ impl<'a> ControllerDecisionBuilder<'a> {
         }
 
         if changed.is_reassigned {
-            self.events.push(EventKind::ReassignmentDone { partition: id, replicas: after.replicas.clone() });
+            self.events.push(EventKind::ReassignmentDone {
+                partition: id,
+                replicas: after.replicas.clone(),
+            });
         }
     }
 
@@ -232,15 +248,28 @@ impl<'a> ControllerDecisionBuilder<'a> {
         }
         let election = last_reason.filter(|_| has_new_leader);
         self.records.truncate(first_record);
-        self.record_change(id, &before, PartitionChangeResult { state, election, is_reassigned: false });
+        self.record_change(
+            id,
+            &before,
+            PartitionChangeResult { state, election, is_reassigned: false },
+        );
     }
 
     /// Adds the record and the events for a partition's new state, which later steps of this decision then see.
-    fn record_change(&mut self, id: PartitionId, before: &PartitionState, changed: PartitionChangeResult) {
+    fn record_change(
+        &mut self,
+        id: PartitionId,
+        before: &PartitionState,
+        changed: PartitionChangeResult,
+    ) {
         self.emit_change_events(id, before, &changed);
         let topic = id.topic;
         let partition = id.partition;
-        self.records.push(MetadataRecord::PartitionChange { topic, partition, state: changed.state.clone() });
+        self.records.push(MetadataRecord::PartitionChange {
+            topic,
+            partition,
+            state: changed.state.clone(),
+        });
         self.partitions.insert(id, changed.state);
     }
 
@@ -305,8 +334,12 @@ impl<'a> ControllerDecisionBuilder<'a> {
 
     /// Completes the decision with its response.
     pub(crate) fn finish(self, reply: Option<ControllerDecisionResponse>) -> FinishedDecision {
-        let decision =
-            ControllerDecision { records: self.records, reply, events: self.events, responds_at_once: false };
+        let decision = ControllerDecision {
+            records: self.records,
+            reply,
+            events: self.events,
+            responds_at_once: false,
+        };
         FinishedDecision { decision, deferred_sweeps: self.deferred_sweeps }
     }
 }

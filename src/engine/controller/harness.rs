@@ -6,7 +6,8 @@ use crate::controller::damaged::OrphanLog;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState, decode, encode};
 use crate::controller::{
-    BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse,
+    BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext,
+    ControllerDecisionResponse,
 };
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
@@ -93,7 +94,8 @@ impl ControllerHarness {
 
     /// A cluster of this many unfenced brokers, from 1 up.
     pub(crate) fn with_brokers(brokers: i32) -> ControllerHarness {
-        let mut harness = ControllerHarness::new(usize::try_from(brokers).expect("a positive number"));
+        let mut harness =
+            ControllerHarness::new(usize::try_from(brokers).expect("a positive number"));
         for id in 1..=brokers {
             harness.start_broker(id, -1);
         }
@@ -143,15 +145,27 @@ impl ControllerHarness {
         image
     }
 
-    pub(crate) fn send_broker_request(&mut self, request: &BrokerToControllerRequest) -> PeerResponse {
+    pub(crate) fn send_broker_request(
+        &mut self,
+        request: &BrokerToControllerRequest,
+    ) -> PeerResponse {
         self.run_decision(|controller, env| controller.handle_broker_request(env, request));
         let reply = self.last_decision.reply.clone().expect("a request is answered");
         reply.into_peer_response().expect("a broker is answered")
     }
 
-    pub(crate) fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerAdminRequestHandler) -> Response {
-        let header =
-            RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
+    pub(crate) fn send_admin_request(
+        &mut self,
+        api: ApiKey,
+        request: &dyn ControllerAdminRequestHandler,
+    ) -> Response {
+        let header = RequestHeader {
+            api,
+            version: api.max_version(),
+            correlation_id: 1,
+            client_id: None,
+            client_host: None,
+        };
         self.send_admin_with_header(&header, request)
     }
 
@@ -163,8 +177,11 @@ impl ControllerHarness {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
-        let requester = AdminRequestOrigin { version: header.version, principal: &principal, user, client_id };
-        self.run_decision(|controller, env| controller.handle_admin_request(env, requester, request));
+        let requester =
+            AdminRequestOrigin { version: header.version, principal: &principal, user, client_id };
+        self.run_decision(|controller, env| {
+            controller.handle_admin_request(env, requester, request)
+        });
         match self.last_decision.reply.clone() {
             Some(ControllerDecisionResponse::Client(response)) => response,
             other => panic!("a client is answered, not {other:?}"),
@@ -225,7 +242,11 @@ impl ControllerHarness {
         }
     }
 
-    pub(crate) fn register_broker(&mut self, id: i32, previous_broker_epoch: i64) -> RegisterBrokerResponse {
+    pub(crate) fn register_broker(
+        &mut self,
+        id: i32,
+        previous_broker_epoch: i64,
+    ) -> RegisterBrokerResponse {
         self.register_with_directory(id, directory_id(id), previous_broker_epoch)
     }
 
@@ -283,7 +304,9 @@ impl ControllerHarness {
 
     /// Recreates topics from a broker's logs.
     pub(crate) fn recreate_orphan_topics(&mut self, broker: i32, orphans: &[OrphanLog]) {
-        self.run_decision(|controller, env| controller.restore_topics(env, BrokerId(broker), orphans));
+        self.run_decision(|controller, env| {
+            controller.restore_topics(env, BrokerId(broker), orphans)
+        });
     }
 
     /// A broker registers and is unfenced.
@@ -297,7 +320,8 @@ impl ControllerHarness {
         let half = self.config.broker_session_timeout_ms / 2 + 1;
         for _ in 0..2 {
             self.now = self.now.plus_millis(half);
-            let others: Vec<i32> = self.image().brokers.keys().map(|broker| broker.0).filter(|b| *b != id).collect();
+            let others: Vec<i32> =
+                self.image().brokers.keys().map(|broker| broker.0).filter(|b| *b != id).collect();
             for other in others {
                 let is_fenced = self.image().brokers[&BrokerId(other)].fenced;
                 if !is_fenced {
@@ -311,8 +335,11 @@ impl ControllerHarness {
     /// A topic with these replicas, one list per partition.
     pub(crate) fn create_topic(&mut self, name: &str, replicas: &[&[i32]]) -> PartitionId {
         let assignments = (0..).zip(replicas).map(|(number, replicas)| {
-            let replicas = replicas.iter().map(|id| kafka_protocol::messages::BrokerId(*id)).collect();
-            CreatableReplicaAssignment::default().with_partition_index(number).with_broker_ids(replicas)
+            let replicas =
+                replicas.iter().map(|id| kafka_protocol::messages::BrokerId(*id)).collect();
+            CreatableReplicaAssignment::default()
+                .with_partition_index(number)
+                .with_broker_ids(replicas)
         });
         let topic = CreatableTopic::default()
             .with_name(StrBytes::from_string(name.to_owned()).into())
@@ -321,7 +348,9 @@ impl ControllerHarness {
             .with_assignments(assignments.collect());
         let request = CreateTopicsRequest::default().with_topics(vec![topic]);
         match self.send_admin_request(ApiKey::CreateTopics, &request) {
-            Response::CreateTopics(response) => assert_eq!(response.topics[0].error_code, 0, "{response:?}"),
+            Response::CreateTopics(response) => {
+                assert_eq!(response.topics[0].error_code, 0, "{response:?}")
+            }
             other => panic!("CreateTopics is answered, not {other:?}"),
         }
         PartitionId::new(self.image().topic_ids[name], 0)
@@ -332,7 +361,11 @@ impl ControllerHarness {
     }
 
     /// The leader requests this ISR, with the right epochs.
-    pub(crate) fn request_isr_change(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionResult {
+    pub(crate) fn request_isr_change(
+        &mut self,
+        partition: PartitionId,
+        isr: &[i32],
+    ) -> AlterPartitionResult {
         let state = self.partition_state(partition).clone();
         let leader = state.leader.expect("there is a leader");
         let item = AlterPartitionItem {
@@ -345,11 +378,18 @@ impl ControllerHarness {
         self.alter_partition(leader.0, item)
     }
 
-    pub(crate) fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionResult {
+    pub(crate) fn alter_partition(
+        &mut self,
+        from: i32,
+        item: AlterPartitionItem,
+    ) -> AlterPartitionResult {
         let broker_epoch = self.broker_epoch_of(from);
-        let request = AlterPartitionRequest { broker: BrokerId(from), broker_epoch, partitions: vec![item] };
+        let request =
+            AlterPartitionRequest { broker: BrokerId(from), broker_epoch, partitions: vec![item] };
         match self.send_broker_request(&BrokerToControllerRequest::AlterPartition(request)) {
-            PeerResponse::AlterPartition(mut response) if response.error.is_none() => response.partitions.remove(0),
+            PeerResponse::AlterPartition(mut response) if response.error.is_none() => {
+                response.partitions.remove(0)
+            }
             other => panic!("AlterPartition is answered, not {other:?}"),
         }
     }

@@ -91,9 +91,9 @@ impl MetadataImage {
 
     /// Whether a broker is registered, unfenced and not stopping: it may lead and join an ISR.
     pub(crate) fn is_broker_active(&self, broker: BrokerId) -> bool {
-        self.brokers
-            .get(&broker)
-            .is_some_and(|registration| !registration.fenced && !registration.in_controlled_shutdown)
+        self.brokers.get(&broker).is_some_and(|registration| {
+            !registration.fenced && !registration.in_controlled_shutdown
+        })
     }
 
     /// The value that is set for a resource itself (no defaults, no inheritance).
@@ -109,7 +109,10 @@ impl MetadataImage {
     /// Every partition, in order of topic id and number, with its topic.
     pub fn partitions(&self) -> impl Iterator<Item = (PartitionId, &TopicImage, &PartitionState)> {
         self.topics.values().flat_map(|topic| {
-            topic.partitions.iter().map(|(number, state)| (PartitionId::new(topic.id, *number), &**topic, state))
+            topic
+                .partitions
+                .iter()
+                .map(|(number, state)| (PartitionId::new(topic.id, *number), &**topic, state))
         })
     }
 
@@ -117,8 +120,18 @@ impl MetadataImage {
     ///
     /// # Panics
     /// If records are applied out of order, or a record contradicts the image: the log's order makes both impossible.
-    pub fn apply(&mut self, offset: i64, epoch: i32, record: &MetadataRecord, delta: &mut MetadataDelta) {
-        assert!(offset >= self.end_offset, "record at {offset} applied again: the image ends at {}", self.end_offset);
+    pub fn apply(
+        &mut self,
+        offset: i64,
+        epoch: i32,
+        record: &MetadataRecord,
+        delta: &mut MetadataDelta,
+    ) {
+        assert!(
+            offset >= self.end_offset,
+            "record at {offset} applied again: the image ends at {}",
+            self.end_offset
+        );
         assert!(epoch >= self.epoch, "record of epoch {epoch} after one of epoch {}", self.epoch);
         self.end_offset = offset + 1;
         self.epoch = epoch;
@@ -162,10 +175,19 @@ impl MetadataImage {
             }
             MetadataRecord::UnregisterBroker { broker, broker_epoch } => {
                 delta.brokers.insert(*broker);
-                let removed = self.brokers.remove(broker).expect("an unregistered broker was registered");
-                assert_eq!(removed.broker_epoch, *broker_epoch, "the registration that ends is the current one");
+                let removed =
+                    self.brokers.remove(broker).expect("an unregistered broker was registered");
+                assert_eq!(
+                    removed.broker_epoch, *broker_epoch,
+                    "the registration that ends is the current one"
+                );
             }
-            MetadataRecord::BrokerRegistrationChange { broker, broker_epoch, fenced, in_controlled_shutdown } => {
+            MetadataRecord::BrokerRegistrationChange {
+                broker,
+                broker_epoch,
+                fenced,
+                in_controlled_shutdown,
+            } => {
                 delta.brokers.insert(*broker);
                 self.change_registration(*broker, *broker_epoch, *fenced, *in_controlled_shutdown);
             }
@@ -189,7 +211,9 @@ impl MetadataImage {
             | MetadataRecord::UserScramCredential { .. }
             | MetadataRecord::RemoveUserScramCredential { .. }
             | MetadataRecord::DelegationToken { .. }
-            | MetadataRecord::RemoveDelegationToken { .. } => Arc::make_mut(&mut self.access).apply(record),
+            | MetadataRecord::RemoveDelegationToken { .. } => {
+                Arc::make_mut(&mut self.access).apply(record)
+            }
             MetadataRecord::ClientQuota { .. } => Arc::make_mut(&mut self.quotas).apply(record),
             MetadataRecord::ProducerIds { next, .. } => {
                 assert!(*next > self.next_producer_id, "producer ids are given away once");
@@ -198,11 +222,19 @@ impl MetadataImage {
         }
     }
 
-    fn register_broker(&mut self, broker: BrokerId, registration: BrokerImage, delta: &mut MetadataDelta) {
+    fn register_broker(
+        &mut self,
+        broker: BrokerId,
+        registration: BrokerImage,
+        delta: &mut MetadataDelta,
+    ) {
         delta.brokers.insert(broker);
         let broker_epoch = registration.broker_epoch;
         let before = self.brokers.insert(broker, registration);
-        assert!(before.is_none_or(|before| before.broker_epoch < broker_epoch), "broker epochs rise");
+        assert!(
+            before.is_none_or(|before| before.broker_epoch < broker_epoch),
+            "broker epochs rise"
+        );
     }
 
     /// Sets those flags of a broker's registration that are `Some`.
@@ -214,7 +246,10 @@ impl MetadataImage {
         in_controlled_shutdown: Option<bool>,
     ) {
         let registration = self.brokers.get_mut(&broker).expect("a changed broker is registered");
-        assert_eq!(registration.broker_epoch, broker_epoch, "the changed registration is the current one");
+        assert_eq!(
+            registration.broker_epoch, broker_epoch,
+            "the changed registration is the current one"
+        );
 
         if let Some(fenced) = fenced {
             registration.fenced = fenced;
@@ -227,7 +262,10 @@ impl MetadataImage {
     fn add_topic(&mut self, name: &str, id: TopicId) {
         let topic = TopicImage { name: name.to_owned(), id, partitions: BTreeMap::new() };
         assert!(self.topics.insert(id, Arc::new(topic)).is_none(), "a topic id is used once");
-        assert!(self.topic_ids.insert(name.to_owned(), id).is_none(), "one topic has a name at a time");
+        assert!(
+            self.topic_ids.insert(name.to_owned(), id).is_none(),
+            "one topic has a name at a time"
+        );
     }
 
     /// Removes a topic with its partitions and its configuration.
@@ -278,7 +316,9 @@ impl MetadataImage {
     ///
     /// # Errors
     /// If the bytes are no image that this release knows.
-    pub(crate) fn from_snapshot_bytes(bytes: &[u8]) -> Result<MetadataImage, MetadataSnapshotDecodeError> {
+    pub(crate) fn from_snapshot_bytes(
+        bytes: &[u8],
+    ) -> Result<MetadataImage, MetadataSnapshotDecodeError> {
         Ok(serde_json::from_slice(bytes)?)
     }
 
@@ -304,10 +344,14 @@ impl MetadataImage {
                 Some(same) if Arc::ptr_eq(same, topic) => {}
                 Some(old) => {
                     let changed = differing_keys(&old.partitions, &topic.partitions);
-                    delta.partitions.extend(changed.into_iter().map(|number| PartitionId::new(*id, number)));
+                    delta
+                        .partitions
+                        .extend(changed.into_iter().map(|number| PartitionId::new(*id, number)));
                 }
                 None => {
-                    delta.partitions.extend(topic.partitions.keys().map(|number| PartitionId::new(*id, *number)));
+                    delta.partitions.extend(
+                        topic.partitions.keys().map(|number| PartitionId::new(*id, *number)),
+                    );
                 }
             }
         }
@@ -321,7 +365,10 @@ impl MetadataImage {
 pub struct MetadataSnapshotDecodeError(#[from] serde_json::Error);
 
 /// The keys whose values are not the same in both maps.
-fn differing_keys<K: Ord + Clone, V: PartialEq>(a: &BTreeMap<K, V>, b: &BTreeMap<K, V>) -> BTreeSet<K> {
+fn differing_keys<K: Ord + Clone, V: PartialEq>(
+    a: &BTreeMap<K, V>,
+    b: &BTreeMap<K, V>,
+) -> BTreeSet<K> {
     let removed = a.keys().filter(|key| !b.contains_key(*key));
     let new = b.iter().filter(|(key, value)| a.get(*key) != Some(*value)).map(|(key, _)| key);
     removed.chain(new).cloned().collect()
@@ -360,7 +407,9 @@ mod tests {
         let shrunk = PartitionState { isr: vec![broker(1)], partition_epoch: 1, ..state.clone() };
         let records = vec![
             MetadataRecord::LeaderChange { leader: broker(1), epoch: 1 },
-            MetadataRecord::Voters { voters: BTreeMap::from([(broker(1), DirectoryId(Uuid::from_u128(11)))]) },
+            MetadataRecord::Voters {
+                voters: BTreeMap::from([(broker(1), DirectoryId(Uuid::from_u128(11)))]),
+            },
             MetadataRecord::Feature { name: "metadata.version".to_owned(), level: 27 },
             MetadataRecord::RegisterBroker {
                 broker: broker(1),
@@ -398,7 +447,11 @@ mod tests {
     #[test]
     fn a_snapshot_reads_back_as_the_same_image() {
         let (image, _) = sample();
-        assert_eq!(MetadataImage::from_snapshot_bytes(&image.to_snapshot_bytes()).expect("it was just written"), image);
+        assert_eq!(
+            MetadataImage::from_snapshot_bytes(&image.to_snapshot_bytes())
+                .expect("it was just written"),
+            image
+        );
         assert!(MetadataImage::from_snapshot_bytes(b"{\"end_offset\":").is_err());
     }
 
@@ -414,7 +467,9 @@ mod tests {
         assert_eq!(again.end_offset, 10);
         assert!(again.is_broker_active(broker(1)));
         assert_eq!(delta.partitions.len(), 1);
-        assert!(delta.brokers.contains(&broker(1)) && delta.has_new_voters && delta.has_new_features);
+        assert!(
+            delta.brokers.contains(&broker(1)) && delta.has_new_voters && delta.has_new_features
+        );
     }
 
     #[test]
@@ -432,7 +487,10 @@ mod tests {
     fn a_topic_that_comes_and_goes_within_one_delta_leaves_no_partition_in_it() {
         let (image, _) = sample();
         let id = image.topic_ids["orders"];
-        let mut delta = MetadataDelta { partitions: BTreeSet::from([PartitionId::new(id, 0)]), ..Default::default() };
+        let mut delta = MetadataDelta {
+            partitions: BTreeSet::from([PartitionId::new(id, 0)]),
+            ..Default::default()
+        };
         image.clone().apply(10, 1, &MetadataRecord::RemoveTopic { id }, &mut delta);
         assert!(delta.partitions.is_empty());
     }

@@ -11,7 +11,9 @@
 //!
 //! Not here: elections on request ([`super::elections`]).
 
-use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{
+    BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep,
+};
 use crate::controller::partition_change::{LeaderElectionType, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::observe::{EventKind, FailoverDifference};
@@ -42,13 +44,19 @@ impl LeaderAndIsrSweep {
 
     /// The brokers that count as absent until it is complete.
     pub(crate) fn leaving_brokers(&self) -> &[BrokerId] {
-        if matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_)) { &[] } else { self.brokers() }
+        if matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_)) {
+            &[]
+        } else {
+            self.brokers()
+        }
     }
 
     /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
     pub(crate) fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_done = self.advance_one_batch(draft);
-        if self.fences_brokers && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
+        if self.fences_brokers
+            && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft))
+        {
             for broker in self.brokers() {
                 write_fencing_record(draft, *broker);
             }
@@ -62,7 +70,11 @@ impl LeaderAndIsrSweep {
 
     /// Changes the first batch of partitions for a broker that registers. Returns whether that was the last one; then
     /// the new registration fences the broker. Otherwise later steps continue, and fence the old registration at the end.
-    pub(crate) fn run_before_registration(mut self, draft: &mut ControllerDecisionBuilder, was_unfenced: bool) -> bool {
+    pub(crate) fn run_before_registration(
+        mut self,
+        draft: &mut ControllerDecisionBuilder,
+        was_unfenced: bool,
+    ) -> bool {
         let is_done = self.advance_one_batch(draft);
         if !is_done {
             self.fences_brokers = was_unfenced;
@@ -93,14 +105,17 @@ impl LeaderAndIsrSweep {
                 self.resume_at,
                 |partition| partition.isr.contains(broker),
                 |draft, id, rules| {
-                    draft.change_partition(id, rules, |change| change.isr.retain(|member| member != broker));
+                    draft.change_partition(id, rules, |change| {
+                        change.isr.retain(|member| member != broker)
+                    });
                 },
             ),
-            BulkPartitionChangeCause::SessionsExpired { brokers, unclean } => draft.change_partition_batch(
-                self.resume_at,
-                |partition| brokers.iter().any(|broker| partition.isr.contains(broker)),
-                |draft, id, rules| remove_expired_from_isr(draft, id, rules, brokers, unclean),
-            ),
+            BulkPartitionChangeCause::SessionsExpired { brokers, unclean } => draft
+                .change_partition_batch(
+                    self.resume_at,
+                    |partition| brokers.iter().any(|broker| partition.isr.contains(broker)),
+                    |draft, id, rules| remove_expired_from_isr(draft, id, rules, brokers, unclean),
+                ),
             BulkPartitionChangeCause::UncleanRestart { broker, is_wiped } => {
                 remove_unclean_broker_replicas(draft, self.resume_at, *broker, *is_wiped)
             }
@@ -113,7 +128,9 @@ impl LeaderAndIsrSweep {
                 self.resume_at,
                 |partition| partition.leader.is_none(),
                 |draft, id, rules| {
-                    _ = draft.change_partition(id, rules, |change| change.election = LeaderElectionType::InSync)
+                    _ = draft.change_partition(id, rules, |change| {
+                        change.election = LeaderElectionType::InSync
+                    })
                 },
             ),
             BulkPartitionChangeCause::UncleanElection => draft.change_partition_batch(
@@ -126,7 +143,11 @@ impl LeaderAndIsrSweep {
 }
 
 /// Holds the election that the topic's rules allow. Every change includes it, so an empty one is enough.
-fn elect_by_topic_rules(draft: &mut ControllerDecisionBuilder, id: PartitionId, rules: PartitionElectionRules) {
+fn elect_by_topic_rules(
+    draft: &mut ControllerDecisionBuilder,
+    id: PartitionId,
+    rules: PartitionElectionRules,
+) {
     draft.change_partition(id, rules, |_| ());
 }
 
@@ -140,15 +161,18 @@ fn remove_expired_from_isr(
     unclean: &[BrokerId],
 ) {
     draft.merge_partition_changes(id, |draft| {
-        let removal_order =
-            draft.partition(id).map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
+        let removal_order = draft
+            .partition(id)
+            .map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
         for (position, broker) in removal_order.iter().enumerate() {
             // Those that leave later still count as active in this step.
             for (other_position, other) in removal_order.iter().enumerate() {
                 draft.set_broker_active(*other, other_position > position);
             }
 
-            let Some(before) = draft.partition(id).filter(|before| before.isr.contains(broker)).cloned() else {
+            let Some(before) =
+                draft.partition(id).filter(|before| before.isr.contains(broker)).cloned()
+            else {
                 continue;
             };
             draft.change_partition(id, rules, |change| {
@@ -157,11 +181,13 @@ fn remove_expired_from_isr(
                     change.unclean.push(*broker);
                 }
 
-                let is_whole_isr_expired = before.isr.iter().all(|member| removal_order.contains(member));
+                let is_whole_isr_expired =
+                    before.isr.iter().all(|member| removal_order.contains(member));
                 if is_whole_isr_expired {
                     change.left_together.push(*broker);
                 } else {
-                    change.leader_continues = before.leader.is_some_and(|leader| !removal_order.contains(&leader));
+                    change.leader_continues =
+                        before.leader.is_some_and(|leader| !removal_order.contains(&leader));
                 }
             });
         }
@@ -171,8 +197,13 @@ fn remove_expired_from_isr(
 /// The expired replicas in the order in which they leave the ISR. The leader has at least the records of the others, so
 /// it leaves last and is the first to lead again. The preferred replicas leave just before it.
 fn isr_removal_order(partition: &PartitionState, expired: &[BrokerId]) -> Vec<BrokerId> {
-    let followers = partition.replicas.iter().rev().filter(|replica| partition.leader != Some(**replica));
-    followers.chain(&partition.leader).copied().filter(|replica| expired.contains(replica)).collect()
+    let followers =
+        partition.replicas.iter().rev().filter(|replica| partition.leader != Some(**replica));
+    followers
+        .chain(&partition.leader)
+        .copied()
+        .filter(|replica| expired.contains(replica))
+        .collect()
 }
 
 /// Removes a broker that may have lost records from ISR and ELR, in one batch of partitions. With a new disk it is no
@@ -191,7 +222,11 @@ fn remove_unclean_broker_replicas(
     };
 
     draft.change_partition_batch(from, is_affected, |draft, id, rules| {
-        if is_wiped && draft.partition(id).is_some_and(|partition| partition.last_known_elr.contains(&broker)) {
+        if is_wiped
+            && draft
+                .partition(id)
+                .is_some_and(|partition| partition.last_known_elr.contains(&broker))
+        {
             draft.emit_event(EventKind::KafkaDiffers {
                 partition: id,
                 difference: FailoverDifference::EmptyLeaderExcluded(broker),
@@ -212,7 +247,9 @@ fn remove_unclean_broker_replicas(
 
 /// Fences a broker that has left the ISRs.
 fn write_fencing_record(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
-    let Some(registration) = draft.image.brokers.get(&broker).filter(|registration| !registration.fenced) else {
+    let Some(registration) =
+        draft.image.brokers.get(&broker).filter(|registration| !registration.fenced)
+    else {
         return;
     };
     draft.push_record(MetadataRecord::BrokerRegistrationChange {
@@ -227,7 +264,11 @@ fn write_fencing_record(draft: &mut ControllerDecisionBuilder, broker: BrokerId)
 pub(super) fn on_broker_unregistered(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
     draft.set_broker_active(broker, false);
     draft.change_all_partitions(
-        |partition| [&partition.isr, &partition.elr, &partition.last_in_sync].iter().any(|list| list.contains(&broker)),
+        |partition| {
+            [&partition.isr, &partition.elr, &partition.last_in_sync]
+                .iter()
+                .any(|list| list.contains(&broker))
+        },
         |_, change| {
             change.isr.retain(|member| *member != broker);
             change.unclean.push(broker);

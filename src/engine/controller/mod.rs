@@ -135,19 +135,23 @@ impl Controller {
         env: &mut ControllerDecisionContext,
     ) -> (Controller, ControllerDecision) {
         let no_sweeps = VecDeque::new();
-        let mut draft = ControllerDecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
+        let mut draft =
+            ControllerDecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
         if image.features.is_empty() {
             features::bootstrap_cluster(&mut draft);
         }
         let decision = draft.finish(None).decision;
 
         let config = env.config;
-        let broker_sessions = BrokerHeartbeatSessions::from_image(&image, env.now, config.broker_session_timeout_ms);
+        let broker_sessions =
+            BrokerHeartbeatSessions::from_image(&image, env.now, config.broker_session_timeout_ms);
         let controller = Controller {
             image,
             broker_sessions,
             next_balance: next_leader_balance_at(env),
-            next_unclean_election: env.now.plus_millis(elections::unclean_election_interval_ms(config)),
+            next_unclean_election: env
+                .now
+                .plus_millis(elections::unclean_election_interval_ms(config)),
             next_token_check: env.now.plus_millis(config.clients.tokens.expiry_check_interval_ms),
             // The previous controller may have ended in the middle of a sweep.
             sweeps: VecDeque::from([LeaderAndIsrSweep::new(BulkPartitionChangeCause::Leaderless)]),
@@ -173,15 +177,16 @@ impl Controller {
         env: &mut ControllerDecisionContext,
         request: &BrokerToControllerRequest,
     ) -> ControllerDecision {
-        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft =
+            ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.broker_sessions;
         let response = match request {
-            BrokerToControllerRequest::Register(request) => {
-                PeerResponse::RegisterBroker(brokers::register_broker(sessions, &mut draft, env.now, request))
-            }
-            BrokerToControllerRequest::Heartbeat(request) => {
-                PeerResponse::BrokerHeartbeat(brokers::handle_heartbeat(sessions, &mut draft, env.now, request))
-            }
+            BrokerToControllerRequest::Register(request) => PeerResponse::RegisterBroker(
+                brokers::register_broker(sessions, &mut draft, env.now, request),
+            ),
+            BrokerToControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(
+                brokers::handle_heartbeat(sessions, &mut draft, env.now, request),
+            ),
             BrokerToControllerRequest::AlterPartition(request) => {
                 PeerResponse::AlterPartition(isr::alter_partitions(&mut draft, request))
             }
@@ -204,7 +209,8 @@ impl Controller {
         broker: BrokerId,
         orphans: &[damaged::OrphanLog],
     ) -> ControllerDecision {
-        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft =
+            ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         damaged::recreate_orphan_topics(&mut draft, broker, orphans);
         let finished = draft.finish(None);
         self.queue_leader_isr_sweeps(env.now, finished)
@@ -217,7 +223,8 @@ impl Controller {
         requester: AdminRequestOrigin,
         request: &dyn ControllerAdminRequestHandler,
     ) -> ControllerDecision {
-        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft =
+            ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let windows = env.config.clients.controller_quota;
         let mutation_budget = self.mutation_quotas.budget_for_client(
             &self.image.quotas,
@@ -243,14 +250,20 @@ impl Controller {
 
         let finished = draft.finish(Some(ControllerDecisionResponse::Client(response)));
         let decision = self.queue_leader_isr_sweeps(env.now, finished);
-        if env.config.elections.unclean_at_once && decision.records.iter().any(enables_unclean_elections) {
+        if env.config.elections.unclean_at_once
+            && decision.records.iter().any(enables_unclean_elections)
+        {
             self.next_unclean_election = env.now;
         }
         decision
     }
 
     /// Queues the sweeps that a decision has left for later steps, and returns the decision.
-    fn queue_leader_isr_sweeps(&mut self, now: Instant, finished: FinishedDecision) -> ControllerDecision {
+    fn queue_leader_isr_sweeps(
+        &mut self,
+        now: Instant,
+        finished: FinishedDecision,
+    ) -> ControllerDecision {
         if !finished.deferred_sweeps.is_empty() {
             self.sweeps.extend(finished.deferred_sweeps);
             self.next_sweep_at = now.just_after();
@@ -260,11 +273,15 @@ impl Controller {
 
     /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores preferred leaders, elects unclean leaders where allowed, and
     /// removes expired tokens.
-    pub(crate) fn decide_due_work(&mut self, env: &mut ControllerDecisionContext) -> ControllerDecision {
+    pub(crate) fn decide_due_work(
+        &mut self,
+        env: &mut ControllerDecisionContext,
+    ) -> ControllerDecision {
         // Only one sweep continues in a step, so that heartbeats do not wait. If it is unfinished, it is queued again.
         let is_sweep_due = self.next_sweep_at <= env.now;
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
-        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft =
+            ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         if let Some(sweep) = sweep {
             sweep.run_batch(&mut draft);
         }
@@ -278,12 +295,14 @@ impl Controller {
 
         if self.next_unclean_election <= env.now {
             LeaderAndIsrSweep::new(BulkPartitionChangeCause::UncleanElection).run_batch(&mut draft);
-            self.next_unclean_election = env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
+            self.next_unclean_election =
+                env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
         }
 
         if self.has_delegation_tokens() && self.next_token_check <= env.now {
             access::tokens::remove_expired_tokens(&mut draft, env.wall_ms);
-            self.next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
+            self.next_token_check =
+                env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
         }
 
         let finished = draft.finish(None);
@@ -299,11 +318,16 @@ impl Controller {
 
     /// When [`Controller::decide_due_work`] has something to do.
     pub fn next_wake(&self) -> Option<Wake> {
-        let session = self.broker_sessions.next_expiry().map(|at| Wake { at, reason: "a broker's session runs out" });
-        let balance = self.next_balance.map(|at| Wake { at, reason: "preferred leaders are put back" });
-        let unclean = Wake { at: self.next_unclean_election, reason: "leaderless partitions are looked at" };
-        let sweeps =
-            (!self.sweeps.is_empty()).then_some(Wake { at: self.next_sweep_at, reason: "more partitions are decided" });
+        let session = self
+            .broker_sessions
+            .next_expiry()
+            .map(|at| Wake { at, reason: "a broker's session runs out" });
+        let balance =
+            self.next_balance.map(|at| Wake { at, reason: "preferred leaders are put back" });
+        let unclean =
+            Wake { at: self.next_unclean_election, reason: "leaderless partitions are looked at" };
+        let sweeps = (!self.sweeps.is_empty())
+            .then_some(Wake { at: self.next_sweep_at, reason: "more partitions are decided" });
         let tokens = Wake { at: self.next_token_check, reason: "delegation tokens are looked at" };
         let tokens = self.has_delegation_tokens().then_some(tokens);
 
@@ -318,7 +342,8 @@ impl Controller {
         }
 
         for broker in delta.brokers {
-            let is_fenced = self.image.brokers.get(&broker).is_none_or(|registration| registration.fenced);
+            let is_fenced =
+                self.image.brokers.get(&broker).is_none_or(|registration| registration.fenced);
             self.broker_sessions.set_fenced(broker, is_fenced);
         }
     }

@@ -7,13 +7,18 @@ use crate::controller::harness::{ControllerHarness, directory_id};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::testing::proptest_config;
-use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest,
-    DeleteTopicsRequest, ElectLeadersRequest, IncrementalAlterConfigsRequest, TopicName, UnregisterBrokerRequest,
+    AlterPartitionReassignmentsRequest, BrokerId as WireBrokerId, CreatePartitionsRequest,
+    CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest, IncrementalAlterConfigsRequest,
+    TopicName, UnregisterBrokerRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
@@ -58,9 +63,18 @@ fn step() -> impl Strategy<Value = ModelStep> {
         2 => Just(ShutdownKind::Unclean),
         1 => any::<u8>().prop_map(ShutdownKind::Wiped),
     ];
-    let heartbeat = (broker.clone(), prop::bool::weighted(0.9), prop::bool::weighted(0.1), prop::bool::weighted(0.15));
-    let alter =
-        (any::<usize>(), any::<u8>(), prop_oneof![8 => Just(0), 1 => -1..=1], prop_oneof![8 => Just(0), 1 => -1..=1]);
+    let heartbeat = (
+        broker.clone(),
+        prop::bool::weighted(0.9),
+        prop::bool::weighted(0.1),
+        prop::bool::weighted(0.15),
+    );
+    let alter = (
+        any::<usize>(),
+        any::<u8>(),
+        prop_oneof![8 => Just(0), 1 => -1..=1],
+        prop_oneof![8 => Just(0), 1 => -1..=1],
+    );
     let min_isr = prop_oneof![Just("1"), Just("2"), Just("3")];
     prop_oneof![
         4 => (broker.clone(), shutdown).prop_map(|(broker, shutdown)| ModelStep::Register(broker, shutdown)),
@@ -93,10 +107,19 @@ fn topic_name(number: u8) -> TopicName {
     TopicName(StrBytes::from_string(format!("topic{number}")))
 }
 
-fn set_config_request(kind: i8, name: StrBytes, key: &str, value: &str) -> IncrementalAlterConfigsRequest {
-    let config = AlterableConfig::default().with_name(to_str_bytes(key)).with_value(Some(to_str_bytes(value)));
-    let resource =
-        AlterConfigsResource::default().with_resource_type(kind).with_resource_name(name).with_configs(vec![config]);
+fn set_config_request(
+    kind: i8,
+    name: StrBytes,
+    key: &str,
+    value: &str,
+) -> IncrementalAlterConfigsRequest {
+    let config = AlterableConfig::default()
+        .with_name(to_str_bytes(key))
+        .with_value(Some(to_str_bytes(value)));
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(kind)
+        .with_resource_name(name)
+        .with_configs(vec![config]);
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
@@ -117,8 +140,10 @@ impl ControllerModel {
 
     fn partition(&self, pick: usize) -> Option<(PartitionId, String, PartitionState)> {
         let image = self.cluster.image();
-        let all: Vec<_> =
-            image.partitions().map(|(id, topic, state)| (id, topic.name.clone(), state.clone())).collect();
+        let all: Vec<_> = image
+            .partitions()
+            .map(|(id, topic, state)| (id, topic.name.clone(), state.clone()))
+            .collect();
         (!all.is_empty()).then(|| all[pick % all.len()].clone())
     }
 
@@ -148,14 +173,21 @@ impl ControllerModel {
             ShutdownKind::Clean => self.cluster.broker_epoch_of(broker),
             ShutdownKind::Unclean => -1,
             ShutdownKind::Wiped(salt) => {
-                self.disks[index] = DirectoryId(Uuid::from_u128(u128::from(salt) << 32 | u128::from(index as u32)));
+                self.disks[index] =
+                    DirectoryId(Uuid::from_u128(u128::from(salt) << 32 | u128::from(index as u32)));
                 -1
             }
         };
         self.cluster.register_with_directory(broker, self.disks[index], previous);
     }
 
-    fn alter_partition(&mut self, pick: usize, members: u8, leader_epoch: i32, partition_epoch: i32) {
+    fn alter_partition(
+        &mut self,
+        pick: usize,
+        members: u8,
+        leader_epoch: i32,
+        partition_epoch: i32,
+    ) {
         let Some((partition, _, state)) = self.partition(pick) else { return };
         let Some(leader) = state.leader else { return };
         let is_in_isr = |replica: &BrokerId| *replica == leader || members & (1 << replica.0) != 0;
@@ -177,9 +209,12 @@ impl ControllerModel {
 
     fn reassign(&mut self, pick: usize, to: Option<Vec<WireBrokerId>>) {
         let Some((partition, name, _)) = self.partition(pick) else { return };
-        let requested = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(to);
-        let topic =
-            ReassignableTopic::default().with_name(TopicName(to_str_bytes(&name))).with_partitions(vec![requested]);
+        let requested = ReassignablePartition::default()
+            .with_partition_index(partition.partition)
+            .with_replicas(to);
+        let topic = ReassignableTopic::default()
+            .with_name(TopicName(to_str_bytes(&name)))
+            .with_partitions(vec![requested]);
         let request = AlterPartitionReassignmentsRequest::default().with_topics(vec![topic]);
         self.cluster.send_admin_request(ApiKey::AlterPartitionReassignments, &request);
     }
@@ -195,8 +230,9 @@ impl ControllerModel {
                 (ApiKey::CreateTopics, Box::new(request))
             }
             ModelStep::DeleteTopic(name) => {
-                let topic = kafka_protocol::messages::delete_topics_request::DeleteTopicState::default()
-                    .with_name(Some(topic_name(*name)));
+                let topic =
+                    kafka_protocol::messages::delete_topics_request::DeleteTopicState::default()
+                        .with_name(Some(topic_name(*name)));
                 let request = DeleteTopicsRequest::default().with_topics(vec![topic]);
                 (ApiKey::DeleteTopics, Box::new(request))
             }
@@ -209,18 +245,22 @@ impl ControllerModel {
                 (ApiKey::CreatePartitions, Box::new(request))
             }
             ModelStep::Elect(kind) => {
-                let request = ElectLeadersRequest::default().with_election_type(*kind).with_topic_partitions(None);
+                let request = ElectLeadersRequest::default()
+                    .with_election_type(*kind)
+                    .with_topic_partitions(None);
                 (ApiKey::ElectLeaders, Box::new(request))
             }
-            ModelStep::SetTopicConfig { name, key, value } => {
-                (ApiKey::IncrementalAlterConfigs, Box::new(set_config_request(2, topic_name(*name).0, key, value)))
-            }
+            ModelStep::SetTopicConfig { name, key, value } => (
+                ApiKey::IncrementalAlterConfigs,
+                Box::new(set_config_request(2, topic_name(*name).0, key, value)),
+            ),
             ModelStep::SetMinIsr(value) => (
                 ApiKey::IncrementalAlterConfigs,
                 Box::new(set_config_request(4, to_str_bytes(""), "min.insync.replicas", value)),
             ),
             ModelStep::Unregister(broker) => {
-                let request = UnregisterBrokerRequest::default().with_broker_id(WireBrokerId(*broker));
+                let request =
+                    UnregisterBrokerRequest::default().with_broker_id(WireBrokerId(*broker));
                 (ApiKey::UnregisterBroker, Box::new(request))
             }
             other => unreachable!("{other:?} is no admin's"),
@@ -232,7 +272,10 @@ impl ControllerModel {
     fn check(&mut self) {
         for (offset, record) in (0_i64..).zip(self.cluster.log.clone()).skip(self.checked_records) {
             if let MetadataRecord::PartitionChange { topic, partition, state } = &record {
-                let before = self.checked.partition(PartitionId::new(*topic, *partition)).expect("it was there");
+                let before = self
+                    .checked
+                    .partition(PartitionId::new(*topic, *partition))
+                    .expect("it was there");
                 assert_epochs(before, state);
             }
             self.checked.apply(offset, 1, &record, &mut MetadataDelta::default());
@@ -255,7 +298,12 @@ impl ControllerModel {
 
     /// Lets the controller finish its sweeps, as far as no time has to pass.
     fn finish_sweeps(&mut self) {
-        while self.cluster.controller.next_wake().is_some_and(|wake| wake.at <= self.cluster.now.just_after()) {
+        while self
+            .cluster
+            .controller
+            .next_wake()
+            .is_some_and(|wake| wake.at <= self.cluster.now.just_after())
+        {
             self.cluster.now = self.cluster.now.just_after();
             self.cluster.tick();
             self.check();
@@ -274,15 +322,29 @@ fn assert_epochs(before: &PartitionState, after: &PartitionState) {
 fn assert_partitions(image: &MetadataImage, cluster: &ControllerHarness) {
     for (id, topic, state) in image.partitions() {
         let context = format!("{id}: {state:?}");
-        let distinct = |list: &[BrokerId]| list.iter().enumerate().all(|(i, id)| !list[..i].contains(id));
-        assert!(distinct(&state.replicas) && distinct(&state.isr) && distinct(&state.elr), "{context}");
-        assert!(state.isr.iter().chain(&state.elr).all(|member| state.replicas.contains(member)), "{context}");
-        assert!(state.leader.is_none_or(|leader| state.isr.contains(&leader)), "LeaderInIsr {context}");
-        assert!(state.isr.iter().all(|member| !state.elr.contains(member)), "ValidIsrAndElr {context}");
+        let distinct =
+            |list: &[BrokerId]| list.iter().enumerate().all(|(i, id)| !list[..i].contains(id));
+        assert!(
+            distinct(&state.replicas) && distinct(&state.isr) && distinct(&state.elr),
+            "{context}"
+        );
+        assert!(
+            state.isr.iter().chain(&state.elr).all(|member| state.replicas.contains(member)),
+            "{context}"
+        );
+        assert!(
+            state.leader.is_none_or(|leader| state.isr.contains(&leader)),
+            "LeaderInIsr {context}"
+        );
+        assert!(
+            state.isr.iter().all(|member| !state.elr.contains(member)),
+            "ValidIsrAndElr {context}"
+        );
         let min_isr = configs::min_insync_replicas(image, &cluster.config, &topic.name);
         let is_enough = state.isr.len() >= state.effective_min_isr(min_isr);
         assert!(!is_enough || state.elr.is_empty(), "ValidIsrAndElr, minimum {min_isr}: {context}");
-        let is_fenced = |broker: &BrokerId| image.brokers.get(broker).is_none_or(|broker| broker.fenced);
+        let is_fenced =
+            |broker: &BrokerId| image.brokers.get(broker).is_none_or(|broker| broker.fenced);
         assert!(!state.isr.iter().any(is_fenced), "ValidControllerState {context}");
         assert!(state.adding.iter().all(|replica| state.replicas.contains(replica)), "{context}");
         assert!(state.removing.iter().all(|replica| state.replicas.contains(replica)), "{context}");
@@ -334,8 +396,12 @@ fn a_broker_that_registers_again_stays_fenced_while_it_leaves_the_isrs() {
     for broker in 1..=3 {
         model.cluster.start_broker(broker, -1);
     }
-    let heartbeat =
-        |want_fence| ModelStep::Heartbeat { broker: 2, is_caught_up: true, want_fence, want_shut_down: false };
+    let heartbeat = |want_fence| ModelStep::Heartbeat {
+        broker: 2,
+        is_caught_up: true,
+        want_fence,
+        want_shut_down: false,
+    };
     let steps = [
         ModelStep::Advance(700),
         heartbeat(false),

@@ -98,7 +98,11 @@ impl<'a> PartitionChangeBuilder<'a> {
             before,
             rules,
             may_lead,
-            election: if rules.unclean_election { LeaderElectionType::Unclean } else { LeaderElectionType::InSync },
+            election: if rules.unclean_election {
+                LeaderElectionType::Unclean
+            } else {
+                LeaderElectionType::InSync
+            },
             isr: before.isr.clone(),
             replicas: before.replicas.clone(),
             adding: before.adding.clone(),
@@ -122,13 +126,16 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// changes.
     pub(crate) fn build(mut self) -> Option<PartitionChangeResult> {
         let is_reassigned = self.complete_reassignment();
-        let min_isr = usize::try_from(self.rules.min_insync_replicas).unwrap_or(0).clamp(1, self.replicas.len().max(1));
+        let min_isr = usize::try_from(self.rules.min_insync_replicas)
+            .unwrap_or(0)
+            .clamp(1, self.replicas.len().max(1));
         self.update_elr(min_isr);
         self.update_last_in_sync(min_isr);
 
         // A leader from outside the ISR starts a new epoch, even if the same broker has led before.
         let (leader, reason) = self.elect_leader();
-        let is_from_isr = matches!(reason, PartitionElectionReason::InSync | PartitionElectionReason::Preferred);
+        let is_from_isr =
+            matches!(reason, PartitionElectionReason::InSync | PartitionElectionReason::Preferred);
         let has_new_leader = leader != self.before.leader || (leader.is_some() && !is_from_isr);
         if let Some(leader) = leader {
             self.add_elected_leader_to_isr(leader, reason, min_isr);
@@ -143,7 +150,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             self.elr.clear();
         }
 
-        let has_lost_replica = self.before.replicas.iter().any(|replica| !self.replicas.contains(replica));
+        let has_lost_replica =
+            self.before.replicas.iter().any(|replica| !self.replicas.contains(replica));
         let bumps_leader_epoch = has_new_leader || has_lost_replica || self.bumps_leader_epoch;
         let last_known_elr = self.last_known_elr(leader);
         let damaged = self.still_damaged_replicas(leader);
@@ -175,11 +183,20 @@ impl<'a> PartitionChangeBuilder<'a> {
             reason
         };
         let state = PartitionState { partition_epoch: state.partition_epoch + 1, ..state };
-        Some(PartitionChangeResult { state, election: has_new_leader.then_some(reason), is_reassigned })
+        Some(PartitionChangeResult {
+            state,
+            election: has_new_leader.then_some(reason),
+            is_reassigned,
+        })
     }
 
     /// Makes a leader that was elected from outside the ISR its only member.
-    fn add_elected_leader_to_isr(&mut self, leader: BrokerId, reason: PartitionElectionReason, min_isr: usize) {
+    fn add_elected_leader_to_isr(
+        &mut self,
+        leader: BrokerId,
+        reason: PartitionElectionReason,
+        min_isr: usize,
+    ) {
         match reason {
             PartitionElectionReason::EligibleLeaderReplica => {
                 self.isr = vec![leader];
@@ -210,7 +227,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         let stays = |replica: &BrokerId| !self.removing.contains(replica);
         let replicas: Vec<BrokerId> = self.replicas.iter().copied().filter(stays).collect();
         let isr: Vec<BrokerId> = self.isr.iter().copied().filter(stays).collect();
-        let required = if self.adding.len() < self.removing.len() { &replicas } else { &self.adding };
+        let required =
+            if self.adding.len() < self.removing.len() { &replicas } else { &self.adding };
         if isr.is_empty() || !required.iter().all(|replica| isr.contains(replica)) {
             return false;
         }
@@ -245,14 +263,17 @@ impl<'a> PartitionChangeBuilder<'a> {
         let isr = &self.isr;
         let unclean = &self.unclean;
         let replicas = &self.replicas;
-        self.elr.retain(|replica| !isr.contains(replica) && !unclean.contains(replica) && replicas.contains(replica));
+        self.elr.retain(|replica| {
+            !isr.contains(replica) && !unclean.contains(replica) && replicas.contains(replica)
+        });
         self.elr.sort();
     }
 
     /// Whether a replica can lead without a loss: its broker is active, and it is in sync, or eligible while none is in
     /// sync.
     fn is_valid_leader(&self, replica: BrokerId) -> bool {
-        let is_complete = self.isr.contains(&replica) || (self.isr.is_empty() && self.elr.contains(&replica));
+        let is_complete =
+            self.isr.contains(&replica) || (self.isr.is_empty() && self.elr.contains(&replica));
         is_complete && (self.may_lead)(replica)
     }
 
@@ -261,17 +282,26 @@ impl<'a> PartitionChangeBuilder<'a> {
     fn elect_leader(&self) -> (Option<BrokerId>, PartitionElectionReason) {
         // A clean election takes the preferred replica if requested, else the current leader, else the first valid one.
         let from_elr = self.isr.is_empty();
-        let clean_reason =
-            if from_elr { PartitionElectionReason::EligibleLeaderReplica } else { PartitionElectionReason::InSync };
+        let clean_reason = if from_elr {
+            PartitionElectionReason::EligibleLeaderReplica
+        } else {
+            PartitionElectionReason::InSync
+        };
         if self.election == LeaderElectionType::Preferred
-            && let Some(preferred) = self.replicas.first().copied().filter(|replica| self.is_valid_leader(*replica))
+            && let Some(preferred) =
+                self.replicas.first().copied().filter(|replica| self.is_valid_leader(*replica))
         {
-            return (Some(preferred), if from_elr { clean_reason } else { PartitionElectionReason::Preferred });
+            return (
+                Some(preferred),
+                if from_elr { clean_reason } else { PartitionElectionReason::Preferred },
+            );
         }
         if let Some(leader) = self.before.leader.filter(|leader| self.is_valid_leader(*leader)) {
             return (Some(leader), clean_reason);
         }
-        if let Some(first) = self.replicas.iter().copied().find(|replica| self.is_valid_leader(*replica)) {
+        if let Some(first) =
+            self.replicas.iter().copied().find(|replica| self.is_valid_leader(*replica))
+        {
             return (Some(first), clean_reason);
         }
 
@@ -279,20 +309,27 @@ impl<'a> PartitionChangeBuilder<'a> {
             if let Some(last_known) = self.last_resort_leader() {
                 return (Some(last_known), PartitionElectionReason::LastKnownLeader);
             }
-            let survivor =
-                leader_after_total_loss(self.last_complete_replicas(), &self.replicas, &self.damaged, self.may_lead);
+            let survivor = leader_after_total_loss(
+                self.last_complete_replicas(),
+                &self.replicas,
+                &self.damaged,
+                self.may_lead,
+            );
             if survivor.is_some() {
                 return (survivor, PartitionElectionReason::Unclean);
             }
         }
 
         // An unclean election takes a damaged replica only if there is no other kind.
-        let is_unclean_allowed =
-            self.election == LeaderElectionType::Unclean || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
+        let is_unclean_allowed = self.election == LeaderElectionType::Unclean
+            || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
         let are_all_damaged = self.replicas.iter().all(|replica| self.is_damaged(*replica));
-        let is_unclean_candidate =
-            |replica: &BrokerId| (self.may_lead)(*replica) && (are_all_damaged || !self.is_damaged(*replica));
-        if is_unclean_allowed && let Some(any) = self.replicas.iter().copied().find(is_unclean_candidate) {
+        let is_unclean_candidate = |replica: &BrokerId| {
+            (self.may_lead)(*replica) && (are_all_damaged || !self.is_damaged(*replica))
+        };
+        if is_unclean_allowed
+            && let Some(any) = self.replicas.iter().copied().find(is_unclean_candidate)
+        {
             return (Some(any), PartitionElectionReason::Unclean);
         }
 
@@ -306,8 +343,9 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// Whether no replica is in sync or eligible, and the last leader is absent or damaged.
     fn needs_last_resort_leader(&self) -> bool {
-        let is_lost =
-            |broker: BrokerId| self.effective_damaged_replicas().iter().any(|damaged| damaged.broker == broker);
+        let is_lost = |broker: BrokerId| {
+            self.effective_damaged_replicas().iter().any(|damaged| damaged.broker == broker)
+        };
         self.allows_last_resort_leader()
             && self.isr.is_empty()
             && self.elr.is_empty()
@@ -322,8 +360,12 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// The leader of last resort, if it may lead now.
     fn last_resort_leader(&self) -> Option<BrokerId> {
-        leader_of_last_resort(self.last_complete_replicas(), &self.replicas, self.effective_damaged_replicas())
-            .filter(|last| (self.may_lead)(*last))
+        leader_of_last_resort(
+            self.last_complete_replicas(),
+            &self.replicas,
+            self.effective_damaged_replicas(),
+        )
+        .filter(|last| (self.may_lead)(*last))
     }
 
     /// Whether there can be a leader of last resort. Without ELR, there is one only if a replica is damaged.
@@ -338,8 +380,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
 
         let led_last = self.before.leader.filter(|_| self.isr.is_empty());
-        let mut last_known = led_last.map_or_else(|| self.before.last_known_elr.clone(), |leader| vec![leader]);
-        last_known.retain(|replica| self.replicas.contains(replica) && !self.wiped.contains(replica));
+        let mut last_known =
+            led_last.map_or_else(|| self.before.last_known_elr.clone(), |leader| vec![leader]);
+        last_known
+            .retain(|replica| self.replicas.contains(replica) && !self.wiped.contains(replica));
         last_known
     }
 
@@ -349,7 +393,8 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// Records the replicas that left ISR or ELR without known damage, including those that leave now, until a leader continues without them.
     fn update_last_in_sync(&mut self, min_isr: usize) {
-        let has_leader_continued = (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr;
+        let has_leader_continued =
+            (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr;
         if has_leader_continued {
             self.last_in_sync.clear();
             return;
@@ -357,7 +402,9 @@ impl<'a> PartitionChangeBuilder<'a> {
 
         // The list is in order of leaving, so a replica that is already in it moves to the end.
         let mut last_in_sync = std::mem::take(&mut self.last_in_sync);
-        let was_complete = |replica: &&BrokerId| self.before.isr.contains(replica) || self.before.elr.contains(replica);
+        let was_complete = |replica: &&BrokerId| {
+            self.before.isr.contains(replica) || self.before.elr.contains(replica)
+        };
         for replica in self.unclean.iter().chain(&self.left_together).filter(was_complete) {
             last_in_sync.retain(|known| known != replica);
             last_in_sync.push(*replica);
@@ -372,11 +419,13 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// The replicas that stay damaged: those not in sync, and a leader that is alone in its ISR, until it requests an ISR.
     fn still_damaged_replicas(&self, leader: Option<BrokerId>) -> Vec<DamagedReplica> {
-        let is_sole_leader =
-            |replica: BrokerId| leader == Some(replica) && self.isr == [replica] && !self.is_leader_request;
+        let is_sole_leader = |replica: BrokerId| {
+            leader == Some(replica) && self.isr == [replica] && !self.is_leader_request
+        };
         let mut damaged = self.damaged.clone();
         damaged.retain(|DamagedReplica { broker, .. }| {
-            self.replicas.contains(broker) && (!self.isr.contains(broker) || is_sole_leader(*broker))
+            self.replicas.contains(broker)
+                && (!self.isr.contains(broker) || is_sole_leader(*broker))
         });
         damaged
     }
@@ -386,8 +435,12 @@ impl<'a> PartitionChangeBuilder<'a> {
 mod tests {
     use super::*;
 
-    const RULES: PartitionElectionRules =
-        PartitionElectionRules { min_insync_replicas: 2, unclean_election: false, has_elr: true, mutant: None };
+    const RULES: PartitionElectionRules = PartitionElectionRules {
+        min_insync_replicas: 2,
+        unclean_election: false,
+        has_elr: true,
+        mutant: None,
+    };
 
     fn ids(numbers: &[i32]) -> Vec<BrokerId> {
         numbers.iter().copied().map(BrokerId).collect()
@@ -466,7 +519,8 @@ mod tests {
 
     #[test]
     fn a_replica_that_stopped_uncleanly_leaves_isr_and_elr() {
-        let before = PartitionState { isr: vec![], elr: ids(&[1, 2]), leader: None, ..three_replicas() };
+        let before =
+            PartitionState { isr: vec![], elr: ids(&[1, 2]), leader: None, ..three_replicas() };
         let may_lead = |_| false;
         let mut change = PartitionChangeBuilder::new(&before, RULES, &may_lead);
         change.unclean = ids(&[1]);
@@ -476,7 +530,12 @@ mod tests {
 
     #[test]
     fn without_eligible_replicas_the_last_known_leader_returns_and_recovers() {
-        let before = PartitionState { isr: vec![], leader: None, last_known_elr: ids(&[1]), ..three_replicas() };
+        let before = PartitionState {
+            isr: vec![],
+            leader: None,
+            last_known_elr: ids(&[1]),
+            ..three_replicas()
+        };
         assert_eq!(change(&before, RULES, &[2, 3], &[]), None, "others do not");
         let changed = change(&before, RULES, &[1, 2], &[]).expect("it is back");
         assert_eq!(changed.state.leader, Some(BrokerId(1)));
@@ -487,10 +546,12 @@ mod tests {
 
     #[test]
     fn an_unclean_election_needs_to_be_allowed_and_empties_the_elr() {
-        let before = PartitionState { isr: vec![], elr: ids(&[1]), leader: None, ..three_replicas() };
+        let before =
+            PartitionState { isr: vec![], elr: ids(&[1]), leader: None, ..three_replicas() };
         assert_eq!(change(&before, RULES, &[3], &[]), None);
         let changed =
-            change(&before, PartitionElectionRules { unclean_election: true, ..RULES }, &[3], &[]).expect("3 may");
+            change(&before, PartitionElectionRules { unclean_election: true, ..RULES }, &[3], &[])
+                .expect("3 may");
         assert_eq!(changed.state.leader, Some(BrokerId(3)));
         assert_eq!((changed.state.isr, changed.state.elr), (ids(&[3]), vec![]));
         assert_eq!(changed.election, Some(PartitionElectionReason::Unclean));
@@ -501,7 +562,8 @@ mod tests {
     fn without_elr_the_last_member_of_the_isr_stays_in_it() {
         let before = PartitionState { isr: ids(&[1]), ..three_replicas() };
         let changed =
-            change(&before, PartitionElectionRules { has_elr: false, ..RULES }, &[2, 3], &[]).expect("nobody leads");
+            change(&before, PartitionElectionRules { has_elr: false, ..RULES }, &[2, 3], &[])
+                .expect("nobody leads");
         assert_eq!((changed.state.isr, changed.state.leader), (ids(&[1]), None));
         assert!(changed.state.elr.is_empty());
     }
@@ -527,8 +589,12 @@ mod tests {
 
     #[test]
     fn a_reassignment_ends_when_every_target_is_in_sync_and_moves_the_leader_if_it_goes() {
-        let before =
-            PartitionState { replicas: ids(&[2, 3, 4, 1]), adding: ids(&[4]), removing: ids(&[1]), ..three_replicas() };
+        let before = PartitionState {
+            replicas: ids(&[2, 3, 4, 1]),
+            adding: ids(&[4]),
+            removing: ids(&[1]),
+            ..three_replicas()
+        };
         let waiting = change(&before, RULES, &[1, 2, 3, 4], &[1, 2]).expect("the ISR shrank");
         assert!(!waiting.is_reassigned);
         let done = change(&before, RULES, &[1, 2, 3, 4], &[1, 2, 3, 4]).expect("4 is in sync");
@@ -536,7 +602,11 @@ mod tests {
         assert_eq!((done.state.replicas, done.state.isr), (ids(&[2, 3, 4]), ids(&[2, 3, 4])));
         assert_eq!((done.state.leader, done.state.leader_epoch), (Some(BrokerId(2)), 1));
         assert_eq!(done.election, Some(PartitionElectionReason::Reassignment));
-        assert!(done.state.elr.is_empty() && done.state.adding.is_empty() && done.state.removing.is_empty());
+        assert!(
+            done.state.elr.is_empty()
+                && done.state.adding.is_empty()
+                && done.state.removing.is_empty()
+        );
     }
 
     #[test]

@@ -41,7 +41,12 @@ mod tests {
         let healthy = PartitionState::new(ids(&[1, 2, 3]), ids(&[1, 2, 3]));
         assert!(!healthy.is_under_replicated());
         assert!(PartitionState { isr: ids(&[1, 2]), ..healthy.clone() }.is_under_replicated());
-        let moving = PartitionState { replicas: ids(&[1, 2, 3, 4]), adding: ids(&[4]), removing: ids(&[3]), ..healthy };
+        let moving = PartitionState {
+            replicas: ids(&[1, 2, 3, 4]),
+            adding: ids(&[4]),
+            removing: ids(&[3]),
+            ..healthy
+        };
         assert_eq!((moving.replication_factor(), moving.is_under_replicated()), (3, false));
         assert!(PartitionState { isr: ids(&[1, 2]), ..moving }.is_under_replicated());
     }

@@ -34,7 +34,13 @@ impl RackBrokers {
 
 /// The racks from `first_rack` on, each with its brokers `steps` places further.
 fn rotate_racks(racks: &[RackBrokers], first_rack: usize, steps: usize) -> Vec<RackBrokers> {
-    racks.iter().cycle().skip(first_rack).take(racks.len()).map(|rack| rack.rotated(steps)).collect()
+    racks
+        .iter()
+        .cycle()
+        .skip(first_rack)
+        .take(racks.len())
+        .map(|rack| rack.rotated(steps))
+        .collect()
 }
 
 /// Places new partitions, one after the other.
@@ -61,7 +67,11 @@ impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
     pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
         // The registration keeps `in_controlled_shutdown` after the broker has stopped, until it registers again.
-        ReplicaPlacer::for_usable(image, |broker| broker.fenced || !broker.in_controlled_shutdown, rng)
+        ReplicaPlacer::for_usable(
+            image,
+            |broker| broker.fenced || !broker.in_controlled_shutdown,
+            rng,
+        )
     }
 
     /// For those brokers of an image that `is_usable` accepts.
@@ -121,7 +131,10 @@ impl<'r> ReplicaPlacer<'r> {
     /// # Panics
     /// If [`ReplicaPlacer::validate_replication_factor`] refuses the number.
     pub fn place(&mut self, replication_factor: usize) -> Vec<BrokerId> {
-        assert!(self.validate_replication_factor(replication_factor).is_ok(), "the number of replicas was checked");
+        assert!(
+            self.validate_replication_factor(replication_factor).is_ok(),
+            "the number of replicas was checked"
+        );
         if self.pending_leaders.is_empty() {
             self.begin_round();
         }
@@ -134,14 +147,23 @@ impl<'r> ReplicaPlacer<'r> {
         let is_pending = |id: &BrokerId| self.pending_leaders.contains(id);
         let leader_rack = racks.iter().position(|rack| rack.unfenced.iter().any(is_pending));
         racks.rotate_left(leader_rack.expect("a round has a pending leader"));
-        let leader_index = racks[0].unfenced.iter().position(is_pending).expect("this rack has the pending leader");
+        let leader_index = racks[0]
+            .unfenced
+            .iter()
+            .position(is_pending)
+            .expect("this rack has the pending leader");
         racks[0].unfenced.rotate_left(leader_index);
         let leader = racks[0].unfenced[0];
 
         // The racks take turns, and each gives its fenced brokers last.
-        let nth_of_each = |n| racks.iter().filter_map(move |rack| rack.unfenced.iter().chain(&rack.fenced).nth(n));
-        let replicas: Vec<BrokerId> =
-            (0..self.broker_count).flat_map(nth_of_each).copied().take(replication_factor).collect();
+        let nth_of_each = |n| {
+            racks.iter().filter_map(move |rack| rack.unfenced.iter().chain(&rack.fenced).nth(n))
+        };
+        let replicas: Vec<BrokerId> = (0..self.broker_count)
+            .flat_map(nth_of_each)
+            .copied()
+            .take(replication_factor)
+            .collect();
 
         self.pending_leaders.retain(|id| *id != leader);
         self.advance_rotation();
@@ -186,7 +208,12 @@ mod tests {
         image
     }
 
-    fn place(image: &MetadataImage, seed: u64, partitions: usize, factor: usize) -> Vec<Vec<BrokerId>> {
+    fn place(
+        image: &MetadataImage,
+        seed: u64,
+        partitions: usize,
+        factor: usize,
+    ) -> Vec<Vec<BrokerId>> {
         let mut rng = Prng::new(seed);
         let mut placer = ReplicaPlacer::new(image, &mut rng);
         (0..partitions).map(|_| placer.place(factor)).collect()
@@ -194,7 +221,8 @@ mod tests {
 
     #[test]
     fn replicas_are_distinct_and_leaders_and_replicas_are_spread_evenly() {
-        let image = image(&[(1, None, false), (2, None, false), (3, None, false), (4, None, false)]);
+        let image =
+            image(&[(1, None, false), (2, None, false), (3, None, false), (4, None, false)]);
         for seed in 0..20 {
             let placed = place(&image, seed, 40, 3);
             let mut leads = BTreeMap::new();
@@ -214,10 +242,14 @@ mod tests {
     #[test]
     fn each_broker_leads_one_partition_of_each_round_in_any_racks() {
         for racks in ["a a a", "a b c", "a b a b", "a b c a b", "a b c a b c", "a a a a b"] {
-            let brokers: Vec<_> = (1..).zip(racks.split(' ')).map(|(id, rack)| (id, Some(rack), false)).collect();
+            let brokers: Vec<_> =
+                (1..).zip(racks.split(' ')).map(|(id, rack)| (id, Some(rack), false)).collect();
             for seed in 0..20 {
-                for round in place(&image(&brokers), seed, 3 * brokers.len(), 3).chunks(brokers.len()) {
-                    let leaders: BTreeSet<BrokerId> = round.iter().map(|replicas| replicas[0]).collect();
+                for round in
+                    place(&image(&brokers), seed, 3 * brokers.len(), 3).chunks(brokers.len())
+                {
+                    let leaders: BTreeSet<BrokerId> =
+                        round.iter().map(|replicas| replicas[0]).collect();
                     assert_eq!(leaders.len(), brokers.len(), "{racks}, seed {seed}: {round:?}");
                 }
             }
@@ -235,7 +267,8 @@ mod tests {
         ]);
         for seed in 0..20 {
             for replicas in place(&image, seed, 20, 3) {
-                let racks: BTreeSet<_> = replicas.iter().map(|broker| image.brokers[broker].rack.clone()).collect();
+                let racks: BTreeSet<_> =
+                    replicas.iter().map(|broker| image.brokers[broker].rack.clone()).collect();
                 assert_eq!(racks.len(), 3, "{replicas:?}");
             }
         }
@@ -266,8 +299,17 @@ mod tests {
     fn too_few_brokers_give_kafkas_message() {
         let mut rng = Prng::new(1);
         let image = image(&[(1, None, false)]);
-        let message = ReplicaPlacer::new(&image, &mut rng).validate_replication_factor(3).expect_err("one is too few");
-        assert!(message.ends_with("cannot be reached because only 1 broker(s) are registered."), "{message}");
-        assert!(ReplicaPlacer::new(&MetadataImage::default(), &mut rng).validate_replication_factor(1).is_err());
+        let message = ReplicaPlacer::new(&image, &mut rng)
+            .validate_replication_factor(3)
+            .expect_err("one is too few");
+        assert!(
+            message.ends_with("cannot be reached because only 1 broker(s) are registered."),
+            "{message}"
+        );
+        assert!(
+            ReplicaPlacer::new(&MetadataImage::default(), &mut rng)
+                .validate_replication_factor(1)
+                .is_err()
+        );
     }
 }

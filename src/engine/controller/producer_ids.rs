@@ -28,6 +28,10 @@ pub(super) fn allocate(
     if draft.config.has_mutant(Mutant::ProducerIdsGivenTwice) {
         return AllocateProducerIdsResponse { error: ErrorCode::None, first, length: BLOCK_SIZE };
     }
-    draft.push_record(MetadataRecord::ProducerIds { broker: request.broker, broker_epoch: request.broker_epoch, next });
+    draft.push_record(MetadataRecord::ProducerIds {
+        broker: request.broker,
+        broker_epoch: request.broker_epoch,
+        next,
+    });
     AllocateProducerIdsResponse { error: ErrorCode::None, first, length: BLOCK_SIZE }
 }

@@ -23,7 +23,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl ToErrorResponse for AlterClientQuotasRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        let entries = self.entries.iter().map(|entry| entry_result(entry, Err((error, error.name().to_owned()))));
+        let entries = self
+            .entries
+            .iter()
+            .map(|entry| entry_result(entry, Err((error, error.name().to_owned()))));
         AlterClientQuotasResponse::default().with_entries(entries.collect()).into()
     }
 }
@@ -60,7 +63,9 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
 /// The part of the response for one requested entity.
 fn entry_result(entry: &RequestedEntry, outcome: Result<(), ApiError>) -> EntryData {
     let to_wire = |part: &RequestedEntity| {
-        EntityData::default().with_entity_type(part.entity_type.clone()).with_entity_name(part.entity_name.clone())
+        EntityData::default()
+            .with_entity_type(part.entity_type.clone())
+            .with_entity_name(part.entity_name.clone())
     };
     // Kafka answers from a hash map, in which `client-id` comes before `user`.
     let mut entity: Vec<EntityData> = entry.entity.iter().map(to_wire).collect();
@@ -69,9 +74,9 @@ fn entry_result(entry: &RequestedEntry, outcome: Result<(), ApiError>) -> EntryD
     let result = EntryData::default().with_entity(entity);
     match outcome {
         Ok(()) => result.with_error_code(ErrorCode::None.code()).with_error_message(None),
-        Err((error, message)) => {
-            result.with_error_code(error.code()).with_error_message(Some(StrBytes::from_string(message)))
-        }
+        Err((error, message)) => result
+            .with_error_code(error.code())
+            .with_error_message(Some(StrBytes::from_string(message))),
     }
 }
 
@@ -87,7 +92,9 @@ fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
             _ => return invalid_request(format!("Unhandled client quota entity type: {kind}")),
         };
         if field.is_some() {
-            return invalid_request(format!("Invalid client quota entity, duplicate entity entry {kind}"));
+            return invalid_request(format!(
+                "Invalid client quota entity, duplicate entity entry {kind}"
+            ));
         }
 
         // No name means the default; an empty name is invalid.
@@ -98,7 +105,9 @@ fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
     }
 
     match &mut entity {
-        QuotaEntity { user: None, client_id: None, ip: None } => invalid_request("Invalid empty client quota entity"),
+        QuotaEntity { user: None, client_id: None, ip: None } => {
+            invalid_request("Invalid empty client quota entity")
+        }
         QuotaEntity { ip: None, .. } => Ok(entity),
         QuotaEntity { user: None, client_id: None, ip: Some(ip) } => {
             // An address is stored in its canonical form, so that each spelling names the same entity.
@@ -110,18 +119,25 @@ fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
             }
             Ok(entity)
         }
-        _ => {
-            invalid_request("Invalid quota entity combination, IP entity should not be combined with User or ClientId")
-        }
+        _ => invalid_request(
+            "Invalid quota entity combination, IP entity should not be combined with User or ClientId",
+        ),
     }
 }
 
 /// The records that set an entity's quotas as requested.
-fn quota_records(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> Result<Vec<MetadataRecord>, ApiError> {
+fn quota_records(
+    quotas: &QuotaImage,
+    entity: &QuotaEntity,
+    ops: &[OpData],
+) -> Result<Vec<MetadataRecord>, ApiError> {
     let mut requested: BTreeMap<QuotaType, Option<QuotaLimit>> = BTreeMap::new();
     for op in ops {
-        let key = QuotaType::by_name(&op.key).filter(|key| key.is_ip_quota() == entity.ip.is_some());
-        let Some(key) = key else { return invalid_request(format!("Invalid configuration key {}", op.key)) };
+        let key =
+            QuotaType::by_name(&op.key).filter(|key| key.is_ip_quota() == entity.ip.is_some());
+        let Some(key) = key else {
+            return invalid_request(format!("Invalid configuration key {}", op.key));
+        };
         let value = if op.remove { None } else { Some(parse_limit(key, op.value)?) };
         if requested.insert(key, value).is_some() {
             return invalid_request(format!(
@@ -132,7 +148,9 @@ fn quota_records(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> R
     }
 
     let changed = requested.into_iter().filter(|(key, value)| quotas.get(entity, *key) != *value);
-    Ok(changed.map(|(key, value)| MetadataRecord::ClientQuota { entity: entity.clone(), key, value }).collect())
+    Ok(changed
+        .map(|(key, value)| MetadataRecord::ClientQuota { entity: entity.clone(), key, value })
+        .collect())
 }
 
 /// A quota's limit from its value in a request. It has to be positive, and for some quotas an integer up to a maximum.
@@ -146,7 +164,9 @@ fn parse_limit(key: QuotaType, value: f64) -> Result<QuotaLimit, ApiError> {
         Some(max) if limit > QuotaLimit::from_integer(max) => {
             invalid_request(format!("Proposed value for {name} is too large."))
         }
-        Some(_) if !limit.is_integer() => invalid_request(format!("{name} cannot be a fractional value.")),
+        Some(_) if !limit.is_integer() => {
+            invalid_request(format!("{name} cannot be a fractional value."))
+        }
         _ => Ok(limit),
     }
 }
@@ -168,7 +188,10 @@ mod tests {
                 .with_entity_name((name != "*").then(|| to_str_bytes(name)))
         };
         let op = |(key, value): &(&str, Option<f64>)| {
-            OpData::default().with_key(to_str_bytes(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none())
+            OpData::default()
+                .with_key(to_str_bytes(key))
+                .with_value(value.unwrap_or(0.0))
+                .with_remove(value.is_none())
         };
         let parts = entity.split(',').filter(|part| !part.is_empty()).map(part).collect();
         RequestedEntry::default().with_entity(parts).with_ops(ops.iter().map(op).collect())
@@ -176,7 +199,8 @@ mod tests {
 
     fn alter(cluster: &mut ControllerHarness, entries: Vec<RequestedEntry>) -> Vec<ErrorCode> {
         let request = AlterClientQuotasRequest::default().with_entries(entries);
-        let Response::AlterClientQuotas(response) = cluster.send_admin_request(ApiKey::AlterClientQuotas, &request)
+        let Response::AlterClientQuotas(response) =
+            cluster.send_admin_request(ApiKey::AlterClientQuotas, &request)
         else {
             panic!("another API's")
         };
@@ -187,7 +211,10 @@ mod tests {
     fn quotas_are_set_changed_and_removed() {
         let mut cluster = ControllerHarness::new(1);
         let set = vec![
-            entry("user=app", &[("producer_byte_rate", Some(1_000.0)), ("request_percentage", Some(12.5))]),
+            entry(
+                "user=app",
+                &[("producer_byte_rate", Some(1_000.0)), ("request_percentage", Some(12.5))],
+            ),
             entry("user=*,client-id=loud", &[("consumer_byte_rate", Some(5.0))]),
             entry("ip=10.0.0.7", &[("connection_creation_rate", Some(3.0))]),
         ];
@@ -197,10 +224,16 @@ mod tests {
         assert!(cluster.last_decision.records.is_empty(), "there is nothing new");
         assert_eq!(cluster.replayed_image(), *cluster.image());
         let snapshot = cluster.image().to_snapshot_bytes();
-        assert_eq!(MetadataImage::from_snapshot_bytes(&snapshot).expect("it was just written"), *cluster.image());
+        assert_eq!(
+            MetadataImage::from_snapshot_bytes(&snapshot).expect("it was just written"),
+            *cluster.image()
+        );
         let removals = vec![
             entry("user=app", &[("producer_byte_rate", None), ("request_percentage", None)]),
-            entry("user=*,client-id=loud", &[("consumer_byte_rate", None), ("producer_byte_rate", None)]),
+            entry(
+                "user=*,client-id=loud",
+                &[("consumer_byte_rate", None), ("producer_byte_rate", None)],
+            ),
             entry("ip=::ffff:10.0.0.7", &[("connection_creation_rate", None)]),
         ];
         assert_eq!(alter(&mut cluster, removals), [ErrorCode::None; 3]);
@@ -244,7 +277,8 @@ mod tests {
     fn validate_only_writes_no_records() {
         let mut cluster = ControllerHarness::new(1);
         let request = AlterClientQuotasRequest::default().with_validate_only(true);
-        let request = request.with_entries(vec![entry("user=app", &[("producer_byte_rate", Some(1.0))])]);
+        let request =
+            request.with_entries(vec![entry("user=app", &[("producer_byte_rate", Some(1.0))])]);
         cluster.send_admin_request(ApiKey::AlterClientQuotas, &request);
         assert!(cluster.last_decision.records.is_empty());
     }

@@ -109,7 +109,9 @@ pub struct MetadataDecodeError(#[from] serde_json::Error);
 
 /// A record as the value of a Kafka record.
 pub fn encode(record: &MetadataRecord) -> Bytes {
-    Bytes::from(serde_json::to_vec(record).expect("a metadata record has nothing that JSON cannot hold"))
+    Bytes::from(
+        serde_json::to_vec(record).expect("a metadata record has nothing that JSON cannot hold"),
+    )
 }
 
 /// How the most frequent records of [`encode`] start.
@@ -266,13 +268,18 @@ mod tests {
     }
 
     fn quotas() -> [MetadataRecord; 2] {
-        let entity = QuotaEntity { user: Some("app".to_owned()), client_id: Some(String::new()), ip: None };
+        let entity =
+            QuotaEntity { user: Some("app".to_owned()), client_id: Some(String::new()), ip: None };
         let key = QuotaType::RequestPercentage;
         let value = QuotaLimit::from_wire(12.5);
         let removed = QuotaType::ProducerByteRate;
         [
             MetadataRecord::ClientQuota { entity, key, value },
-            MetadataRecord::ClientQuota { entity: QuotaEntity::default(), key: removed, value: None },
+            MetadataRecord::ClientQuota {
+                entity: QuotaEntity::default(),
+                key: removed,
+                value: None,
+            },
         ]
     }
 
@@ -286,7 +293,10 @@ mod tests {
             expires_ms: 2,
             max_ms: 3,
         };
-        [MetadataRecord::RemoveDelegationToken { id: token.id.clone() }, MetadataRecord::DelegationToken { token }]
+        [
+            MetadataRecord::RemoveDelegationToken { id: token.id.clone() },
+            MetadataRecord::DelegationToken { token },
+        ]
     }
 
     #[test]
@@ -302,7 +312,9 @@ mod tests {
         let directory = DirectoryId(Uuid::from_u128(8));
         let records = [
             MetadataRecord::LeaderChange { leader: BrokerId(1), epoch: 4 },
-            MetadataRecord::Voters { voters: BTreeMap::from([(BrokerId(1), directory), (BrokerId(2), directory)]) },
+            MetadataRecord::Voters {
+                voters: BTreeMap::from([(BrokerId(1), directory), (BrokerId(2), directory)]),
+            },
             MetadataRecord::Feature { name: "metadata.version".to_owned(), level: 27 },
             MetadataRecord::RegisterBroker {
                 broker: BrokerId(1),
@@ -346,15 +358,27 @@ mod tests {
             MetadataRecord::UserScramCredential {
                 user: "app".to_owned(),
                 mechanism: SaslMechanism::ScramSha512,
-                credential: ScramCredential::from_salted_password(ScramHash::Sha512, b"salted", b"salt", 4_096),
+                credential: ScramCredential::from_salted_password(
+                    ScramHash::Sha512,
+                    b"salted",
+                    b"salt",
+                    4_096,
+                ),
             },
-            MetadataRecord::RemoveUserScramCredential { user: "app".to_owned(), mechanism: SaslMechanism::ScramSha512 },
+            MetadataRecord::RemoveUserScramCredential {
+                user: "app".to_owned(),
+                mechanism: SaslMechanism::ScramSha512,
+            },
             MetadataRecord::NoOp,
         ];
         for record in records.into_iter().chain(quotas()).chain(tokens()) {
             assert_eq!(decode(&encode(&record)).expect("it was just written"), record);
             let is_change = matches!(record, MetadataRecord::PartitionChange { .. });
-            assert_eq!(encode(&record).starts_with(PARTITION_CHANGE_PREFIX), is_change, "{record:?}");
+            assert_eq!(
+                encode(&record).starts_with(PARTITION_CHANGE_PREFIX),
+                is_change,
+                "{record:?}"
+            );
             let is_partition = matches!(record, MetadataRecord::Partition { .. });
             assert_eq!(encode(&record).starts_with(PARTITION_PREFIX), is_partition, "{record:?}");
         }

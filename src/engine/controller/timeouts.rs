@@ -23,7 +23,11 @@ struct TimeoutPair {
 
 impl TimeoutPair {
     /// A pair that is refused if the interval is not shorter.
-    const fn enforced(interval: &'static str, timeout: &'static str, consequence: &'static str) -> TimeoutPair {
+    const fn enforced(
+        interval: &'static str,
+        timeout: &'static str,
+        consequence: &'static str,
+    ) -> TimeoutPair {
         TimeoutPair { interval, timeout, consequence: Some(consequence) }
     }
 
@@ -34,21 +38,47 @@ impl TimeoutPair {
 }
 
 const PAIRS: [TimeoutPair; 9] = [
-    TimeoutPair::enforced("broker.heartbeat.interval.ms", "broker.session.timeout.ms", BROKER_FENCED),
-    TimeoutPair::enforced("group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms", MEMBER_EXPIRES),
-    TimeoutPair::enforced("group.share.heartbeat.interval.ms", "group.share.session.timeout.ms", MEMBER_EXPIRES),
-    TimeoutPair::enforced("group.streams.heartbeat.interval.ms", "group.streams.session.timeout.ms", MEMBER_EXPIRES),
+    TimeoutPair::enforced(
+        "broker.heartbeat.interval.ms",
+        "broker.session.timeout.ms",
+        BROKER_FENCED,
+    ),
+    TimeoutPair::enforced(
+        "group.consumer.heartbeat.interval.ms",
+        "group.consumer.session.timeout.ms",
+        MEMBER_EXPIRES,
+    ),
+    TimeoutPair::enforced(
+        "group.share.heartbeat.interval.ms",
+        "group.share.session.timeout.ms",
+        MEMBER_EXPIRES,
+    ),
+    TimeoutPair::enforced(
+        "group.streams.heartbeat.interval.ms",
+        "group.streams.session.timeout.ms",
+        MEMBER_EXPIRES,
+    ),
     TimeoutPair::adapted("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
     TimeoutPair::adapted("replica.fetch.wait.max.ms", "replica.socket.timeout.ms"),
     TimeoutPair::adapted("replica.fetch.backoff.ms", "replica.lag.time.max.ms"),
-    TimeoutPair::adapted("controller.quorum.fetch.wait.max.ms", "controller.quorum.fetch.timeout.ms"),
-    TimeoutPair::adapted("controller.quorum.fetch.wait.max.ms", "controller.quorum.request.timeout.ms"),
+    TimeoutPair::adapted(
+        "controller.quorum.fetch.wait.max.ms",
+        "controller.quorum.fetch.timeout.ms",
+    ),
+    TimeoutPair::adapted(
+        "controller.quorum.fetch.wait.max.ms",
+        "controller.quorum.request.timeout.ms",
+    ),
 ];
 const BROKER_FENCED: &str = "a healthy broker would be fenced";
 const MEMBER_EXPIRES: &str = "a healthy member would be removed from its group";
 
 /// The timeout for an interval that the user has set, from the timeout's default here and in Kafka, in milliseconds.
-pub(crate) fn timeout_for_interval(interval_ms: u64, default_ms: u64, kafka_default_ms: u64) -> u64 {
+pub(crate) fn timeout_for_interval(
+    interval_ms: u64,
+    default_ms: u64,
+    kafka_default_ms: u64,
+) -> u64 {
     if interval_ms.saturating_mul(INTERVALS_MIN) <= default_ms {
         return default_ms;
     }
@@ -59,7 +89,10 @@ pub(crate) fn timeout_for_interval(interval_ms: u64, default_ms: u64, kafka_defa
 ///
 /// # Errors
 /// If an interval is not shorter than its timeout all the same. Kafka refuses that too.
-pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool) -> Result<(), StaticConfigError> {
+pub fn align_timeouts(
+    config: &mut ClusterConfig,
+    is_set: impl Fn(&str) -> bool,
+) -> Result<(), StaticConfigError> {
     let moved_by_bounds = clamp_group_timeouts(config, &is_set);
 
     let kafka = ClusterConfig::for_timing(Timing::Kafka, "", 1);
@@ -67,10 +100,15 @@ pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool)
         // If only one of the two is set, the other one follows it.
         let interval_ms = get_number(config, interval);
         let timeout_ms = get_number(config, timeout);
-        let is_interval_set = is_set(interval) || moved_by_bounds.iter().any(|name| name == interval);
+        let is_interval_set =
+            is_set(interval) || moved_by_bounds.iter().any(|name| name == interval);
         match (is_interval_set, is_set(timeout)) {
             (true, false) => {
-                set_number(config, timeout, timeout_for_interval(interval_ms, timeout_ms, get_number(&kafka, timeout)));
+                set_number(
+                    config,
+                    timeout,
+                    timeout_for_interval(interval_ms, timeout_ms, get_number(&kafka, timeout)),
+                );
             }
             (false, true) if interval_ms >= timeout_ms => {
                 set_number(config, interval, (timeout_ms / INTERVALS_MIN).max(1))
@@ -115,12 +153,16 @@ mod tests {
     use super::*;
     use kafkarium_base::static_config::set_static_config;
 
-    fn aligned(timing: Timing, settings: &[(&str, u64)]) -> Result<ClusterConfig, StaticConfigError> {
+    fn aligned(
+        timing: Timing,
+        settings: &[(&str, u64)],
+    ) -> Result<ClusterConfig, StaticConfigError> {
         let mut config = ClusterConfig::for_timing(timing, "", 3);
         for (name, value) in settings {
             set_static_config(&mut config, name, &value.to_string())?;
         }
-        align_timeouts(&mut config, |name| settings.iter().any(|(other, _)| *other == name)).map(|()| config)
+        align_timeouts(&mut config, |name| settings.iter().any(|(other, _)| *other == name))
+            .map(|()| config)
     }
 
     #[test]
@@ -136,7 +178,10 @@ mod tests {
         for TimeoutPair { interval, timeout, .. } in PAIRS {
             let interval_ms = get_number(&kafka, interval);
             let config = aligned(Timing::Lab, &[(interval, interval_ms)]).expect(interval);
-            assert!(get_number(&config, interval) == interval_ms && get_number(&config, timeout) >= 3 * interval_ms);
+            assert!(
+                get_number(&config, interval) == interval_ms
+                    && get_number(&config, timeout) >= 3 * interval_ms
+            );
         }
     }
 
@@ -153,7 +198,11 @@ mod tests {
             (&[("group.consumer.min.heartbeat.interval.ms", 5_000)], (5_000, 25_000)),
         ] {
             let config = aligned(Timing::Lab, settings).expect("valid");
-            assert_eq!((get_number(&config, heartbeat), get_number(&config, session)), expected, "{settings:?}");
+            assert_eq!(
+                (get_number(&config, heartbeat), get_number(&config, session)),
+                expected,
+                "{settings:?}"
+            );
         }
         assert!(aligned(Timing::Lab, &[(heartbeat, 5_000), (session, 5_000)]).is_err());
         assert!(aligned(Timing::Kafka, &[("broker.heartbeat.interval.ms", 9_000)]).is_err());

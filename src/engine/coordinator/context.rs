@@ -26,7 +26,8 @@ impl Broker {
     ) -> R {
         // Taken out of the broker, because the coordinators write to the replicas in it.
         let mut groups = std::mem::take(&mut self.groups);
-        let result = self.with_coordinator_context(cx, |cx, context| action(&mut groups, cx, context));
+        let result =
+            self.with_coordinator_context(cx, |cx, context| action(&mut groups, cx, context));
         self.groups = groups;
         result
     }
@@ -38,7 +39,8 @@ impl Broker {
         action: impl FnOnce(&mut TransactionCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
     ) -> R {
         let mut txns = std::mem::take(&mut self.txns);
-        let result = self.with_coordinator_context(cx, |cx, context| action(&mut txns, cx, context));
+        let result =
+            self.with_coordinator_context(cx, |cx, context| action(&mut txns, cx, context));
         self.txns = txns;
         result
     }
@@ -51,7 +53,10 @@ impl Broker {
     ) -> R {
         let mut producer_ids = std::mem::take(&mut self.producer_ids);
         let result = self.with_replica_manager(cx, |replicas, cx, rpc, env| {
-            let result = action(cx, &mut CoordinatorContext { replicas, env, producer_ids: &mut producer_ids });
+            let result = action(
+                cx,
+                &mut CoordinatorContext { replicas, env, producer_ids: &mut producer_ids },
+            );
             replicas.flush_coordinator_writes(cx, rpc, env);
             result
         });
@@ -61,7 +66,8 @@ impl Broker {
 
     /// The next timer of a coordinator or of a leader of share partitions.
     pub(crate) fn next_coordinator_wake(&self) -> Option<Wake> {
-        let shares = Wake::earlier(self.share_coordinators.next_wake(), self.share_state_client.next_wake());
+        let shares =
+            Wake::earlier(self.share_coordinators.next_wake(), self.share_state_client.next_wake());
         let coordinators = Wake::earlier(self.groups.next_wake(), self.txns.next_wake());
         Wake::earlier(coordinators, Wake::earlier(shares, self.shares.next_wake()))
     }
@@ -90,7 +96,9 @@ impl Broker {
         loop {
             let changed = self.replicas.take_coordinator_changes();
             if !changed.is_empty() {
-                self.with_txn_coordinators(cx, |txns, cx, context| txns.on_partitions_changed(cx, context, &changed));
+                self.with_txn_coordinators(cx, |txns, cx, context| {
+                    txns.on_partitions_changed(cx, context, &changed)
+                });
                 self.with_group_coordinators(cx, |groups, cx, context| {
                     groups.on_partitions_changed(cx, context, &changed)
                 });

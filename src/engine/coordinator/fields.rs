@@ -106,7 +106,9 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
     }
 
     /// A text, or null.
-    pub(crate) fn read_nullable_string(&mut self) -> Result<Option<Arc<str>>, CoordinatorDecodeError> {
+    pub(crate) fn read_nullable_string(
+        &mut self,
+    ) -> Result<Option<Arc<str>>, CoordinatorDecodeError> {
         let Some(length) = self.read_length(true)? else { return Ok(None) };
         std::str::from_utf8(self.take_slice(length)?)
             .map(|text| Some(Arc::from(text)))
@@ -130,12 +132,15 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
     }
 
     /// The tagged fields: number and bytes.
-    pub(crate) fn read_tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, CoordinatorDecodeError> {
+    pub(crate) fn read_tagged_fields(
+        &mut self,
+    ) -> Result<Vec<(u32, &'a [u8])>, CoordinatorDecodeError> {
         let mut fields = Vec::new();
         if self.is_flexible {
             for _ in 0..self.read_varint()? {
                 let tag = self.read_varint()?;
-                let size = usize::try_from(self.read_varint()?).map_err(|_| CoordinatorDecodeError)?;
+                let size =
+                    usize::try_from(self.read_varint()?).map_err(|_| CoordinatorDecodeError)?;
                 fields.push((tag, self.take_slice(size)?));
             }
         }
@@ -145,7 +150,9 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
 
 /// A text with a length of two bytes, as in keys and in versions that are not flexible.
 pub(crate) fn put_legacy_string(to: &mut BytesMut, text: &str) {
-    to.put_i16(i16::try_from(text.len()).expect("names come from the wire, where they are as short"));
+    to.put_i16(
+        i16::try_from(text.len()).expect("names come from the wire, where they are as short"),
+    );
     to.put_slice(text.as_bytes());
 }
 

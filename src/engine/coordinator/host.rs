@@ -2,7 +2,8 @@
 
 use crate::controller::image::MetadataImage;
 use crate::coordinator::{
-    CoordinatorContext, CoordinatorPartition, CoordinatorShard, TimerQueue, coordinator_of, partition, partition_of,
+    CoordinatorContext, CoordinatorPartition, CoordinatorShard, TimerQueue, coordinator_of,
+    partition, partition_of,
 };
 use crate::io::Ctx;
 use kafkarium_base::time::Wake;
@@ -21,7 +22,11 @@ pub struct CoordinatorShards<C: CoordinatorShard> {
 
 impl<C: CoordinatorShard> Default for CoordinatorShards<C> {
     fn default() -> CoordinatorShards<C> {
-        CoordinatorShards { shards: BTreeMap::new(), timers: TimerQueue::default(), shared: C::Shared::default() }
+        CoordinatorShards {
+            shards: BTreeMap::new(),
+            timers: TimerQueue::default(),
+            shared: C::Shared::default(),
+        }
     }
 }
 
@@ -40,10 +45,18 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
     ///
     /// # Errors
     /// `NOT_COORDINATOR`, or `COORDINATOR_LOAD_IN_PROGRESS`.
-    pub(crate) fn shard_for_key(&mut self, context: &CoordinatorContext, key: &str) -> Result<&mut C, ErrorCode> {
+    pub(crate) fn shard_for_key(
+        &mut self,
+        context: &CoordinatorContext,
+        key: &str,
+    ) -> Result<&mut C, ErrorCode> {
         let id = Self::partition_of(context.env.image, key).ok_or(ErrorCode::NotCoordinator)?;
         let shard = self.shard_for_partition(id).ok_or(ErrorCode::NotCoordinator)?;
-        if shard.partition().is_loaded() { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
+        if shard.partition().is_loaded() {
+            Ok(shard)
+        } else {
+            Err(ErrorCode::CoordinatorLoadInProgress)
+        }
     }
 
     /// The coordinator of a partition, if it is on this broker, loaded or not.
@@ -103,7 +116,9 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
         mut action: impl FnMut(&mut C, &mut Ctx, &mut CoordinatorContext),
     ) {
         for number in self.shards.keys().copied().collect::<Vec<_>>() {
-            if let Some(shard) = self.shards.get_mut(&number).filter(|shard| shard.partition().is_loaded()) {
+            if let Some(shard) =
+                self.shards.get_mut(&number).filter(|shard| shard.partition().is_loaded())
+            {
                 action(shard, cx, context);
                 self.flush_shard(cx, context, number);
             }
@@ -118,7 +133,8 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
         changed: &BTreeSet<PartitionId>,
     ) {
         for &id in changed {
-            let is_ours = context.env.image.topics.get(&id.topic).is_some_and(|topic| topic.name == C::TOPIC);
+            let is_ours =
+                context.env.image.topics.get(&id.topic).is_some_and(|topic| topic.name == C::TOPIC);
             let log = context.replicas.leader_log_info(id).filter(|_| is_ours);
             // If a new topic has the same name, its coordinator replaces the old one.
             let existing = self.shards.get(&id.partition).map(|shard| shard.partition().id());
@@ -126,7 +142,13 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
                 self.unload(cx, id.partition);
             }
             let Some(log) = log else { continue };
-            let begin = || C::new(cx, context, CoordinatorPartition::new(cx, id, log.leader_epoch, log.log_start));
+            let begin = || {
+                C::new(
+                    cx,
+                    context,
+                    CoordinatorPartition::new(cx, id, log.leader_epoch, log.log_start),
+                )
+            };
             let shard = self.shards.entry(id.partition).or_insert_with(begin);
             shard.partition_mut().set_leader_epoch(log.leader_epoch);
             partition::load_next_chunk(shard, cx, context);
@@ -158,7 +180,12 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
     }
 
     /// After each call of a coordinator: passes on its results and requests, and sets its timer.
-    pub(crate) fn flush_shard(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, number: i32) {
+    pub(crate) fn flush_shard(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        number: i32,
+    ) {
         let Some(shard) = self.shards.get_mut(&number) else { return };
         shard.flush(cx, context, &mut self.shared);
         let due = partition::next_shard_timer(shard);

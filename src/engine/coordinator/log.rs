@@ -34,7 +34,8 @@ impl ReplicaManager {
             log_start: replica.log.start_offset(),
             log_end: replica.log.end_offset(),
             high_watermark: replica.high_watermark,
-            max_batch_bytes: usize::try_from(replica.config.max_message_bytes).unwrap_or(usize::MAX),
+            max_batch_bytes: usize::try_from(replica.config.max_message_bytes)
+                .unwrap_or(usize::MAX),
         })
     }
 

@@ -40,7 +40,11 @@ pub trait CoordinatorShard: Debug + Clone {
     type Shared: Debug + Clone + Default;
 
     /// A coordinator of a partition that its broker has started to lead, with nothing loaded.
-    fn new(cx: &Ctx, context: &CoordinatorContext, partition: CoordinatorPartition<Self::FollowUp>) -> Self;
+    fn new(
+        cx: &Ctx,
+        context: &CoordinatorContext,
+        partition: CoordinatorPartition<Self::FollowUp>,
+    ) -> Self;
 
     fn partition(&self) -> &CoordinatorPartition<Self::FollowUp>;
 
@@ -80,7 +84,9 @@ pub trait CoordinatorShard: Debug + Clone {
 /// The partition of a key, for a number of partitions: Java's `String.hashCode` without its sign
 /// (`GroupCoordinator.partitionFor`, `TransactionStateManager.partitionFor`, `Utils.abs`).
 pub fn hash_to_partition(key: &str, partitions: usize) -> i32 {
-    let hash = key.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    let hash = key
+        .encode_utf16()
+        .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     let positive = if hash == i32::MIN { 0 } else { hash.abs() };
     let count = i32::try_from(partitions).unwrap_or(i32::MAX).max(1);
     positive % count

@@ -48,7 +48,12 @@ pub struct CoordinatorPartition<A> {
 
 impl<A> CoordinatorPartition<A> {
     /// A partition whose log is to be read from an offset on.
-    pub(super) fn new(cx: &Ctx, id: PartitionId, leader_epoch: i32, log_start: i64) -> CoordinatorPartition<A> {
+    pub(super) fn new(
+        cx: &Ctx,
+        id: PartitionId,
+        leader_epoch: i32,
+        log_start: i64,
+    ) -> CoordinatorPartition<A> {
         CoordinatorPartition {
             id,
             leader_epoch,
@@ -92,7 +97,14 @@ impl<A> CoordinatorPartition<A> {
         batches: Vec<Batch>,
         below_min_isr: BelowMinIsr,
     ) -> Result<i64, ErrorCode> {
-        context.replicas.append_as_coordinator(cx, context.env, self.id, self.leader_epoch, batches, below_min_isr)
+        context.replicas.append_as_coordinator(
+            cx,
+            context.env,
+            self.id,
+            self.leader_epoch,
+            batches,
+            below_min_isr,
+        )
     }
 
     /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the deadline.
@@ -115,12 +127,15 @@ impl<A> CoordinatorPartition<A> {
 }
 
 /// When the next timer of a coordinator expires, and why.
-pub(super) fn next_shard_timer<C: CoordinatorShard>(coordinator: &C) -> Option<(Instant, &'static str)> {
+pub(super) fn next_shard_timer<C: CoordinatorShard>(
+    coordinator: &C,
+) -> Option<(Instant, &'static str)> {
     let partition = coordinator.partition();
     match partition.load_state {
         ShardLoadState::Loading { at, .. } => Some((at, C::LOADING_REASON)),
         ShardLoadState::Loaded { .. } => {
-            let write = partition.writes.front().map(|write| (write.deadline, C::WRITE_TIMEOUT_REASON));
+            let write =
+                partition.writes.front().map(|write| (write.deadline, C::WRITE_TIMEOUT_REASON));
             [write, coordinator.next_due()].into_iter().flatten().min()
         }
     }
@@ -132,7 +147,8 @@ pub(super) fn load_next_chunk<C: CoordinatorShard>(
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
 ) {
-    let (id, ShardLoadState::Loading { from, .. }) = (coordinator.partition().id, coordinator.partition().load_state)
+    let (id, ShardLoadState::Loading { from, .. }) =
+        (coordinator.partition().id, coordinator.partition().load_state)
     else {
         return;
     };
@@ -141,7 +157,9 @@ pub(super) fn load_next_chunk<C: CoordinatorShard>(
     let mut resume_at = cx.now;
     match context.replicas.read_as_coordinator(cx, id, next, LOAD_CHUNK_BYTES) {
         Ok(mut batches) => {
-            if cx.has_mutant(Mutant::CoordinatorLoadsHalf) && C::TOPIC == crate::group::OFFSETS_TOPIC {
+            if cx.has_mutant(Mutant::CoordinatorLoadsHalf)
+                && C::TOPIC == crate::group::OFFSETS_TOPIC
+            {
                 batches.truncate(batches.len().div_ceil(2));
                 next = log.log_end;
             }
@@ -171,7 +189,9 @@ pub(super) fn complete_committed_writes<C: CoordinatorShard>(
     high_watermark: i64,
 ) {
     coordinator.commit_up_to(cx, high_watermark);
-    for follow_up in coordinator.partition_mut().take_follow_ups_while(|write| write.end <= high_watermark) {
+    for follow_up in
+        coordinator.partition_mut().take_follow_ups_while(|write| write.end <= high_watermark)
+    {
         coordinator.on_write_complete(cx, context, follow_up, Ok(()));
     }
 }
@@ -187,8 +207,15 @@ pub(super) fn run_shard_timers<C: CoordinatorShard>(
         ShardLoadState::Loading { at, .. } if at > now => return,
         ShardLoadState::Loading { .. } => load_next_chunk(coordinator, cx, context),
         ShardLoadState::Loaded { .. } => {
-            for follow_up in coordinator.partition_mut().take_follow_ups_while(|write| write.deadline <= now) {
-                coordinator.on_write_complete(cx, context, follow_up, Err(ErrorCode::RequestTimedOut));
+            for follow_up in
+                coordinator.partition_mut().take_follow_ups_while(|write| write.deadline <= now)
+            {
+                coordinator.on_write_complete(
+                    cx,
+                    context,
+                    follow_up,
+                    Err(ErrorCode::RequestTimedOut),
+                );
             }
             coordinator.on_due(cx, context);
         }

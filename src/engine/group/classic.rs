@@ -135,7 +135,8 @@ impl ClassicGroup {
         let protocol = metadata.protocol.clone().unwrap_or_else(|| Arc::from(""));
         group.state_since_ms = metadata.state_since_ms;
         group.generation = metadata.generation;
-        group.protocol_type = Some(Arc::clone(&metadata.protocol_type)).filter(|kind| !kind.is_empty());
+        group.protocol_type =
+            Some(Arc::clone(&metadata.protocol_type)).filter(|kind| !kind.is_empty());
         group.protocol.clone_from(&metadata.protocol);
         group.leader.clone_from(&metadata.leader);
         for member in &metadata.members {
@@ -146,7 +147,11 @@ impl ClassicGroup {
             group.members.insert(Arc::clone(&id), member_from_metadata(member, &protocol));
             group.renew_session(&id, now);
         }
-        group.state = if group.members.is_empty() { ClassicGroupState::Empty } else { ClassicGroupState::Stable };
+        group.state = if group.members.is_empty() {
+            ClassicGroupState::Empty
+        } else {
+            ClassicGroupState::Stable
+        };
         group.subscribed_topics = group.decode_subscribed_topics();
         group
     }
@@ -213,7 +218,10 @@ impl ClassicGroup {
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
-            None => self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE) && !self.members.is_empty(),
+            None => {
+                self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
+                    && !self.members.is_empty()
+            }
         }
     }
 
@@ -254,7 +262,10 @@ impl ClassicGroup {
 
     /// The assignment of each member.
     pub(super) fn member_assignments(&self) -> BTreeMap<Arc<str>, Bytes> {
-        self.members.iter().map(|(id, member)| (Arc::clone(id), member.assignment.clone())).collect()
+        self.members
+            .iter()
+            .map(|(id, member)| (Arc::clone(id), member.assignment.clone()))
+            .collect()
     }
 
     pub(super) fn is_leader(&self, member: &str) -> bool {
@@ -271,7 +282,11 @@ impl ClassicGroup {
         if self.rebalances.len() == MAX_RECENT_REBALANCES {
             self.rebalances.pop_front();
         }
-        self.rebalances.push_back(RebalanceStart { at: env.now, generation: self.generation, cause });
+        self.rebalances.push_back(RebalanceStart {
+            at: env.now,
+            generation: self.generation,
+            cause,
+        });
     }
 
     /// The longest rebalance timeout of all members, in milliseconds.
@@ -280,7 +295,11 @@ impl ClassicGroup {
     }
 
     /// Whether a member with these protocols can join.
-    pub(super) fn supports_protocols(&self, protocol_type: &str, protocols: &[(Arc<str>, Bytes)]) -> bool {
+    pub(super) fn supports_protocols(
+        &self,
+        protocol_type: &str,
+        protocols: &[(Arc<str>, Bytes)],
+    ) -> bool {
         if protocol_type.is_empty() || protocols.is_empty() {
             return false;
         }
@@ -288,13 +307,20 @@ impl ClassicGroup {
             return true;
         }
         self.protocol_type.as_deref() == Some(protocol_type)
-            && !self.common_protocols(protocols.iter().map(|(name, _)| &**name).collect()).is_empty()
+            && !self
+                .common_protocols(protocols.iter().map(|(name, _)| &**name).collect())
+                .is_empty()
     }
 
     /// The protocols among these that every member supports.
     fn common_protocols<'a>(&'a self, mut names: BTreeSet<&'a str>) -> BTreeSet<&'a str> {
         for member in self.members.values() {
-            names = member.protocols.iter().map(|(name, _)| &**name).filter(|name| names.contains(name)).collect();
+            names = member
+                .protocols
+                .iter()
+                .map(|(name, _)| &**name)
+                .filter(|name| names.contains(name))
+                .collect();
         }
         names
     }
@@ -302,10 +328,13 @@ impl ClassicGroup {
     /// The protocol that all members support and most prefer.
     pub(super) fn choose_protocol(&self) -> Option<Arc<str>> {
         let first = self.members.values().next()?;
-        let common = self.common_protocols(first.protocols.iter().map(|(name, _)| &**name).collect());
+        let common =
+            self.common_protocols(first.protocols.iter().map(|(name, _)| &**name).collect());
         let mut votes: BTreeMap<&Arc<str>, usize> = BTreeMap::new();
         for member in self.members.values() {
-            if let Some((name, _)) = member.protocols.iter().find(|(name, _)| common.contains(&**name)) {
+            if let Some((name, _)) =
+                member.protocols.iter().find(|(name, _)| common.contains(&**name))
+            {
                 *votes.entry(name).or_default() += 1;
             }
         }
@@ -390,7 +419,9 @@ impl ClassicGroup {
 
     /// A member has sent a request: restarts its session.
     pub(crate) fn renew_session(&mut self, id: &Arc<str>, now: Instant) {
-        let Some(session_ms) = self.members.get(id).map(|member| member.session_timeout_ms) else { return };
+        let Some(session_ms) = self.members.get(id).map(|member| member.session_timeout_ms) else {
+            return;
+        };
         self.set_member_deadline(id, now.plus_millis(session_ms));
     }
 
@@ -452,7 +483,9 @@ impl ClassicGroup {
                 .with_member_id(to_str_bytes(&member.id))
                 .with_metadata(member.protocol_metadata(protocol));
             match &member.instance {
-                Some(instance) if version >= 5 => entry.with_group_instance_id(Some(to_str_bytes(instance))),
+                Some(instance) if version >= 5 => {
+                    entry.with_group_instance_id(Some(to_str_bytes(instance)))
+                }
                 _ => entry,
             }
         };
@@ -485,7 +518,10 @@ fn decode_subscription_topics(mut subscription: &[u8]) -> Option<Vec<String>> {
     Some(topics)
 }
 
-fn member_from_metadata(member: &ClassicGroupMemberRecord, protocol: &Arc<str>) -> ClassicGroupMember {
+fn member_from_metadata(
+    member: &ClassicGroupMemberRecord,
+    protocol: &Arc<str>,
+) -> ClassicGroupMember {
     ClassicGroupMember {
         id: Arc::clone(&member.member),
         instance: member.instance.clone(),

@@ -117,19 +117,32 @@ impl GroupShardImage {
     /// Applies the effect of a batch.
     pub fn apply_change(&mut self, change: &GroupImageChange) {
         match change {
-            GroupImageChange::Plain(records) => records.iter().for_each(|record| self.apply_record(record)),
+            GroupImageChange::Plain(records) => {
+                records.iter().for_each(|record| self.apply_record(record))
+            }
             GroupImageChange::InTransaction { producer_id, end, records } => {
                 let pending = self.txn_offsets.entry(*producer_id).or_default();
                 for record in records {
-                    if let GroupRecord::Offset { group, topic, partition, value: Some(value) } = record {
+                    if let GroupRecord::Offset { group, topic, partition, value: Some(value) } =
+                        record
+                    {
                         let key = (Arc::clone(group), Arc::clone(topic), *partition);
-                        pending.insert(key, PendingTxnOffset { value: value.clone(), end: *end, is_superseded: false });
+                        pending.insert(
+                            key,
+                            PendingTxnOffset {
+                                value: value.clone(),
+                                end: *end,
+                                is_superseded: false,
+                            },
+                        );
                     }
                 }
             }
             GroupImageChange::TransactionEnded { producer_id, commits } => {
                 let ended = self.txn_offsets.remove(producer_id).unwrap_or_default();
-                for (key, offset) in ended.into_iter().filter(|(_, offset)| *commits && !offset.is_superseded) {
+                for (key, offset) in
+                    ended.into_iter().filter(|(_, offset)| *commits && !offset.is_superseded)
+                {
                     // Transactions do not end in the order in which they committed offsets.
                     self.supersede_txn_offsets(&key, offset.end);
                     self.put_offset(&key.0, &key.1, key.2, offset.value);
@@ -138,7 +151,13 @@ impl GroupShardImage {
         }
     }
 
-    fn put_offset(&mut self, group: &Arc<str>, topic: &Arc<str>, partition: i32, value: CommittedOffset) {
+    fn put_offset(
+        &mut self,
+        group: &Arc<str>,
+        topic: &Arc<str>,
+        partition: i32,
+        value: CommittedOffset,
+    ) {
         let group = self.groups.entry(Arc::clone(group)).or_default();
         group.offsets.entry(Arc::clone(topic)).or_default().insert(partition, value);
     }
@@ -255,11 +274,19 @@ mod tests {
     fn transactional_offsets_apply_with_the_marker_unless_superseded() {
         let mut image = GroupShardImage::default();
         let committed = |image: &GroupShardImage, partition| {
-            image.group("g").and_then(|group| group.offset("t", partition)).map(|offset| offset.offset)
+            image
+                .group("g")
+                .and_then(|group| group.offset("t", partition))
+                .map(|offset| offset.offset)
         };
         image.apply_record(&offset("t", 0, Some(1)));
-        let records = vec![offset("t", 0, Some(10)), offset("t", 1, Some(11)), offset("t", 2, Some(12))];
-        let in_transaction = |producer_id, end, records| GroupImageChange::InTransaction { producer_id, end, records };
+        let records =
+            vec![offset("t", 0, Some(10)), offset("t", 1, Some(11)), offset("t", 2, Some(12))];
+        let in_transaction = |producer_id, end, records| GroupImageChange::InTransaction {
+            producer_id,
+            end,
+            records,
+        };
         image.apply_change(&in_transaction(7, 4, records));
         image.apply_change(&in_transaction(8, 5, vec![offset("t", 3, Some(13))]));
         assert!(
@@ -270,9 +297,15 @@ mod tests {
         assert_eq!((committed(&image, 0), committed(&image, 1)), (Some(1), None));
         image.apply_record(&offset("t", 1, Some(5)));
         image.apply_record(&offset("t", 2, None));
-        assert!(image.is_offset_unstable("g", "t", 1) && !image.is_offset_unstable("g", "t", 2), "a tombstone ends it");
+        assert!(
+            image.is_offset_unstable("g", "t", 1) && !image.is_offset_unstable("g", "t", 2),
+            "a tombstone ends it"
+        );
         image.apply_change(&GroupImageChange::TransactionEnded { producer_id: 7, commits: true });
-        assert_eq!([0, 1, 2, 3].map(|partition| committed(&image, partition)), [Some(10), Some(5), None, None]);
+        assert_eq!(
+            [0, 1, 2, 3].map(|partition| committed(&image, partition)),
+            [Some(10), Some(5), None, None]
+        );
         image.apply_change(&GroupImageChange::TransactionEnded { producer_id: 8, commits: false });
         assert!(committed(&image, 3).is_none() && !image.has_txn_offsets("g"));
     }

@@ -41,7 +41,11 @@ impl GroupStabilityStatus {
             });
         }
         if is_stable && (epoch != before.epoch || !before.is_stable) {
-            events.push(GroupCoordinatorEvent::Stable { group: group(), generation: epoch, members });
+            events.push(GroupCoordinatorEvent::Stable {
+                group: group(),
+                generation: epoch,
+                members,
+            });
         } else if members == 0 && before.members > 0 {
             events.push(GroupCoordinatorEvent::Empty { group: group(), generation: epoch });
         }
@@ -57,12 +61,21 @@ impl GroupOperationResult {
         response: impl Into<DeferredResponse>,
     ) -> GroupOperationResult {
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
-        GroupOperationResult { records, follow_ups, waits_for_earlier: true, ..GroupOperationResult::default() }
+        GroupOperationResult {
+            records,
+            follow_ups,
+            waits_for_earlier: true,
+            ..GroupOperationResult::default()
+        }
     }
 }
 
 impl GroupShard {
-    fn in_memory_state_mut(&mut self, kind: ModernGroupKind, id: &str) -> Option<&mut InMemoryGroupState> {
+    fn in_memory_state_mut(
+        &mut self,
+        kind: ModernGroupKind,
+        id: &str,
+    ) -> Option<&mut InMemoryGroupState> {
         match kind {
             ModernGroupKind::Consumer => self.consumers.get_mut(id),
             ModernGroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),
@@ -73,14 +86,25 @@ impl GroupShard {
     /// Whether a member is in a group with all appended changes.
     pub(super) fn has_member(&self, kind: ModernGroupKind, id: &str, member: &str) -> bool {
         match kind {
-            ModernGroupKind::Consumer => self.consumer_group(id).is_some_and(|image| image.member(member).is_some()),
-            ModernGroupKind::Share => self.share_group(id).is_some_and(|image| image.member(member).is_some()),
-            ModernGroupKind::Streams => self.streams_group(id).is_some_and(|image| image.member(member).is_some()),
+            ModernGroupKind::Consumer => {
+                self.consumer_group(id).is_some_and(|image| image.member(member).is_some())
+            }
+            ModernGroupKind::Share => {
+                self.share_group(id).is_some_and(|image| image.member(member).is_some())
+            }
+            ModernGroupKind::Streams => {
+                self.streams_group(id).is_some_and(|image| image.member(member).is_some())
+            }
         }
     }
 
     /// Cancels the timers of those members whose tombstones were written.
-    pub(super) fn cancel_removed_member_timers(&mut self, kind: ModernGroupKind, id: &Arc<str>, members: &[Arc<str>]) {
+    pub(super) fn cancel_removed_member_timers(
+        &mut self,
+        kind: ModernGroupKind,
+        id: &Arc<str>,
+        members: &[Arc<str>],
+    ) {
         for member in members {
             if !self.has_member(kind, id, member)
                 && let Some(timers) = self.in_memory_state_mut(kind, id)
@@ -139,10 +163,14 @@ impl GroupShard {
     /// The ids of a group's members, with those that have an id and still have to join.
     pub(crate) fn member_ids(&self, id: &str) -> Vec<Arc<str>> {
         let classic = self.classic_group(id).into_iter();
-        let classic = classic.flat_map(|group| group.members.keys().chain(group.pending_members.keys()));
-        let consumers = self.consumer_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
-        let share = self.share_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
-        let streams = self.streams_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
+        let classic =
+            classic.flat_map(|group| group.members.keys().chain(group.pending_members.keys()));
+        let consumers =
+            self.consumer_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
+        let share =
+            self.share_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
+        let streams =
+            self.streams_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
         classic.chain(consumers).chain(share).chain(streams).cloned().collect()
     }
 

@@ -86,7 +86,11 @@ impl GroupCoordinators {
     ) -> Result<&GroupShard, ErrorCode> {
         let may_be_stale = self.shared.may_be_stale();
         let shard = self.shard_for_key(context, group)?;
-        if shard.has_caught_up() && !may_be_stale { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
+        if shard.has_caught_up() && !may_be_stale {
+            Ok(shard)
+        } else {
+            Err(ErrorCode::CoordinatorLoadInProgress)
+        }
     }
 
     /// The committed state of a group of one type, for a description.
@@ -104,7 +108,9 @@ impl GroupCoordinators {
             found => found.map_err(|error| (error, None))?,
         };
         let reason = match (shard.committed_image().group(id), kind) {
-            (Some(group), ModernGroupKind::Consumer) if group.consumer.exists() => return Ok(group),
+            (Some(group), ModernGroupKind::Consumer) if group.consumer.exists() => {
+                return Ok(group);
+            }
             (Some(group), ModernGroupKind::Share) if group.share.exists() => return Ok(group),
             (Some(group), ModernGroupKind::Streams) if group.streams.exists() => return Ok(group),
             (None, _) if shard.classic_group(id).is_none() => "not found",
@@ -135,7 +141,11 @@ impl GroupCoordinators {
 }
 
 /// Applies what a record contains for a member; `None` is a tombstone.
-fn insert_or_remove<V: Clone>(to: &mut BTreeMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
+fn insert_or_remove<V: Clone>(
+    to: &mut BTreeMap<Arc<str>, Arc<V>>,
+    key: &Arc<str>,
+    value: Option<&V>,
+) {
     match value {
         Some(value) => to.insert(Arc::clone(key), Arc::new(value.clone())),
         None => to.remove(key),

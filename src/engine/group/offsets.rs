@@ -73,15 +73,22 @@ pub(super) fn check_transactional_commit(
     group: Option<&ClassicGroup>,
     committer: &CommittingMember,
 ) -> Result<(), ErrorCode> {
-    let is_member = committer.generation >= 0 || !committer.member.is_empty() || committer.instance.is_some();
+    let is_member =
+        committer.generation >= 0 || !committer.member.is_empty() || committer.instance.is_some();
     match group {
         None if committer.generation < 0 => Ok(()),
         None => Err(ErrorCode::IllegalGeneration),
-        Some(group) if committer.generation < 0 && group.state() == ClassicGroupState::Empty => Ok(()),
+        Some(group) if committer.generation < 0 && group.state() == ClassicGroupState::Empty => {
+            Ok(())
+        }
         Some(_) if !is_member => Ok(()),
         Some(group) => {
             group.check_member(&committer.member, committer.instance.as_deref())?;
-            if committer.generation == group.generation() { Ok(()) } else { Err(ErrorCode::IllegalGeneration) }
+            if committer.generation == group.generation() {
+                Ok(())
+            } else {
+                Err(ErrorCode::IllegalGeneration)
+            }
         }
     }
 }
@@ -102,20 +109,34 @@ pub(crate) fn validate_offset_delete(group: &ClassicGroup, topic: &str) -> Resul
 
 /// Whether an offset was committed for a deleted topic, even if a new topic has the same name
 /// (`OffsetMetadataManager.isMismatchedTopicId`).
-pub(crate) fn has_mismatched_topic_id(image: &MetadataImage, topic: &str, offset: &CommittedOffset) -> bool {
+pub(crate) fn has_mismatched_topic_id(
+    image: &MetadataImage,
+    topic: &str,
+    offset: &CommittedOffset,
+) -> bool {
     !offset.topic_id.is_none() && image.topic_ids.get(topic) != Some(&offset.topic_id)
 }
 
 /// The tombstone of an offset.
 pub(crate) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> GroupRecord {
-    GroupRecord::Offset { group: Arc::clone(group), topic: Arc::clone(topic), partition, value: None }
+    GroupRecord::Offset {
+        group: Arc::clone(group),
+        topic: Arc::clone(topic),
+        partition,
+        value: None,
+    }
 }
 
 /// The tombstones of all state of a group.
-pub(crate) fn group_tombstones(group: &Arc<str>, image: Option<&CoordinatorGroupImage>) -> Vec<GroupRecord> {
+pub(crate) fn group_tombstones(
+    group: &Arc<str>,
+    image: Option<&CoordinatorGroupImage>,
+) -> Vec<GroupRecord> {
     let offsets = image.into_iter().flat_map(|image| &image.offsets);
     let mut records: Vec<GroupRecord> = offsets
-        .flat_map(|(topic, partitions)| partitions.keys().map(|partition| offset_tombstone(group, topic, *partition)))
+        .flat_map(|(topic, partitions)| {
+            partitions.keys().map(|partition| offset_tombstone(group, topic, *partition))
+        })
         .collect();
     let consumer = image.map(|image| &image.consumer).filter(|consumer| consumer.exists());
     let of_consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
@@ -145,7 +166,8 @@ pub(super) fn check_consumer_commit(
     if committer.generation < 0 && group.member_count() == 0 {
         return Ok(());
     }
-    let is_anonymous = committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
+    let is_anonymous =
+        committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
     if is_transactional && is_anonymous {
         return Ok(());
     }
@@ -181,8 +203,11 @@ pub(super) fn check_streams_commit<'a>(
     is_transactional: bool,
     mut partitions: impl Iterator<Item = (&'a str, i32)>,
 ) -> Result<(), ErrorCode> {
-    let is_anonymous = committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
-    if committer.generation < 0 && (group.members().len() == 0 || (is_transactional && is_anonymous)) {
+    let is_anonymous =
+        committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
+    if committer.generation < 0
+        && (group.members().len() == 0 || (is_transactional && is_anonymous))
+    {
         return Ok(());
     }
     group.member(&committer.member).ok_or(ErrorCode::UnknownMemberId)?;
@@ -192,9 +217,14 @@ pub(super) fn check_streams_commit<'a>(
     let current = group.current_assignment(&committer.member);
     let was_assigned = |(topic, number)| {
         let assigned_in = |id| current.assignment_epochs.get(&(Arc::from(id), number));
-        group.subtopologies_reading(topic).filter_map(assigned_in).any(|epoch| *epoch <= committer.generation)
+        group
+            .subtopologies_reading(topic)
+            .filter_map(assigned_in)
+            .any(|epoch| *epoch <= committer.generation)
     };
-    if committer.generation == current.epoch || (committer.generation < current.epoch && partitions.all(was_assigned)) {
+    if committer.generation == current.epoch
+        || (committer.generation < current.epoch && partitions.all(was_assigned))
+    {
         return Ok(());
     }
     Err(if is_transactional { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch })
@@ -205,8 +235,14 @@ pub(super) fn check_streams_commit<'a>(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
-pub(crate) fn validate_fetch(group: &CoordinatorGroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
-    let Some(member) = member.filter(|member| !member.is_empty() || epoch >= 0) else { return Ok(()) };
+pub(crate) fn validate_fetch(
+    group: &CoordinatorGroupImage,
+    member: Option<&str>,
+    epoch: i32,
+) -> Result<(), ErrorCode> {
+    let Some(member) = member.filter(|member| !member.is_empty() || epoch >= 0) else {
+        return Ok(());
+    };
     let (own_epoch, is_classic) = if group.consumer.exists() {
         let found = group.consumer.member(member).ok_or(ErrorCode::UnknownMemberId)?;
         (group.consumer.member_epoch(member), found.classic.is_some())
@@ -238,13 +274,23 @@ pub(crate) fn expired_consumer_tombstones(
         };
         is_due && !image.consumer.is_subscribed_to(topic) && !image.streams.is_subscribed_to(topic)
     };
-    let all = || image.offsets.iter().flat_map(|(topic, of)| of.iter().map(move |(number, at)| (topic, *number, at)));
-    let (expired, left): (Vec<_>, Vec<_>) = all().partition(|(topic, _, offset)| is_expired(topic, offset));
-    let mut records: Vec<GroupRecord> =
-        expired.into_iter().map(|(topic, number, _)| offset_tombstone(group, topic, number)).collect();
+    let all = || {
+        image
+            .offsets
+            .iter()
+            .flat_map(|(topic, of)| of.iter().map(move |(number, at)| (topic, *number, at)))
+    };
+    let (expired, left): (Vec<_>, Vec<_>) =
+        all().partition(|(topic, _, offset)| is_expired(topic, offset));
+    let mut records: Vec<GroupRecord> = expired
+        .into_iter()
+        .map(|(topic, number, _)| offset_tombstone(group, topic, number))
+        .collect();
     if left.is_empty() && image.consumer.member_count() == 0 && image.streams.members().len() == 0 {
         let of_streams = |record| GroupRecord::Streams { group: Arc::clone(group), record };
-        let streams = Some(&image.streams).filter(|streams| streams.exists()).map(StreamsGroupImage::tombstones);
+        let streams = Some(&image.streams)
+            .filter(|streams| streams.exists())
+            .map(StreamsGroupImage::tombstones);
         records.extend(streams.unwrap_or_default().into_iter().map(of_streams));
         if image.consumer.has_no_records() {
             return records;
@@ -272,7 +318,9 @@ pub(crate) fn expired_classic_tombstones(
         };
         match (group.state(), group.protocol_type()) {
             (_, None) => is_due(offset.committed_at_ms),
-            (ClassicGroupState::Empty, Some(_)) => is_due(group.state_since_ms().unwrap_or(offset.committed_at_ms)),
+            (ClassicGroupState::Empty, Some(_)) => {
+                is_due(group.state_since_ms().unwrap_or(offset.committed_at_ms))
+            }
             (ClassicGroupState::Stable, Some(kind)) if **kind == *CONSUMER_PROTOCOL_TYPE => {
                 group.subscribed_topics().is_some_and(|topics| !topics.contains(topic))
                     && is_due(offset.committed_at_ms)

@@ -30,7 +30,12 @@ const MIN_STATIC_REJOIN_WAIT_MS: u64 = 100;
 
 impl ClassicGroup {
     /// Handles a JoinGroup. The group exists, or was just created.
-    pub fn join(&mut self, env: &ClassicGroupEnv, join: JoinGroupParams, out: &mut GroupOperationResult) {
+    pub fn join(
+        &mut self,
+        env: &ClassicGroupEnv,
+        join: JoinGroupParams,
+        out: &mut GroupOperationResult,
+    ) {
         let reject = |out: &mut GroupOperationResult, member: &str, error: ErrorCode| {
             out.respond(join.request.token, join_error_response(join.request, member, error));
         };
@@ -54,7 +59,12 @@ impl ClassicGroup {
         self.rejoin(env, &join, out);
     }
 
-    fn join_new_member(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOperationResult) {
+    fn join_new_member(
+        &mut self,
+        env: &ClassicGroupEnv,
+        join: &JoinGroupParams,
+        out: &mut GroupOperationResult,
+    ) {
         let id = Arc::clone(&join.new_member);
         match &join.instance {
             Some(instance) => match self.static_members.get(instance).cloned() {
@@ -63,36 +73,57 @@ impl ClassicGroup {
             },
             None if join.request.version >= MEMBER_ID_REQUIRED_FROM => {
                 self.add_pending_member(&id, env.now.plus_millis(join.session_timeout_ms));
-                out.respond(join.request.token, join_error_response(join.request, &id, ErrorCode::MemberIdRequired));
+                out.respond(
+                    join.request.token,
+                    join_error_response(join.request, &id, ErrorCode::MemberIdRequired),
+                );
             }
             None => self.add_member_and_rebalance(env, &id, join, out),
         }
     }
 
     /// A known member joins again.
-    fn rejoin(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOperationResult) {
+    fn rejoin(
+        &mut self,
+        env: &ClassicGroupEnv,
+        join: &JoinGroupParams,
+        out: &mut GroupOperationResult,
+    ) {
         let member = &self.members[&join.member];
         let is_same = member.protocols == join.protocols;
         let reason = join.reason.as_deref().unwrap_or("not given");
         match self.state {
             ClassicGroupState::Empty => {
                 let error = ErrorCode::UnknownMemberId;
-                out.respond(join.request.token, join_error_response(join.request, &join.member, error));
+                out.respond(
+                    join.request.token,
+                    join_error_response(join.request, &join.member, error),
+                );
             }
-            ClassicGroupState::PreparingRebalance => self.update_member_and_rebalance(env, join, String::new(), out),
+            ClassicGroupState::PreparingRebalance => {
+                self.update_member_and_rebalance(env, join, String::new(), out)
+            }
             // It may not have received the response to its first JoinGroup.
             ClassicGroupState::CompletingRebalance if is_same => {
-                out.respond(join.request.token, self.join_response(join.request, &join.member, false));
+                out.respond(
+                    join.request.token,
+                    self.join_response(join.request, &join.member, false),
+                );
             }
             ClassicGroupState::Stable if is_same && !self.is_leader(&join.member) => {
-                out.respond(join.request.token, self.join_response(join.request, &join.member, false));
+                out.respond(
+                    join.request.token,
+                    self.join_response(join.request, &join.member, false),
+                );
             }
             ClassicGroupState::Stable if self.is_leader(&join.member) => {
-                let cause = format!("the leader {} joined again; its reason: {reason}", join.member);
+                let cause =
+                    format!("the leader {} joined again; its reason: {reason}", join.member);
                 self.update_member_and_rebalance(env, join, cause, out);
             }
             ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable => {
-                let cause = format!("{} subscribes to something else; its reason: {reason}", join.member);
+                let cause =
+                    format!("{} subscribes to something else; its reason: {reason}", join.member);
                 self.update_member_and_rebalance(env, join, cause, out);
             }
         }
@@ -125,13 +156,21 @@ impl ClassicGroup {
     }
 
     /// Updates a member from its new JoinGroup. An earlier JoinGroup that still waits gets an error.
-    fn update_member(&mut self, id: &Arc<str>, join: &JoinGroupParams, out: &mut GroupOperationResult) {
+    fn update_member(
+        &mut self,
+        id: &Arc<str>,
+        join: &JoinGroupParams,
+        out: &mut GroupOperationResult,
+    ) {
         let Some(member) = self.members.get_mut(id) else { return };
         member.protocols.clone_from(&join.protocols);
         member.rebalance_timeout_ms = join.rebalance_timeout_ms;
         member.session_timeout_ms = join.session_timeout_ms;
         if let Some(earlier) = member.joining.replace(join.request) {
-            out.respond(earlier.token, join_error_response(earlier, id, ErrorCode::RebalanceInProgress));
+            out.respond(
+                earlier.token,
+                join_error_response(earlier, id, ErrorCode::RebalanceInProgress),
+            );
         }
     }
 
@@ -155,7 +194,9 @@ impl ClassicGroup {
         self.update_member(&new, join, out);
         let reason = join.reason.as_deref().unwrap_or("not given");
         match self.state {
-            ClassicGroupState::Stable if self.protocol.is_some() && self.protocol == self.choose_protocol() => {
+            ClassicGroupState::Stable
+                if self.protocol.is_some() && self.protocol == self.choose_protocol() =>
+            {
                 let can_skip = join.request.version >= SKIPS_ASSIGNMENT_FROM;
                 let response = if can_skip {
                     self.join_response(join.request, &new, self.is_leader(&new))
@@ -175,7 +216,8 @@ impl ClassicGroup {
                 });
             }
             ClassicGroupState::Stable => {
-                let cause = format!("static member {new} speaks other protocols; its reason: {reason}");
+                let cause =
+                    format!("static member {new} speaks other protocols; its reason: {reason}");
                 self.rebalance_or_complete_join(env, cause, out);
             }
             // The leader may already be computing an assignment for the old id.
@@ -183,7 +225,9 @@ impl ClassicGroup {
                 let cause = format!("static member {new} came back; its reason: {reason}");
                 self.prepare_rebalance(env, cause, out);
             }
-            ClassicGroupState::PreparingRebalance | ClassicGroupState::Empty => self.maybe_complete_join(env, out),
+            ClassicGroupState::PreparingRebalance | ClassicGroupState::Empty => {
+                self.maybe_complete_join(env, out)
+            }
         }
     }
 
@@ -191,11 +235,19 @@ impl ClassicGroup {
     fn fence_static_member(&mut self, old: &Arc<str>, out: &mut GroupOperationResult) {
         let Some(member) = self.members.get_mut(old) else { return };
         if let Some(request) = member.joining.take() {
-            out.respond(request.token, join_error_response(request, old, ErrorCode::FencedInstanceId));
+            out.respond(
+                request.token,
+                join_error_response(request, old, ErrorCode::FencedInstanceId),
+            );
         }
         if let Some(request) = member.syncing.take() {
-            let response =
-                responses::sync_response(request.version, ErrorCode::FencedInstanceId, None, None, Bytes::new());
+            let response = responses::sync_response(
+                request.version,
+                ErrorCode::FencedInstanceId,
+                None,
+                None,
+                Bytes::new(),
+            );
             out.respond(request.token, response);
         }
     }
@@ -210,8 +262,11 @@ impl ClassicGroup {
         result: Result<(), ErrorCode>,
         out: &mut GroupOperationResult,
     ) {
-        let waits =
-            self.members.get(new).and_then(|member| member.joining).is_some_and(|request| request.token == token);
+        let waits = self
+            .members
+            .get(new)
+            .and_then(|member| member.joining)
+            .is_some_and(|request| request.token == token);
         if !waits {
             return;
         }
@@ -242,7 +297,12 @@ impl ClassicGroup {
     }
 
     /// Starts a rebalance: all members have to rejoin.
-    pub(super) fn prepare_rebalance(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOperationResult) {
+    pub(super) fn prepare_rebalance(
+        &mut self,
+        env: &ClassicGroupEnv,
+        cause: String,
+        out: &mut GroupOperationResult,
+    ) {
         if self.state == ClassicGroupState::CompletingRebalance {
             self.reset_assignment(env, ErrorCode::RebalanceInProgress, out);
         }
@@ -256,7 +316,11 @@ impl ClassicGroup {
         self.transition_to(env, ClassicGroupState::PreparingRebalance);
         let group = self.id.to_string();
         let generation = self.generation;
-        out.events.push(GroupCoordinatorEvent::Rebalancing { group, generation, cause: cause.clone() });
+        out.events.push(GroupCoordinatorEvent::Rebalancing {
+            group,
+            generation,
+            cause: cause.clone(),
+        });
         self.record_rebalance(env, cause);
         if !is_first {
             self.complete_join_or_wait(env, out);
@@ -264,7 +328,8 @@ impl ClassicGroup {
     }
 
     fn has_all_joined(&self) -> bool {
-        self.pending_members.is_empty() && self.members.values().all(|member| member.joining.is_some())
+        self.pending_members.is_empty()
+            && self.members.values().all(|member| member.joining.is_some())
     }
 
     fn complete_join_or_wait(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
@@ -272,22 +337,37 @@ impl ClassicGroup {
         if self.has_all_joined() {
             self.complete_join(env, out);
         } else {
-            self.set_join_deadline(env.now.plus_millis(self.rebalance_timeout_ms()), ClassicGroupTimer::Join);
+            self.set_join_deadline(
+                env.now.plus_millis(self.rebalance_timeout_ms()),
+                ClassicGroupTimer::Join,
+            );
         }
     }
 
     /// Ends the wait for members if all have joined. A new group still waits for its initial delay.
-    pub(super) fn maybe_complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
-        if self.state == ClassicGroupState::PreparingRebalance && !self.was_empty && self.has_all_joined() {
+    pub(super) fn maybe_complete_join(
+        &mut self,
+        env: &ClassicGroupEnv,
+        out: &mut GroupOperationResult,
+    ) {
+        if self.state == ClassicGroupState::PreparingRebalance
+            && !self.was_empty
+            && self.has_all_joined()
+        {
             self.complete_join(env, out);
         }
     }
 
     /// The initial delay of a new group is over. New members extend it, up to the longest rebalance timeout.
-    pub(super) fn on_initial_delay_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
+    pub(super) fn on_initial_delay_due(
+        &mut self,
+        env: &ClassicGroupEnv,
+        out: &mut GroupOperationResult,
+    ) {
         if self.has_new_member && self.initial_delay_left_ms != 0 {
             self.has_new_member = false;
-            let delay_ms = env.config.group_initial_rebalance_delay_ms.min(self.initial_delay_left_ms);
+            let delay_ms =
+                env.config.group_initial_rebalance_delay_ms.min(self.initial_delay_left_ms);
             self.initial_delay_left_ms = self.initial_delay_left_ms.saturating_sub(delay_ms);
             self.set_join_deadline(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
         } else {
@@ -298,9 +378,11 @@ impl ClassicGroup {
     /// Starts the next generation with the members that have joined, and with all static members.
     pub(super) fn complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         self.clear_join_deadline();
-        let is_late =
-            |member: &&crate::group::member::ClassicGroupMember| member.joining.is_none() && member.instance.is_none();
-        let late: Vec<Arc<str>> = self.members.values().filter(is_late).map(|member| Arc::clone(&member.id)).collect();
+        let is_late = |member: &&crate::group::member::ClassicGroupMember| {
+            member.joining.is_none() && member.instance.is_none()
+        };
+        let late: Vec<Arc<str>> =
+            self.members.values().filter(is_late).map(|member| Arc::clone(&member.id)).collect();
         for id in late {
             self.take_member(&id);
         }
@@ -318,7 +400,10 @@ impl ClassicGroup {
             self.subscribed_topics = None;
             self.transition_to(env, ClassicGroupState::Empty);
             out.records.push(self.to_record(&BTreeMap::new()));
-            out.events.push(GroupCoordinatorEvent::Empty { group: self.id.to_string(), generation: self.generation });
+            out.events.push(GroupCoordinatorEvent::Empty {
+                group: self.id.to_string(),
+                generation: self.generation,
+            });
             return;
         }
         self.protocol = self.choose_protocol();
@@ -326,7 +411,9 @@ impl ClassicGroup {
         self.transition_to(env, ClassicGroupState::CompletingRebalance);
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
-            if let Some(request) = self.members.get_mut(&id).and_then(|member| member.joining.take()) {
+            if let Some(request) =
+                self.members.get_mut(&id).and_then(|member| member.joining.take())
+            {
                 out.respond(request.token, self.join_response(request, &id, false));
             }
             if let Some(member) = self.members.get_mut(&id) {
@@ -344,17 +431,36 @@ impl ClassicGroup {
         if self.members.get(leader).is_some_and(|member| member.joining.is_some()) {
             return true;
         }
-        let joined = self.members.values().find(|member| member.joining.is_some()).map(|member| Arc::clone(&member.id));
+        let joined = self
+            .members
+            .values()
+            .find(|member| member.joining.is_some())
+            .map(|member| Arc::clone(&member.id));
         let has_found = joined.is_some();
         self.leader = joined.or_else(|| self.leader.take());
         has_found
     }
 
     /// The JoinGroup response with the current generation.
-    fn join_response(&self, request: WaitingGroupRequest, member: &str, skip_assignment: bool) -> JoinGroupResponse {
+    fn join_response(
+        &self,
+        request: WaitingGroupRequest,
+        member: &str,
+        skip_assignment: bool,
+    ) -> JoinGroupResponse {
         let leader = self.leader.as_deref().unwrap_or_default();
-        let members = if self.is_leader(member) { self.join_response_members(request.version) } else { Vec::new() };
-        let result = JoinGroupResult { member, leader, members, skip_assignment, ..self.default_join_result() };
+        let members = if self.is_leader(member) {
+            self.join_response_members(request.version)
+        } else {
+            Vec::new()
+        };
+        let result = JoinGroupResult {
+            member,
+            leader,
+            members,
+            skip_assignment,
+            ..self.default_join_result()
+        };
         responses::join_response(request, result)
     }
 
@@ -364,7 +470,10 @@ impl ClassicGroup {
         member: &str,
         leader: &str,
     ) -> JoinGroupResponse {
-        responses::join_response(request, JoinGroupResult { member, leader, ..self.default_join_result() })
+        responses::join_response(
+            request,
+            JoinGroupResult { member, leader, ..self.default_join_result() },
+        )
     }
 
     fn default_join_result(&self) -> JoinGroupResult<'_> {

@@ -7,7 +7,8 @@
 //! unknown type is no error, because a later broker may have written it.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_string, put_legacy_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_string, put_legacy_string,
+    put_varint,
 };
 use crate::group::consumer::record::ConsumerGroupRecord;
 use crate::group::share::record::ShareGroupRecord;
@@ -151,7 +152,10 @@ impl GroupRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, CoordinatorDecodeError> {
+    pub fn decode(
+        key: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<Option<GroupRecord>, CoordinatorDecodeError> {
         let mut key = CoordinatorRecordFieldReader::for_key(key);
         let kind = key.read_i16()?;
         if OFFSET_KEYS.contains(&kind) {
@@ -186,7 +190,8 @@ impl GroupRecord {
 
 fn encode_offset_value(value: &CommittedOffset) -> Bytes {
     let mut to = BytesMut::with_capacity(32 + value.metadata.len());
-    let version = if value.expires_at_ms.is_some() { EXPIRING_OFFSET_VERSION } else { OFFSET_VALUE_VERSION };
+    let version =
+        if value.expires_at_ms.is_some() { EXPIRING_OFFSET_VERSION } else { OFFSET_VALUE_VERSION };
     to.put_i16(version);
     to.put_i64(value.offset);
     if version == OFFSET_VALUE_VERSION {
@@ -217,7 +222,8 @@ fn decode_offset_value(bytes: &[u8]) -> Result<CommittedOffset, CoordinatorDecod
     let leader_epoch = if version >= 3 { from.read_i32()? } else { -1 };
     let metadata = from.read_string()?;
     let committed_at_ms = from.read_i64()?;
-    let expires_at_ms = if version == EXPIRING_OFFSET_VERSION { Some(from.read_i64()?) } else { None };
+    let expires_at_ms =
+        if version == EXPIRING_OFFSET_VERSION { Some(from.read_i64()?) } else { None };
     let expires_at_ms = expires_at_ms.filter(|at| *at >= 0);
     let mut topic_id = TopicId::NONE;
     for (tag, bytes) in from.read_tagged_fields()? {
@@ -258,14 +264,22 @@ fn decode_group_metadata(bytes: &[u8]) -> Result<ClassicGroupMetadata, Coordinat
     let generation = from.read_i32()?;
     let protocol = from.read_nullable_string()?;
     let leader = from.read_nullable_string()?;
-    let state_since_ms = if version >= 2 { Some(from.read_i64()?).filter(|at| *at >= 0) } else { None };
+    let state_since_ms =
+        if version >= 2 { Some(from.read_i64()?).filter(|at| *at >= 0) } else { None };
     let count = from.read_array_length()?.ok_or(CoordinatorDecodeError)?;
     // Limits the preallocation, because the count may be wrong.
     let mut members = Vec::with_capacity(count.min(64));
     for _ in 0..count {
         members.push(read_member(version, &mut from)?);
     }
-    Ok(ClassicGroupMetadata { protocol_type, generation, protocol, leader, state_since_ms, members })
+    Ok(ClassicGroupMetadata {
+        protocol_type,
+        generation,
+        protocol,
+        leader,
+        state_since_ms,
+        members,
+    })
 }
 
 fn read_member(
@@ -287,7 +301,11 @@ fn read_member(
         client_id,
         client_host,
         // Older versions have no rebalance timeout: the session timeout applies.
-        rebalance_timeout_ms: if rebalance_timeout_ms < 0 { session_timeout_ms } else { rebalance_timeout_ms },
+        rebalance_timeout_ms: if rebalance_timeout_ms < 0 {
+            session_timeout_ms
+        } else {
+            rebalance_timeout_ms
+        },
         session_timeout_ms,
         subscription,
         assignment,
@@ -316,7 +334,11 @@ mod tests {
             metadata: Arc::from("m"),
             committed_at_ms: 1_704_067_200_000,
             expires_at_ms,
-            topic_id: if expires_at_ms.is_some() { TopicId::NONE } else { TopicId(uuid::Uuid::from_u128(7)) },
+            topic_id: if expires_at_ms.is_some() {
+                TopicId::NONE
+            } else {
+                TopicId(uuid::Uuid::from_u128(7))
+            },
         };
         let group = Arc::from("g");
         let topic = Arc::from("orders");
@@ -370,7 +392,9 @@ mod tests {
         let value = record.encode_value().expect("a value");
         assert_eq!(value[..2], [0, 1]);
         assert_eq!(value.len(), 2 + 8 + 3 + 8 + 8);
-        let GroupRecord::Offset { value: Some(read), .. } = round_trip(&record) else { panic!("an offset") };
+        let GroupRecord::Offset { value: Some(read), .. } = round_trip(&record) else {
+            panic!("an offset")
+        };
         assert_eq!((read.leader_epoch, read.expires_at_ms), (-1, Some(77)));
     }
 
@@ -401,12 +425,20 @@ mod tests {
         let key = offset(None).encode_key();
         let mut third = vec![0, 3, 0, 0, 0, 0, 0, 0, 0, 8, 0, 0, 0, 1, 0, 1, b'm'];
         third.extend(5_i64.to_be_bytes());
-        let read = GroupRecord::decode(&key, Some(&third)).expect("well formed").expect("an offset");
+        let read =
+            GroupRecord::decode(&key, Some(&third)).expect("well formed").expect("an offset");
         let GroupRecord::Offset { value: Some(read), .. } = read else { panic!("an offset") };
-        assert_eq!((read.offset, read.leader_epoch, &*read.metadata, read.topic_id), (8, 1, "m", TopicId::NONE));
-        let read = GroupRecord::decode(&key, Some(&value)).expect("well formed").expect("an offset");
+        assert_eq!(
+            (read.offset, read.leader_epoch, &*read.metadata, read.topic_id),
+            (8, 1, "m", TopicId::NONE)
+        );
+        let read =
+            GroupRecord::decode(&key, Some(&value)).expect("well formed").expect("an offset");
         let GroupRecord::Offset { value: Some(read), .. } = read else { panic!("an offset") };
-        assert_eq!((read.offset, read.leader_epoch, &*read.metadata, read.committed_at_ms), (9, -1, "", 5));
+        assert_eq!(
+            (read.offset, read.leader_epoch, &*read.metadata, read.committed_at_ms),
+            (9, -1, "", 5)
+        );
         assert_eq!(GroupRecord::decode(&[0, 9, 0, 1, b'g'], None), Ok(None));
     }
 

@@ -5,8 +5,9 @@ use crate::group::member::WaitingGroupRequest;
 use bytes::Bytes;
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::{
-    ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, LeaveGroupResponse, OffsetCommitResponse,
-    OffsetDeleteResponse, ShareGroupHeartbeatResponse, SyncGroupResponse, TxnOffsetCommitResponse,
+    ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, LeaveGroupResponse,
+    OffsetCommitResponse, OffsetDeleteResponse, ShareGroupHeartbeatResponse, SyncGroupResponse,
+    TxnOffsetCommitResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
@@ -43,7 +44,10 @@ pub(crate) struct JoinGroupResult<'a> {
 }
 
 /// The response to a JoinGroup that succeeds.
-pub(crate) fn join_response(request: WaitingGroupRequest, result: JoinGroupResult) -> JoinGroupResponse {
+pub(crate) fn join_response(
+    request: WaitingGroupRequest,
+    result: JoinGroupResult,
+) -> JoinGroupResponse {
     let mut response = JoinGroupResponse::default()
         .with_generation_id(result.generation)
         .with_protocol_name(result.protocol.map(to_str_bytes))
@@ -62,8 +66,14 @@ pub(crate) fn join_response(request: WaitingGroupRequest, result: JoinGroupResul
 }
 
 /// The response to a JoinGroup that fails.
-pub(crate) fn join_error_response(request: WaitingGroupRequest, member: &str, error: ErrorCode) -> Response {
-    let mut response = JoinGroupResponse::default().with_error_code(error.code()).with_member_id(to_str_bytes(member));
+pub(crate) fn join_error_response(
+    request: WaitingGroupRequest,
+    member: &str,
+    error: ErrorCode,
+) -> Response {
+    let mut response = JoinGroupResponse::default()
+        .with_error_code(error.code())
+        .with_member_id(to_str_bytes(member));
     response.protocol_name = (request.version < NULL_PROTOCOL_FROM).then(StrBytes::default);
     Response::JoinGroup(response)
 }
@@ -76,7 +86,8 @@ pub(crate) fn sync_response(
     protocol: Option<&str>,
     assignment: Bytes,
 ) -> SyncGroupResponse {
-    let mut response = SyncGroupResponse::default().with_error_code(error.code()).with_assignment(assignment);
+    let mut response =
+        SyncGroupResponse::default().with_error_code(error.code()).with_assignment(assignment);
     if version >= 5 && error.is_none() {
         response.protocol_type = protocol_type.map(to_str_bytes);
         response.protocol_name = protocol.map(to_str_bytes);

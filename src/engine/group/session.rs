@@ -34,12 +34,22 @@ pub struct SyncGroupParams {
 
 impl ClassicGroup {
     /// SyncGroup.
-    pub fn sync(&mut self, env: &ClassicGroupEnv, sync: SyncGroupParams, out: &mut GroupOperationResult) {
+    pub fn sync(
+        &mut self,
+        env: &ClassicGroupEnv,
+        sync: SyncGroupParams,
+        out: &mut GroupOperationResult,
+    ) {
         let request = sync.request;
         let reject = |out: &mut GroupOperationResult, error: ErrorCode| {
-            out.respond(request.token, responses::sync_response(request.version, error, None, None, Bytes::new()));
+            out.respond(
+                request.token,
+                responses::sync_response(request.version, error, None, None, Bytes::new()),
+            );
         };
-        let checked = self.check_member(&sync.member, sync.instance.as_deref()).and_then(|()| self.check_sync(&sync));
+        let checked = self
+            .check_member(&sync.member, sync.instance.as_deref())
+            .and_then(|()| self.check_sync(&sync));
         if let Err(error) = checked {
             return reject(out, error);
         }
@@ -52,7 +62,8 @@ impl ClassicGroup {
                     && let Some(earlier) = member.syncing.replace(request)
                 {
                     let error = ErrorCode::RebalanceInProgress;
-                    let response = responses::sync_response(earlier.version, error, None, None, Bytes::new());
+                    let response =
+                        responses::sync_response(earlier.version, error, None, None, Bytes::new());
                     out.respond(earlier.token, response);
                 }
                 if self.is_leader(&sync.member) {
@@ -77,8 +88,12 @@ impl ClassicGroup {
         if self.state == ClassicGroupState::PreparingRebalance {
             return Ok(());
         }
-        let differs = |requested: &Option<Arc<str>>, ours: &Option<Arc<str>>| requested.is_some() && requested != ours;
-        if differs(&sync.protocol_type, &self.protocol_type) || differs(&sync.protocol, &self.protocol) {
+        let differs = |requested: &Option<Arc<str>>, ours: &Option<Arc<str>>| {
+            requested.is_some() && requested != ours
+        };
+        if differs(&sync.protocol_type, &self.protocol_type)
+            || differs(&sync.protocol, &self.protocol)
+        {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         Ok(())
@@ -92,9 +107,16 @@ impl ClassicGroup {
     }
 
     /// Writes the leader's assignment. Members that it omits get an empty one.
-    fn store_assignment(&mut self, requested: BTreeMap<Arc<str>, Bytes>, out: &mut GroupOperationResult) {
-        let assignment: BTreeMap<Arc<str>, Bytes> =
-            self.members.keys().map(|id| (Arc::clone(id), requested.get(id).cloned().unwrap_or_default())).collect();
+    fn store_assignment(
+        &mut self,
+        requested: BTreeMap<Arc<str>, Bytes>,
+        out: &mut GroupOperationResult,
+    ) {
+        let assignment: BTreeMap<Arc<str>, Bytes> = self
+            .members
+            .keys()
+            .map(|id| (Arc::clone(id), requested.get(id).cloned().unwrap_or_default()))
+            .collect();
         out.records.push(self.to_record(&assignment));
         let group = Arc::clone(&self.id);
         let generation = self.generation;
@@ -120,25 +142,43 @@ impl ClassicGroup {
                 }
                 self.transition_to(env, ClassicGroupState::Stable);
                 let members = self.members.len();
-                out.events.push(GroupCoordinatorEvent::Stable { group: self.id.to_string(), generation, members });
+                out.events.push(GroupCoordinatorEvent::Stable {
+                    group: self.id.to_string(),
+                    generation,
+                    members,
+                });
                 self.answer_waiting_syncs(env, ErrorCode::None, out);
             }
             Err(error) => {
                 self.reset_assignment(env, error, out);
-                self.rebalance_or_complete_join(env, format!("the assignment could not be written: {error}"), out);
+                self.rebalance_or_complete_join(
+                    env,
+                    format!("the assignment could not be written: {error}"),
+                    out,
+                );
             }
         }
     }
 
     /// Clears all assignments and answers waiting SyncGroup requests with an error.
-    pub(super) fn reset_assignment(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOperationResult) {
+    pub(super) fn reset_assignment(
+        &mut self,
+        env: &ClassicGroupEnv,
+        error: ErrorCode,
+        out: &mut GroupOperationResult,
+    ) {
         for member in self.members.values_mut() {
             member.assignment = Bytes::new();
         }
         self.answer_waiting_syncs(env, error, out);
     }
 
-    fn answer_waiting_syncs(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOperationResult) {
+    fn answer_waiting_syncs(
+        &mut self,
+        env: &ClassicGroupEnv,
+        error: ErrorCode,
+        out: &mut GroupOperationResult,
+    ) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             let Some(member) = self.members.get_mut(&id) else { continue };
@@ -217,7 +257,12 @@ impl ClassicGroup {
     }
 
     /// Members have left: rebalances if necessary.
-    pub(crate) fn on_members_left(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOperationResult) {
+    pub(crate) fn on_members_left(
+        &mut self,
+        env: &ClassicGroupEnv,
+        cause: String,
+        out: &mut GroupOperationResult,
+    ) {
         match self.state {
             ClassicGroupState::Empty => {}
             ClassicGroupState::PreparingRebalance => self.maybe_complete_join(env, out),
@@ -234,7 +279,10 @@ impl ClassicGroup {
             out.respond(request.token, join_error_response(request, "", error));
         }
         if let Some(request) = member.syncing {
-            out.respond(request.token, responses::sync_response(request.version, error, None, None, Bytes::new()));
+            out.respond(
+                request.token,
+                responses::sync_response(request.version, error, None, None, Bytes::new()),
+            );
         }
     }
 
@@ -263,7 +311,12 @@ impl ClassicGroup {
         }
     }
 
-    fn expire_member(&mut self, env: &ClassicGroupEnv, id: &Arc<str>, out: &mut GroupOperationResult) {
+    fn expire_member(
+        &mut self,
+        env: &ClassicGroupEnv,
+        id: &Arc<str>,
+        out: &mut GroupOperationResult,
+    ) {
         if self.pending_members.remove(id).is_some() {
             return self.maybe_complete_join(env, out);
         }
@@ -289,17 +342,28 @@ impl ClassicGroup {
             self.remove_member(id, out);
         }
         let names: Vec<&str> = expired.iter().map(|id| &**id).collect();
-        self.prepare_rebalance(env, format!("{} did not ask for an assignment", names.join(", ")), out);
+        self.prepare_rebalance(
+            env,
+            format!("{} did not ask for an assignment", names.join(", ")),
+            out,
+        );
     }
 
     /// The broker is no longer the coordinator: answers waiting requests, so that their clients look for the new one.
-    pub(crate) fn fail_waiting_requests(&mut self, error: ErrorCode, out: &mut GroupOperationResult) {
+    pub(crate) fn fail_waiting_requests(
+        &mut self,
+        error: ErrorCode,
+        out: &mut GroupOperationResult,
+    ) {
         for (id, member) in &mut self.members {
             if let Some(request) = member.joining.take() {
                 out.respond(request.token, join_error_response(request, id, error));
             }
             if let Some(request) = member.syncing.take() {
-                out.respond(request.token, responses::sync_response(request.version, error, None, None, Bytes::new()));
+                out.respond(
+                    request.token,
+                    responses::sync_response(request.version, error, None, None, Bytes::new()),
+                );
             }
         }
     }

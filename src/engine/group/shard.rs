@@ -84,7 +84,11 @@ impl GroupShard {
     /// Whether `committed` has everything that an earlier coordinator may have returned. A new leader's high watermark may be behind the one that
     /// clients have seen, after a fetch or after a start from a checkpoint (KIP-207 has the same rule for ListOffsets).
     pub(crate) fn has_caught_up(&self) -> bool {
-        self.is_active() && self.uncommitted.front().is_none_or(|(end, _)| !self.partition.is_in_loaded_range(*end))
+        self.is_active()
+            && self
+                .uncommitted
+                .front()
+                .is_none_or(|(end, _)| !self.partition.is_in_loaded_range(*end))
     }
 
     /// The committed state, for responses.
@@ -107,23 +111,40 @@ impl GroupShard {
     }
 
     /// All committed consumer groups, by name.
-    pub(crate) fn committed_consumer_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ConsumerGroupImage)> {
-        self.committed.groups().map(|(id, group)| (id, &group.consumer)).filter(|(_, group)| group.exists())
+    pub(crate) fn committed_consumer_groups(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<str>, &ConsumerGroupImage)> {
+        self.committed
+            .groups()
+            .map(|(id, group)| (id, &group.consumer))
+            .filter(|(_, group)| group.exists())
     }
 
     /// All committed share groups, by name.
-    pub(crate) fn committed_share_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ShareGroupImage)> {
-        self.committed.groups().map(|(id, group)| (id, &group.share)).filter(|(_, group)| group.exists())
+    pub(crate) fn committed_share_groups(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<str>, &ShareGroupImage)> {
+        self.committed
+            .groups()
+            .map(|(id, group)| (id, &group.share))
+            .filter(|(_, group)| group.exists())
     }
 
     /// All committed Streams groups, by name.
-    pub(crate) fn committed_streams_groups(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsGroupImage)> {
-        self.committed.groups().map(|(id, group)| (id, &group.streams)).filter(|(_, group)| group.exists())
+    pub(crate) fn committed_streams_groups(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<str>, &StreamsGroupImage)> {
+        self.committed
+            .groups()
+            .map(|(id, group)| (id, &group.streams))
+            .filter(|(_, group)| group.exists())
     }
 
     /// Whether a group with this name exists that is not a classic one.
     pub(crate) fn has_non_classic_group(&self, id: &str) -> bool {
-        self.consumer_group(id).is_some() || self.share_group(id).is_some() || self.streams_group(id).is_some()
+        self.consumer_group(id).is_some()
+            || self.share_group(id).is_some()
+            || self.streams_group(id).is_some()
     }
 
     fn apply_uncommitted(&mut self, end: i64, change: GroupImageChange) {
@@ -174,7 +195,12 @@ impl GroupShard {
                 cx.respond(token, response);
             }
             let result = if outcome.records.is_empty() {
-                if let Some(end) = self.uncommitted.back().map(|(end, _)| *end).filter(|_| outcome.waits_for_earlier) {
+                if let Some(end) = self
+                    .uncommitted
+                    .back()
+                    .map(|(end, _)| *end)
+                    .filter(|_| outcome.waits_for_earlier)
+                {
                     let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
                     self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
                     continue;
@@ -184,7 +210,8 @@ impl GroupShard {
                 match self.append(cx, context, outcome.records, outcome.producer) {
                     Ok(_) if cx.has_mutant(Mutant::CommitAnsweredAtOnce) => Ok(()),
                     Ok(end) => {
-                        let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
+                        let deadline =
+                            cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
                         self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
                         continue;
                     }
@@ -205,14 +232,23 @@ impl GroupShard {
         records: Vec<GroupRecord>,
         producer: Option<(i64, i16)>,
     ) -> Result<i64, ErrorCode> {
-        let limit = context.replicas.leader_log_info(self.id()).ok_or(ErrorCode::NotLeaderOrFollower)?.max_batch_bytes;
+        let limit = context
+            .replicas
+            .leader_log_info(self.id())
+            .ok_or(ErrorCode::NotLeaderOrFollower)?
+            .max_batch_bytes;
         let batches = build_batches(&records, producer, cx.wall.0, limit)?;
         let end = self.partition.append(cx, context, batches, BelowMinIsr::Append)?;
-        let in_transaction =
-            |producer_id, end| GroupImageChange::InTransaction { producer_id, end, records: records.clone() };
+        let in_transaction = |producer_id, end| GroupImageChange::InTransaction {
+            producer_id,
+            end,
+            records: records.clone(),
+        };
         match producer {
             Some((producer_id, _)) => self.apply_uncommitted(end, in_transaction(producer_id, end)),
-            None if cx.has_mutant(Mutant::StagedOffsetWins) && records.iter().all(is_offset_commit) => {
+            None if cx.has_mutant(Mutant::StagedOffsetWins)
+                && records.iter().all(is_offset_commit) =>
+            {
                 // Treats it as committed in a transaction of its own that is no later than any other.
                 self.apply_uncommitted(end, in_transaction(NO_PRODUCER, i64::MIN));
                 self.apply_uncommitted(
@@ -227,14 +263,22 @@ impl GroupShard {
     }
 
     /// Creates or removes a group for an appended record.
-    fn update_in_memory_groups(&mut self, cx: &Ctx, context: &CoordinatorContext, record: &GroupRecord) {
+    fn update_in_memory_groups(
+        &mut self,
+        cx: &Ctx,
+        context: &CoordinatorContext,
+        record: &GroupRecord,
+    ) {
         let id = record.group_id();
         match record {
             GroupRecord::Group { value: None, .. } => {
                 self.classic_groups.remove(id);
             }
-            GroupRecord::Group { value: Some(metadata), .. } if !self.classic_groups.contains_key(id) => {
-                self.classic_groups.insert(Arc::clone(id), ClassicGroup::load(Arc::clone(id), metadata, cx.now));
+            GroupRecord::Group { value: Some(metadata), .. }
+                if !self.classic_groups.contains_key(id) =>
+            {
+                self.classic_groups
+                    .insert(Arc::clone(id), ClassicGroup::load(Arc::clone(id), metadata, cx.now));
             }
             GroupRecord::Consumer { record: ConsumerGroupRecord::Epoch(None), .. } => {
                 self.consumers.remove(id);
@@ -243,17 +287,28 @@ impl GroupShard {
                 if !self.consumers.contains_key(id) =>
             {
                 let session_timeout_ms = context.consumer_group_timeouts(id).session_timeout_ms;
-                let image = self.appended.group(id).map(|group| group.consumer.clone()).unwrap_or_default();
-                self.consumers.insert(Arc::clone(id), InMemoryGroupState::load(&image, cx.now, session_timeout_ms));
+                let image =
+                    self.appended.group(id).map(|group| group.consumer.clone()).unwrap_or_default();
+                self.consumers.insert(
+                    Arc::clone(id),
+                    InMemoryGroupState::load(&image, cx.now, session_timeout_ms),
+                );
             }
             GroupRecord::Share { record: ShareGroupRecord::Epoch(None), .. } => {
                 self.shares.remove(id);
             }
-            GroupRecord::Share { record: ShareGroupRecord::Epoch(Some(_)), .. } if !self.shares.contains_key(id) => {
+            GroupRecord::Share { record: ShareGroupRecord::Epoch(Some(_)), .. }
+                if !self.shares.contains_key(id) =>
+            {
                 let session_timeout_ms =
-                    share_group_config(context.env.image, context.env.config, id).session_timeout_ms;
-                let image = self.appended.group(id).map(|group| group.share.clone()).unwrap_or_default();
-                self.shares.insert(Arc::clone(id), ShareGroupRuntime::load(&image, cx.now, session_timeout_ms));
+                    share_group_config(context.env.image, context.env.config, id)
+                        .session_timeout_ms;
+                let image =
+                    self.appended.group(id).map(|group| group.share.clone()).unwrap_or_default();
+                self.shares.insert(
+                    Arc::clone(id),
+                    ShareGroupRuntime::load(&image, cx.now, session_timeout_ms),
+                );
             }
             GroupRecord::Streams { record: StreamsGroupRecord::Epoch(None), .. } => {
                 self.streams.remove(id);
@@ -272,8 +327,9 @@ impl GroupShard {
     }
 
     fn has_group(&self, id: &str) -> bool {
-        let is_modern =
-            self.consumers.contains_key(id) || self.shares.contains_key(id) || self.streams.contains_key(id);
+        let is_modern = self.consumers.contains_key(id)
+            || self.shares.contains_key(id)
+            || self.streams.contains_key(id);
         is_modern || self.classic_groups.contains_key(id)
     }
 
@@ -296,7 +352,10 @@ impl GroupShard {
             if let Ok(end) = appended {
                 self.apply_uncommitted(
                     end,
-                    GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits: marker.commits },
+                    GroupImageChange::TransactionEnded {
+                        producer_id: marker.producer_id,
+                        commits: marker.commits,
+                    },
                 );
             }
             self.marker_results.push((slot, ErrorCode::None));
@@ -304,9 +363,16 @@ impl GroupShard {
         }
         let end = appended?;
         let commits = marker.commits || cx.has_mutant(Mutant::AbortedOffsetsCount);
-        self.apply_uncommitted(end, GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits });
+        self.apply_uncommitted(
+            end,
+            GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits },
+        );
         let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-        self.partition.add_commit_follow_up(end, deadline, vec![GroupWriteFollowUp::MarkerWritten(slot)]);
+        self.partition.add_commit_follow_up(
+            end,
+            deadline,
+            vec![GroupWriteFollowUp::MarkerWritten(slot)],
+        );
         Ok(())
     }
 
@@ -328,18 +394,39 @@ impl GroupShard {
             }
             GroupWriteFollowUp::SendAssignments { group: id, generation, assignment } => {
                 if let Some(group) = self.classic_groups.get_mut(&id) {
-                    group.on_assignment_committed(&env, generation, result.map(|()| assignment), &mut out);
+                    group.on_assignment_committed(
+                        &env,
+                        generation,
+                        result.map(|()| assignment),
+                        &mut out,
+                    );
                 }
                 Some(id)
             }
-            GroupWriteFollowUp::StaticMemberReplaced { group: id, old, new, token, response: deferred } => {
+            GroupWriteFollowUp::StaticMemberReplaced {
+                group: id,
+                old,
+                new,
+                token,
+                response: deferred,
+            } => {
                 if let Some(group) = self.classic_groups.get_mut(&id) {
-                    group.on_member_replacement_written(&env, (&old, &new), (token, deferred), result, &mut out);
+                    group.on_member_replacement_written(
+                        &env,
+                        (&old, &new),
+                        (token, deferred),
+                        result,
+                        &mut out,
+                    );
                 }
                 Some(id)
             }
             GroupWriteFollowUp::GroupDeleted { request, index } => {
-                self.deletion_results.push((request, index, result.err().unwrap_or(ErrorCode::None)));
+                self.deletion_results.push((
+                    request,
+                    index,
+                    result.err().unwrap_or(ErrorCode::None),
+                ));
                 None
             }
             GroupWriteFollowUp::MarkerWritten(index) => {
@@ -369,8 +456,11 @@ impl GroupShard {
             return self.on_classic_join(cx, context, id, &join);
         }
         if self.streams_group(id).is_some_and(|image| image.members().len() > 0) {
-            let rejection =
-                responses::join_error_response(join.request, &join.member, ErrorCode::InconsistentGroupProtocol);
+            let rejection = responses::join_error_response(
+                join.request,
+                &join.member,
+                ErrorCode::InconsistentGroupProtocol,
+            );
             return cx.respond(join.request.token, rejection);
         }
         if !self.classic_groups.contains_key(id) {
@@ -388,8 +478,10 @@ impl GroupShard {
                 Err(ErrorCode::UnknownMemberId)
             };
             if let Err(error) = rejection {
-                return cx
-                    .respond(join.request.token, responses::join_error_response(join.request, &join.member, error));
+                return cx.respond(
+                    join.request.token,
+                    responses::join_error_response(join.request, &join.member, error),
+                );
             }
         }
         self.with_classic_group(cx, context, id, |group, env, out| group.join(env, join, out));
@@ -406,8 +498,10 @@ impl GroupShard {
         if self.shares.contains_key(id) {
             return match self.check_share_group_empty(id) {
                 Ok(()) => {
-                    let kind =
-                        ShareStateOperationPurpose::DeleteGroup { group: Arc::clone(id), index: (request, index) };
+                    let kind = ShareStateOperationPurpose::DeleteGroup {
+                        group: Arc::clone(id),
+                        index: (request, index),
+                    };
                     self.delete_share_states(cx, context, id, |_| true, kind);
                 }
                 Err(error) => self.deletion_results.push((request, index, error)),
@@ -428,7 +522,10 @@ impl GroupShard {
         }
         let image = self.appended.group(id);
         let outcome = GroupOperationResult {
-            records: self.txn_offset_tombstones(id).chain(offsets::group_tombstones(id, image)).collect(),
+            records: self
+                .txn_offset_tombstones(id)
+                .chain(offsets::group_tombstones(id, image))
+                .collect(),
             follow_ups: vec![GroupWriteFollowUp::GroupDeleted { request, index }],
             events: vec![GroupCoordinatorEvent::Deleted { group: id.to_string() }],
             ..GroupOperationResult::default()
@@ -438,7 +535,11 @@ impl GroupShard {
 
     /// The tombstones of a group's offsets in open transactions.
     fn txn_offset_tombstones(&self, id: &str) -> impl Iterator<Item = GroupRecord> {
-        let pending = self.appended.txn_offsets().map(|(key, _)| key).filter(move |(group, _, _)| **group == *id);
+        let pending = self
+            .appended
+            .txn_offsets()
+            .map(|(key, _)| key)
+            .filter(move |(group, _, _)| **group == *id);
         pending.map(|(group, topic, partition)| offsets::offset_tombstone(group, topic, *partition))
     }
 
@@ -456,16 +557,26 @@ impl GroupShard {
                 || (offset.topic_id.is_none()
                     && (removed.contains(&**topic) || !image.topic_ids.contains_key(&**topic)))
         };
-        let pending = self.appended.txn_offsets().filter(|((_, topic, _), offset)| is_deleted(topic, offset));
-        let mut records: Vec<GroupRecord> =
-            pending.map(|((group, topic, partition), _)| offsets::offset_tombstone(group, topic, *partition)).collect();
+        let pending =
+            self.appended.txn_offsets().filter(|((_, topic, _), offset)| is_deleted(topic, offset));
+        let mut records: Vec<GroupRecord> = pending
+            .map(|((group, topic, partition), _)| {
+                offsets::offset_tombstone(group, topic, *partition)
+            })
+            .collect();
         for (group, image) in self.appended.groups() {
             for (topic, partitions) in &image.offsets {
                 let stale = partitions.iter().filter(|(_, offset)| is_deleted(topic, offset));
-                records.extend(stale.map(|(partition, _)| offsets::offset_tombstone(group, topic, *partition)));
+                records.extend(
+                    stale.map(|(partition, _)| offsets::offset_tombstone(group, topic, *partition)),
+                );
             }
         }
-        self.apply_operation_result(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
+        self.apply_operation_result(
+            cx,
+            context,
+            GroupOperationResult { records, ..GroupOperationResult::default() },
+        );
         self.remove_deleted_topic_states(cx, context);
     }
 
@@ -475,36 +586,51 @@ impl GroupShard {
         let image = context.env.image;
         let mut partitions = BTreeSet::new();
         for (topic, committed) in self.appended.groups().flat_map(|(_, group)| &group.offsets) {
-            let stale = committed.iter().find(|(_, offset)| offsets::has_mismatched_topic_id(image, topic, offset));
+            let stale = committed
+                .iter()
+                .find(|(_, offset)| offsets::has_mismatched_topic_id(image, topic, offset));
             let Some((number, _)) = stale else { continue };
             let successor = image.topic_ids.get(&**topic).map(|id| PartitionId::new(*id, *number));
-            partitions.insert(successor.filter(|id| image.partition(*id).is_some()).unwrap_or(self.id()));
+            partitions
+                .insert(successor.filter(|id| image.partition(*id).is_some()).unwrap_or(self.id()));
         }
 
         for partition in partitions {
-            cx.emit(EventKind::KafkaDiffers { partition, difference: FailoverDifference::DeletedTopicOffsetsRemoved });
+            cx.emit(EventKind::KafkaDiffers {
+                partition,
+                difference: FailoverDifference::DeletedTopicOffsetsRemoved,
+            });
         }
     }
 
     fn expire_offsets(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
-        let minutes = i64::try_from(context.env.config.offsets_retention_minutes).unwrap_or(i64::MAX);
+        let minutes =
+            i64::try_from(context.env.config.offsets_retention_minutes).unwrap_or(i64::MAX);
         let retention_ms = minutes.saturating_mul(60_000);
         let of = |group: &ClassicGroup| {
-            offsets::expired_classic_tombstones(group, self.appended.group(group.id()), cx.wall.0, retention_ms)
+            offsets::expired_classic_tombstones(
+                group,
+                self.appended.group(group.id()),
+                cx.wall.0,
+                retention_ms,
+            )
         };
         // The offsets of a group with open transactions are not known yet.
         let is_settled = |group: &&ClassicGroup| !self.appended.has_txn_offsets(group.id());
-        let mut records: Vec<GroupRecord> = self.classic_groups.values().filter(is_settled).flat_map(of).collect();
+        let mut records: Vec<GroupRecord> =
+            self.classic_groups.values().filter(is_settled).flat_map(of).collect();
         let modern = self.consumers.keys().chain(self.streams.keys());
         for id in modern.filter(|id| !self.appended.has_txn_offsets(id)) {
             let image = self.appended.group(id);
-            records.extend(
-                image
-                    .into_iter()
-                    .flat_map(|image| offsets::expired_consumer_tombstones(id, image, cx.wall.0, retention_ms)),
-            );
+            records.extend(image.into_iter().flat_map(|image| {
+                offsets::expired_consumer_tombstones(id, image, cx.wall.0, retention_ms)
+            }));
         }
-        self.apply_operation_result(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
+        self.apply_operation_result(
+            cx,
+            context,
+            GroupOperationResult { records, ..GroupOperationResult::default() },
+        );
     }
 }
 
@@ -530,7 +656,9 @@ impl CoordinatorShard for GroupShard {
             shares: BTreeMap::new(),
             streams: BTreeMap::new(),
             due: TimerQueue::default(),
-            retention_at: cx.now.plus_millis(context.env.config.offsets_retention_check_interval_ms),
+            retention_at: cx
+                .now
+                .plus_millis(context.env.config.offsets_retention_check_interval_ms),
             deletion_results: Vec::new(),
             share_operations: Vec::new(),
             marker_results: Vec::new(),
@@ -550,7 +678,10 @@ impl CoordinatorShard for GroupShard {
         let end = batch.header.next_offset();
         if batch.header.is_control() {
             if let Some(commits) = is_commit_marker(batch) {
-                self.apply_uncommitted(end, GroupImageChange::TransactionEnded { producer_id, commits });
+                self.apply_uncommitted(
+                    end,
+                    GroupImageChange::TransactionEnded { producer_id, commits },
+                );
             }
             return;
         }
@@ -579,14 +710,17 @@ impl CoordinatorShard for GroupShard {
             }
             if image.share.exists() {
                 let session_timeout_ms =
-                    share_group_config(context.env.image, context.env.config, id).session_timeout_ms;
+                    share_group_config(context.env.image, context.env.config, id)
+                        .session_timeout_ms;
                 let group = ShareGroupRuntime::load(&image.share, cx.now, session_timeout_ms);
                 self.shares.insert(Arc::clone(id), group);
                 continue;
             }
             if image.streams.exists() {
                 let session_timeout_ms =
-                    streams_group_settings(context.env.image, context.env.config, id).timeouts.session_timeout_ms;
+                    streams_group_settings(context.env.image, context.env.config, id)
+                        .timeouts
+                        .session_timeout_ms;
                 self.streams.insert(
                     Arc::clone(id),
                     StreamsGroupTransientState::load(&image.streams, cx.now, session_timeout_ms),
@@ -600,8 +734,12 @@ impl CoordinatorShard for GroupShard {
             self.classic_groups.insert(Arc::clone(id), group);
         }
         let pending = self.appended.txn_offsets().map(|((id, _, _), _)| id);
-        for id in pending.filter(|id| !self.consumers.contains_key(*id) && !self.streams.contains_key(*id)) {
-            self.classic_groups.entry(Arc::clone(id)).or_insert_with(|| ClassicGroup::new(Arc::clone(id)));
+        for id in pending
+            .filter(|id| !self.consumers.contains_key(*id) && !self.streams.contains_key(*id))
+        {
+            self.classic_groups
+                .entry(Arc::clone(id))
+                .or_insert_with(|| ClassicGroup::new(Arc::clone(id)));
         }
         let all = self
             .classic_groups
@@ -612,7 +750,10 @@ impl CoordinatorShard for GroupShard {
         let all: Vec<Arc<str>> = all.cloned().collect();
         all.iter().for_each(|id| self.reschedule_group_timer(id));
         let groups = all.len();
-        cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorLoaded { partition: self.id(), groups }));
+        cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorLoaded {
+            partition: self.id(),
+            groups,
+        }));
         // Topics may have been deleted while no coordinator was active.
         self.report_deleted_topic_offsets(cx, context);
         self.remove_deleted_topic_offsets(cx, context, &BTreeSet::new());
@@ -658,12 +799,18 @@ impl CoordinatorShard for GroupShard {
             }
         }
         if self.retention_at <= cx.now {
-            self.retention_at = cx.now.plus_millis(context.env.config.offsets_retention_check_interval_ms);
+            self.retention_at =
+                cx.now.plus_millis(context.env.config.offsets_retention_check_interval_ms);
             self.expire_offsets(cx, context);
         }
     }
 
-    fn flush(&mut self, cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut CrossShardGroupState) {
+    fn flush(
+        &mut self,
+        cx: &mut Ctx,
+        _context: &mut CoordinatorContext,
+        shared: &mut CrossShardGroupState,
+    ) {
         shared.marker_results.append(&mut self.marker_results);
         shared.share_operations.append(&mut self.share_operations);
         shared.finish_group_deletions(cx, std::mem::take(&mut self.deletion_results));
@@ -681,10 +828,15 @@ impl CoordinatorShard for GroupShard {
                 GroupWriteFollowUp::GroupDeleted { request, index } => {
                     self.deletion_results.push((request, index, error))
                 }
-                GroupWriteFollowUp::MarkerWritten(index) => self.marker_results.push((index, error)),
-                GroupWriteFollowUp::ShareWork(work) => self.share_operations.push((*work, Err(error))),
+                GroupWriteFollowUp::MarkerWritten(index) => {
+                    self.marker_results.push((index, error))
+                }
+                GroupWriteFollowUp::ShareWork(work) => {
+                    self.share_operations.push((*work, Err(error)))
+                }
                 // These requests wait as members of their groups, which answer them.
-                GroupWriteFollowUp::SendAssignments { .. } | GroupWriteFollowUp::StaticMemberReplaced { .. } => {}
+                GroupWriteFollowUp::SendAssignments { .. }
+                | GroupWriteFollowUp::StaticMemberReplaced { .. } => {}
             }
         }
         for group in self.classic_groups.values_mut() {
@@ -757,5 +909,8 @@ fn build_batches(
         builder.push(wall_ms, Some(&key), value.as_deref(), &[]);
     }
     batches.push(builder);
-    batches.into_iter().map(|builder| builder.build().map_err(|_| ErrorCode::UnknownServerError)).collect()
+    batches
+        .into_iter()
+        .map(|builder| builder.build().map_err(|_| ErrorCode::UnknownServerError))
+        .collect()
 }

@@ -42,7 +42,8 @@ impl CrossShardGroupState {
     /// coordinator. Until it had time to receive that change, it returns no committed state from before the pause.
     pub(crate) fn detect_broker_pause(&mut self, now: Instant, config: &ClusterConfig) {
         // The controller counts from the last heartbeat.
-        let min_pause_ms = config.broker_session_timeout_ms.saturating_sub(config.broker_heartbeat_interval_ms);
+        let min_pause_ms =
+            config.broker_session_timeout_ms.saturating_sub(config.broker_heartbeat_interval_ms);
         if self.last_step_at.is_some_and(|before| now >= before.plus_millis(min_pause_ms)) {
             self.stale_until = now.plus_millis(STALE_AFTER_PAUSE_MS);
         }
@@ -61,12 +62,17 @@ impl CrossShardGroupState {
     ) -> u64 {
         self.last_deletion += 1;
         let remaining = response.results.len();
-        self.deletions.insert(self.last_deletion, PendingDeleteGroups { token, response, remaining });
+        self.deletions
+            .insert(self.last_deletion, PendingDeleteGroups { token, response, remaining });
         self.last_deletion
     }
 
     /// Groups of DeleteGroups requests are done: request, index in it, error.
-    pub(crate) fn finish_group_deletions(&mut self, cx: &mut Ctx, done: Vec<(u64, usize, ErrorCode)>) {
+    pub(crate) fn finish_group_deletions(
+        &mut self,
+        cx: &mut Ctx,
+        done: Vec<(u64, usize, ErrorCode)>,
+    ) {
         for (request, index, error) in done {
             let Some(deletion) = self.deletions.get_mut(&request) else { continue };
             deletion.response.results[index].error_code = error.code();

@@ -4,9 +4,13 @@
 use crate::controller::configs::{consumer_group_timeouts, streams_group_settings};
 use crate::controller::image::MetadataImage;
 use crate::group::GroupCoordinators;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState, RebalanceStart};
+use crate::group::classic::{
+    CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState, RebalanceStart,
+};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
-use crate::group::consumer::record::{ConsumerGroupMember, MemberReconciliationState, PartitionSet};
+use crate::group::consumer::record::{
+    ConsumerGroupMember, MemberReconciliationState, PartitionSet,
+};
 use crate::group::consumer::timers::MemberTimer;
 use crate::group::consumer::update;
 use crate::group::image::CommittedOffsetMap;
@@ -108,7 +112,9 @@ pub struct GroupSnapshot {
 impl GroupCoordinators {
     /// The groups that this broker coordinates, by partition; classic ones first.
     pub fn snapshot(&self, metadata: &MetadataImage, config: &ClusterConfig) -> Vec<GroupSnapshot> {
-        let classic = |shard| GroupShard::classic_groups(shard).map(move |group| classic_snapshot(shard, group));
+        let classic = |shard| {
+            GroupShard::classic_groups(shard).map(move |group| classic_snapshot(shard, group))
+        };
         let consumers = |shard| {
             let groups = GroupShard::committed_consumer_groups(shard);
             groups.map(move |(id, group)| consumer_snapshot(shard, id, group, metadata, config))
@@ -143,7 +149,10 @@ impl GroupCoordinators {
                 if image.streams.exists() {
                     return Some(streams_snapshot(shard, &id, &image.streams, metadata, config));
                 }
-                image.consumer.exists().then(|| consumer_snapshot(shard, &id, &image.consumer, metadata, config))
+                image
+                    .consumer
+                    .exists()
+                    .then(|| consumer_snapshot(shard, &id, &image.consumer, metadata, config))
             }
         })
     }
@@ -196,7 +205,11 @@ fn share_snapshot(
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
-        state: if members.is_empty() { ClassicGroupState::Empty } else { ClassicGroupState::Stable },
+        state: if members.is_empty() {
+            ClassicGroupState::Empty
+        } else {
+            ClassicGroupState::Stable
+        },
         state_ends_at: None,
         consumer: None,
         protocol_type: Some(Arc::from(SHARE_GROUP_TYPE)),
@@ -224,8 +237,9 @@ fn consumer_snapshot(
     let with_topic_names = |partitions: &PartitionSet| named_partitions(metadata, partitions);
     let timers = shard.consumer_in_memory_state(id);
     let timeouts = consumer_group_timeouts(metadata, config, id);
-    let classic_timeout_ms =
-        |member: &ConsumerGroupMember| u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok();
+    let classic_timeout_ms = |member: &ConsumerGroupMember| {
+        u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok()
+    };
     let member = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
         let current = group.current_assignment(id);
         GroupMemberSnapshot {
@@ -261,13 +275,21 @@ fn consumer_snapshot(
             ConsumerGroupState::Stable => ClassicGroupState::Stable,
         },
         state_ends_at: None,
-        consumer: Some(ConsumerGroupSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
+        consumer: Some(ConsumerGroupSnapshot {
+            state,
+            epoch: group.epoch(),
+            target_epoch: group.target_epoch(),
+        }),
         protocol_type: Some(Arc::from(CONSUMER_PROTOCOL_TYPE)),
         protocol: Some(Arc::from(update::select_assignor(group, config).name())),
         generation: group.epoch(),
         leader: None,
         members: group.members().map(member).collect(),
-        offsets: shard.committed_image().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
+        offsets: shard
+            .committed_image()
+            .group(id)
+            .map(|image| image.offsets.clone())
+            .unwrap_or_default(),
         rebalances: timers
             .into_iter()
             .flat_map(|timers| timers.recent_rebalances())
@@ -324,7 +346,9 @@ fn streams_snapshot(
         StreamsGroupState::NotReady | StreamsGroupState::Assigning => {
             (ConsumerGroupState::Assigning, ClassicGroupState::PreparingRebalance)
         }
-        StreamsGroupState::Reconciling => (ConsumerGroupState::Reconciling, ClassicGroupState::CompletingRebalance),
+        StreamsGroupState::Reconciling => {
+            (ConsumerGroupState::Reconciling, ClassicGroupState::CompletingRebalance)
+        }
         StreamsGroupState::Stable => (ConsumerGroupState::Stable, ClassicGroupState::Stable),
     };
     GroupSnapshot {
@@ -332,14 +356,26 @@ fn streams_snapshot(
         partition: shard.id().partition,
         state: nearest,
         state_ends_at: None,
-        consumer: Some(ConsumerGroupSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
+        consumer: Some(ConsumerGroupSnapshot {
+            state,
+            epoch: group.epoch(),
+            target_epoch: group.target_epoch(),
+        }),
         protocol_type: Some(Arc::from(STREAMS_GROUP_TYPE)),
         protocol: Some(Arc::from("sticky")),
         generation: group.epoch(),
         leader: None,
         members: group.members().map(member).collect(),
-        offsets: shard.committed_image().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
-        rebalances: timers.into_iter().flat_map(|timers| timers.recent_rebalances()).cloned().collect(),
+        offsets: shard
+            .committed_image()
+            .group(id)
+            .map(|image| image.offsets.clone())
+            .unwrap_or_default(),
+        rebalances: timers
+            .into_iter()
+            .flat_map(|timers| timers.recent_rebalances())
+            .cloned()
+            .collect(),
     }
 }
 
@@ -354,9 +390,15 @@ fn task_names(tasks: &TasksByRole) -> Vec<String> {
 
 /// The topics that a consumer named under the protocol that it likes best.
 fn subscribed_topics(member: &ClassicGroupMember) -> Vec<Arc<str>> {
-    let subscription = member.protocols.first().and_then(|(_, subscription)| decode_subscription(subscription.clone()));
-    let mut topics: Vec<Arc<str>> =
-        subscription.into_iter().flat_map(|subscription| subscription.topics).map(Arc::from).collect();
+    let subscription = member
+        .protocols
+        .first()
+        .and_then(|(_, subscription)| decode_subscription(subscription.clone()));
+    let mut topics: Vec<Arc<str>> = subscription
+        .into_iter()
+        .flat_map(|subscription| subscription.topics)
+        .map(Arc::from)
+        .collect();
     topics.sort();
     topics
 }
@@ -372,7 +414,11 @@ fn classic_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
         rebalance_timeout_ms: member.rebalance_timeout_ms,
         expires_at: member.expires_at.filter(|_| !member.has_waiting_request()),
         session_timeout_ms: member.session_timeout_ms,
-        owns: if is_consumers { decode_assignment(member.assignment.clone()).unwrap_or_default() } else { Vec::new() },
+        owns: if is_consumers {
+            decode_assignment(member.assignment.clone()).unwrap_or_default()
+        } else {
+            Vec::new()
+        },
         progress: None,
         tasks: Vec::new(),
     };
@@ -387,7 +433,11 @@ fn classic_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
         generation: group.generation(),
         leader: group.leader().cloned(),
         members: group.members().map(member).collect(),
-        offsets: shard.committed_image().group(group.id()).map(|image| image.offsets.clone()).unwrap_or_default(),
+        offsets: shard
+            .committed_image()
+            .group(group.id())
+            .map(|image| image.offsets.clone())
+            .unwrap_or_default(),
         rebalances: group.recent_rebalances().cloned().collect(),
     }
 }

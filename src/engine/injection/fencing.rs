@@ -38,13 +38,16 @@ pub(super) fn producers_to_fence(request: &Request, error: ErrorCode) -> Vec<Fen
     let producer = match request {
         Request::Produce(request) => request.transactional_id.as_ref().and_then(|id| {
             let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-            let mut batches = partitions.filter_map(|data| Batch::parse_single(data.records.as_ref()?).ok());
+            let mut batches =
+                partitions.filter_map(|data| Batch::parse_single(data.records.as_ref()?).ok());
             let header = batches.find(|batch| batch.header.is_transactional())?.header;
             Some(fence(id, header.producer_id, header.producer_epoch))
         }),
         Request::AddPartitionsToTxn(request) if !request.transactions.is_empty() => {
             let transactions = request.transactions.iter();
-            return transactions.map(|it| fence(&it.transactional_id, it.producer_id.0, it.producer_epoch)).collect();
+            return transactions
+                .map(|it| fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
+                .collect();
         }
         Request::AddPartitionsToTxn(it) => Some(fence(
             &it.v3_and_below_transactional_id,
@@ -54,9 +57,15 @@ pub(super) fn producers_to_fence(request: &Request, error: ErrorCode) -> Vec<Fen
         Request::InitProducerId(it) => {
             it.transactional_id.as_ref().map(|id| fence(id, it.producer_id.0, it.producer_epoch))
         }
-        Request::AddOffsetsToTxn(it) => Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch)),
-        Request::TxnOffsetCommit(it) => Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch)),
-        Request::EndTxn(it) => Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch)),
+        Request::AddOffsetsToTxn(it) => {
+            Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
+        }
+        Request::TxnOffsetCommit(it) => {
+            Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
+        }
+        Request::EndTxn(it) => {
+            Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
+        }
         _ => None,
     };
     producer.into_iter().filter(|producer| producer.producer_id >= 0).collect()
@@ -106,7 +115,10 @@ impl Broker {
     ) {
         let response = Some((caller.connection, response));
         let retry_until = cx.now.plus_millis(RETRY_MAX_MS);
-        self.fences.0.insert(caller.token, PendingFence { producers, response, retry_at: None, retry_until });
+        self.fences.0.insert(
+            caller.token,
+            PendingFence { producers, response, retry_at: None, retry_until },
+        );
         self.continue_fence(cx, caller.token);
     }
 
@@ -114,9 +126,12 @@ impl Broker {
         let Some(fence) = self.fences.0.get_mut(&token) else { return };
         fence.retry_at = None;
         // Without the topic, no transactional id exists.
-        let may_succeed = cx.now < fence.retry_until && self.image.topic_ids.contains_key(TRANSACTIONS_TOPIC);
+        let may_succeed =
+            cx.now < fence.retry_until && self.image.topic_ids.contains_key(TRANSACTIONS_TOPIC);
         let Some(request) = fence.producers.last().filter(|_| may_succeed).cloned() else {
-            if let Some((_, response)) = self.fences.0.remove(&token).and_then(|fence| fence.response) {
+            if let Some((_, response)) =
+                self.fences.0.remove(&token).and_then(|fence| fence.response)
+            {
                 cx.respond(token, response);
             }
             return;
@@ -125,7 +140,13 @@ impl Broker {
             Some(coordinator) if coordinator != self.config.broker => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms.min(RETRY_MAX_MS / 3);
                 let request = PeerRequest::FenceProducer(request);
-                self.rpc.send_request(cx, coordinator, RpcPurpose::FenceProducer(token), request, timeout_ms);
+                self.rpc.send_request(
+                    cx,
+                    coordinator,
+                    RpcPurpose::FenceProducer(token),
+                    request,
+                    timeout_ms,
+                );
             }
             _ => {
                 let is_fenced = self.fence_producer(cx, &request).is_none();
@@ -135,7 +156,11 @@ impl Broker {
     }
 
     /// Fences a producer that this broker coordinates. Returns an error until that is committed.
-    pub(crate) fn fence_producer(&mut self, cx: &mut Ctx, request: &FenceProducerRequest) -> ErrorCode {
+    pub(crate) fn fence_producer(
+        &mut self,
+        cx: &mut Ctx,
+        request: &FenceProducerRequest,
+    ) -> ErrorCode {
         let result = self.with_txn_coordinators(cx, |txns, cx, context| {
             txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, _| {
                 shard.fence_producer(cx, context, request)
@@ -147,11 +172,13 @@ impl Broker {
     pub(crate) fn on_fence_result(&mut self, cx: &Ctx, token: RequestToken, is_fenced: bool) {
         let Some(fence) = self.fences.0.get_mut(&token) else { return };
         fence.producers.pop_if(|_| is_fenced);
-        fence.retry_at = Some(if is_fenced { cx.now.just_after() } else { cx.now.plus_millis(RETRY_MS) });
+        fence.retry_at =
+            Some(if is_fenced { cx.now.just_after() } else { cx.now.plus_millis(RETRY_MS) });
     }
 
     pub(crate) fn continue_due_fences(&mut self, cx: &mut Ctx) {
-        let due = self.fences.0.iter().filter(|(_, fence)| fence.retry_at.is_some_and(|at| at <= cx.now));
+        let due =
+            self.fences.0.iter().filter(|(_, fence)| fence.retry_at.is_some_and(|at| at <= cx.now));
         for token in due.map(|(token, _)| *token).collect::<Vec<_>>() {
             self.continue_fence(cx, token);
         }

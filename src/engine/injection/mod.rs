@@ -75,24 +75,32 @@ impl InjectedError {
         let matches = |name: &str, id| self.matches_topic(image, name, id);
         let named = |name: &str| matches(name, Uuid::nil());
         match request {
-            Request::Produce(request) => request.topic_data.iter().any(|topic| matches(&topic.name, topic.topic_id)),
+            Request::Produce(request) => {
+                request.topic_data.iter().any(|topic| matches(&topic.name, topic.topic_id))
+            }
             Request::Fetch(request) => broker.replicas.fetch_reads_topic(request, matches),
             Request::ListOffsets(request) => request.topics.iter().any(|topic| named(&topic.name)),
             Request::Metadata(_) if self.topic.is_none() && self.is_rebootstrap(version) => true,
             Request::Metadata(request) => match metadata::requested_topics(request, version) {
-                Some(topics) => topics.iter().any(|topic| self.matches_metadata_topic(image, topic)),
+                Some(topics) => {
+                    topics.iter().any(|topic| self.matches_metadata_topic(image, topic))
+                }
                 None => image.topic_ids.keys().any(|name| named(name)),
             },
             Request::OffsetCommit(request) => request.topics.iter().any(|topic| named(&topic.name)),
-            Request::TxnOffsetCommit(request) => request.topics.iter().any(|topic| named(&topic.name)),
+            Request::TxnOffsetCommit(request) => {
+                request.topics.iter().any(|topic| named(&topic.name))
+            }
             Request::AddPartitionsToTxn(request) => {
-                let batched = request.transactions.iter().flat_map(|transaction| &transaction.topics);
+                let batched =
+                    request.transactions.iter().flat_map(|transaction| &transaction.topics);
                 batched.chain(&request.v3_and_below_topics).any(|topic| named(&topic.name))
             }
             Request::ShareFetch(request) if !self.fails_share_request() => {
                 let errors = InjectedShareErrors::for_fetch(self.error);
                 let mut partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
-                let acknowledges = partitions.any(|partition| !partition.acknowledgement_batches.is_empty());
+                let acknowledges =
+                    partitions.any(|partition| !partition.acknowledgement_batches.is_empty());
                 let reads = request.max_records > 0 && request.share_session_epoch != FINAL_EPOCH;
                 errors.read.is_some() && reads || errors.acknowledge.is_some() && acknowledges
             }
@@ -116,7 +124,10 @@ impl InjectedError {
     }
 
     fn removes_member(&self) -> bool {
-        matches!(self.error, ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch | ErrorCode::FencedInstanceId)
+        matches!(
+            self.error,
+            ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch | ErrorCode::FencedInstanceId
+        )
     }
 
     fn starts_rebalance(&self) -> bool {
@@ -153,7 +164,8 @@ pub fn coordinated_transaction(request: &Request) -> Option<&str> {
 fn named_members(request: &Request) -> Vec<(&str, &str)> {
     match request {
         Request::LeaveGroup(request) => {
-            let members = request.members.iter().map(|member| &member.member_id).chain([&request.member_id]);
+            let members =
+                request.members.iter().map(|member| &member.member_id).chain([&request.member_id]);
             members.map(|member| (request.group_id.as_str(), member.as_str())).collect()
         }
         Request::OffsetFetch(request) => (request.groups.iter())
@@ -208,15 +220,19 @@ impl Broker {
         let image = &*self.image;
         let code = injected.error.code();
         if injected.is_rebootstrap(caller.header.version) {
-            return cx.respond(caller.token, wire::MetadataResponse::default().with_error_code(code));
+            return cx
+                .respond(caller.token, wire::MetadataResponse::default().with_error_code(code));
         }
-        let mut response = metadata::build_response(&self.metadata_context(), &caller.header, &request);
+        let mut response =
+            metadata::build_response(&self.metadata_context(), &caller.header, &request);
         if let Response::Metadata(response) = &mut response {
-            let rights = Authorizer::for_client(image, &self.config.cluster, caller.client.as_deref());
+            let rights =
+                Authorizer::for_client(image, &self.config.cluster, caller.client.as_deref());
             for topic in &mut response.topics {
                 let name = topic.name.as_ref().map_or("", |name| name);
                 // The filter of responses keeps topics with errors, so an error would reveal a hidden topic.
-                let is_visible = rights.is_none_or(|rights| rights.allows_topic(Operation::Describe, name));
+                let is_visible =
+                    rights.is_none_or(|rights| rights.allows_topic(Operation::Describe, name));
                 if is_visible && injected.matches_topic(image, name, topic.topic_id) {
                     topic.error_code = code;
                     topic.partitions.clear();
@@ -224,8 +240,10 @@ impl Broker {
             }
         }
         // Kafka returns these two while it creates a topic.
-        if !matches!(injected.error, ErrorCode::UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable)
-            && let Some(topics) = &mut request.topics
+        if !matches!(
+            injected.error,
+            ErrorCode::UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable
+        ) && let Some(topics) = &mut request.topics
         {
             topics.retain(|topic| !injected.matches_metadata_topic(image, topic));
         }
@@ -234,12 +252,20 @@ impl Broker {
     }
 
     /// Ends the fetch session or share session that an error reports as missing.
-    fn end_missing_session(&mut self, cx: &mut Ctx, caller: &RequestContext, request: &Request, error: ErrorCode) {
+    fn end_missing_session(
+        &mut self,
+        cx: &mut Ctx,
+        caller: &RequestContext,
+        request: &Request,
+        error: ErrorCode,
+    ) {
         let member = match (request, error) {
             (Request::Fetch(request), ErrorCode::FetchSessionIdNotFound) => {
                 return self.replicas.close_own_session(request.session_id, caller.client.as_ref());
             }
-            (Request::ShareFetch(request), ErrorCode::ShareSessionNotFound) => (&request.group_id, &request.member_id),
+            (Request::ShareFetch(request), ErrorCode::ShareSessionNotFound) => {
+                (&request.group_id, &request.member_id)
+            }
             (Request::ShareAcknowledge(request), ErrorCode::ShareSessionNotFound) => {
                 (&request.group_id, &request.member_id)
             }
@@ -247,12 +273,19 @@ impl Broker {
         };
         if let (Some(group), Some(member)) = member {
             let key = (Arc::from(group.as_str()), Arc::from(member.as_str()));
-            self.with_share_partition_manager(cx, |shares, cx, context| shares.evict_session(cx, context, &key));
+            self.with_share_partition_manager(cx, |shares, cx, context| {
+                shares.evict_session(cx, context, &key)
+            });
         }
     }
 
     /// Removes a request's members or starts a rebalance. Returns whether the error stands for one of these.
-    fn change_groups_for_error(&mut self, cx: &mut Ctx, request: &Request, injected: &InjectedError) -> bool {
+    fn change_groups_for_error(
+        &mut self,
+        cx: &mut Ctx,
+        request: &Request,
+        injected: &InjectedError,
+    ) -> bool {
         if !injected.removes_member() && !injected.starts_rebalance() {
             return false;
         }
@@ -265,14 +298,23 @@ impl Broker {
     }
 
     /// Ends the wait of the Fetch or ShareFetch requests that an error may apply to.
-    pub(crate) fn expire_waiting_fetches(&mut self, cx: &mut Ctx, api: ApiKey, injected: &InjectedError) {
+    pub(crate) fn expire_waiting_fetches(
+        &mut self,
+        cx: &mut Ctx,
+        api: ApiKey,
+        injected: &InjectedError,
+    ) {
         match api {
             ApiKey::Fetch => self.with_replica_manager(cx, |replicas, cx, rpc, env| {
                 let matches = |name: &str, id| injected.matches_topic(env.image, name, id);
-                replicas.with_step(cx, rpc, env, |replicas, cx| replicas.expire_topic_fetches(cx, env, matches));
+                replicas.with_step(cx, rpc, env, |replicas, cx| {
+                    replicas.expire_topic_fetches(cx, env, matches)
+                });
             }),
             ApiKey::ShareFetch => {
-                self.with_share_partition_manager(cx, |shares, cx, context| shares.expire_fetches(cx, context));
+                self.with_share_partition_manager(cx, |shares, cx, context| {
+                    shares.expire_fetches(cx, context)
+                });
             }
             _ => {}
         }
@@ -291,7 +333,8 @@ impl Broker {
     /// The ids of a group's members; `None` unless this broker is its coordinator and has loaded it.
     pub fn group_member_ids(&self, group: &str) -> Option<Vec<Arc<str>>> {
         let partition = crate::group::partition_of(&self.image, group)?;
-        let shard = self.groups.shards().find(|shard| shard.id() == partition && shard.is_active())?;
+        let shard =
+            self.groups.shards().find(|shard| shard.id() == partition && shard.is_active())?;
         Some(shard.member_ids(group))
     }
 }

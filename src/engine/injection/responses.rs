@@ -5,15 +5,21 @@ use super::{InjectedError, admin_error_response};
 use crate::api::RequestContext;
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
-use crate::txn::responses::{add_offsets_response, end_txn_response, init_producer_id_response, txn_error_for_version};
+use crate::txn::responses::{
+    add_offsets_response, end_txn_response, init_producer_id_response, txn_error_for_version,
+};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
 };
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
-use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
-use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
+use kafka_protocol::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
 use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::txn_offset_commit_response::{
@@ -45,8 +51,13 @@ impl InjectedError {
     }
 
     fn is_about_fetch_session(&self) -> bool {
-        use ErrorCode::{FetchSessionIdNotFound, FetchSessionTopicIdError, InvalidFetchSessionEpoch};
-        matches!(self.error, FetchSessionIdNotFound | FetchSessionTopicIdError | InvalidFetchSessionEpoch)
+        use ErrorCode::{
+            FetchSessionIdNotFound, FetchSessionTopicIdError, InvalidFetchSessionEpoch,
+        };
+        matches!(
+            self.error,
+            FetchSessionIdNotFound | FetchSessionTopicIdError | InvalidFetchSessionEpoch
+        )
     }
 
     /// Whether a ShareFetch or ShareAcknowledge fails as a whole, before its session advances.
@@ -64,7 +75,9 @@ impl InjectedError {
     }
 
     fn fails_offset_fetch_partitions(&self, version: i16) -> bool {
-        version < OFFSET_FETCH_ERROR_FROM || self.is_about_topic() || self.error == ErrorCode::UnstableOffsetCommit
+        version < OFFSET_FETCH_ERROR_FROM
+            || self.is_about_topic()
+            || self.error == ErrorCode::UnstableOffsetCommit
     }
 
     /// Whether the API's handler has to run for the error to be returned.
@@ -75,7 +88,9 @@ impl InjectedError {
             Request::OffsetFetch(_) => self.fails_offset_fetch_partitions(version),
             Request::JoinGroup(request) => {
                 let is_new = request.member_id.is_empty() && request.group_instance_id.is_none();
-                self.error == ErrorCode::MemberIdRequired && is_new && version >= MEMBER_ID_REQUIRED_FROM
+                self.error == ErrorCode::MemberIdRequired
+                    && is_new
+                    && version >= MEMBER_ID_REQUIRED_FROM
             }
             _ => false,
         }
@@ -84,7 +99,10 @@ impl InjectedError {
     /// Whether Kafka returns this error after it has written the request's records or offsets.
     fn follows_write(&self) -> bool {
         use ErrorCode::{DuplicateSequenceNumber, NotEnoughReplicasAfterAppend, RequestTimedOut};
-        matches!(self.error, RequestTimedOut | NotEnoughReplicasAfterAppend | DuplicateSequenceNumber)
+        matches!(
+            self.error,
+            RequestTimedOut | NotEnoughReplicasAfterAppend | DuplicateSequenceNumber
+        )
     }
 
     /// The failed topics of a request. Those that must not be written are removed from it.
@@ -97,17 +115,30 @@ impl InjectedError {
     }
 
     /// The errors of the failed topics, if the broker handles the rest of the request.
-    pub(super) fn fail_topics(&self, request: &mut Request, image: &MetadataImage) -> Option<Response> {
+    pub(super) fn fail_topics(
+        &self,
+        request: &mut Request,
+        image: &MetadataImage,
+    ) -> Option<Response> {
         let code = self.error.code();
         let named = |name: &str| self.matches_topic(image, name, Uuid::nil());
         // Each topic gets its name, and each partition its index and the error.
         macro_rules! fail_topics {
             ($request:ident, $response:ident, $topic:ident, $partition:ident) => {{
-                let topics =
-                    self.take_topics(&mut $request.topics, |topic| named(&topic.name)).into_iter().map(|topic| {
-                        let failed = |index| $partition::default().with_partition_index(index).with_error_code(code);
-                        let partitions = topic.partitions.iter().map(|partition| failed(partition.partition_index));
-                        $topic::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
+                let topics = self
+                    .take_topics(&mut $request.topics, |topic| named(&topic.name))
+                    .into_iter()
+                    .map(|topic| {
+                        let failed = |index| {
+                            $partition::default().with_partition_index(index).with_error_code(code)
+                        };
+                        let partitions = topic
+                            .partitions
+                            .iter()
+                            .map(|partition| failed(partition.partition_index));
+                        $topic::default()
+                            .with_name(topic.name.clone())
+                            .with_partitions(partitions.collect())
                     });
                 wire::$response::default().with_topics(topics.collect()).into()
             }};
@@ -115,10 +146,20 @@ impl InjectedError {
         Some(match request {
             Request::Produce(request) => self.fail_produce(request, image).into(),
             Request::ListOffsets(request) => {
-                fail_topics!(request, ListOffsetsResponse, ListOffsetsTopicResponse, ListOffsetsPartitionResponse)
+                fail_topics!(
+                    request,
+                    ListOffsetsResponse,
+                    ListOffsetsTopicResponse,
+                    ListOffsetsPartitionResponse
+                )
             }
             Request::OffsetCommit(request) => {
-                fail_topics!(request, OffsetCommitResponse, OffsetCommitResponseTopic, OffsetCommitResponsePartition)
+                fail_topics!(
+                    request,
+                    OffsetCommitResponse,
+                    OffsetCommitResponseTopic,
+                    OffsetCommitResponsePartition
+                )
             }
             Request::TxnOffsetCommit(request) => fail_topics!(
                 request,
@@ -130,11 +171,23 @@ impl InjectedError {
         })
     }
 
-    fn fail_produce(&self, request: &mut wire::ProduceRequest, image: &MetadataImage) -> wire::ProduceResponse {
-        let failed = PartitionProduceResponse::default().with_error_code(self.error.code()).with_base_offset(-1);
-        let topics = self.take_topics(&mut request.topic_data, |it| self.matches_topic(image, &it.name, it.topic_id));
+    fn fail_produce(
+        &self,
+        request: &mut wire::ProduceRequest,
+        image: &MetadataImage,
+    ) -> wire::ProduceResponse {
+        let failed = PartitionProduceResponse::default()
+            .with_error_code(self.error.code())
+            .with_base_offset(-1);
+        let topics = self.take_topics(&mut request.topic_data, |it| {
+            self.matches_topic(image, &it.name, it.topic_id)
+        });
         let topics = topics.into_iter().map(|topic| {
-            let partitions = topic.partition_data.iter().map(|data| failed.clone().with_index(data.index)).collect();
+            let partitions = topic
+                .partition_data
+                .iter()
+                .map(|data| failed.clone().with_index(data.index))
+                .collect();
             let response = TopicProduceResponse::default().with_partition_responses(partitions);
             response.with_name(topic.name).with_topic_id(topic.topic_id)
         });
@@ -149,11 +202,17 @@ impl InjectedError {
         image: &MetadataImage,
     ) -> wire::AddPartitionsToTxnResponse {
         let fail_topic = |topic: &AddPartitionsToTxnTopic| {
-            let is_spared = self.is_about_topic() && !self.matches_topic(image, &topic.name, Uuid::nil());
-            let error =
-                if is_spared { ErrorCode::OperationNotAttempted } else { txn_error_for_version(self.error, version) };
-            let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(error.code());
-            let partitions = topic.partitions.iter().map(|index| failed.clone().with_partition_index(*index));
+            let is_spared =
+                self.is_about_topic() && !self.matches_topic(image, &topic.name, Uuid::nil());
+            let error = if is_spared {
+                ErrorCode::OperationNotAttempted
+            } else {
+                txn_error_for_version(self.error, version)
+            };
+            let failed = AddPartitionsToTxnPartitionResult::default()
+                .with_partition_error_code(error.code());
+            let partitions =
+                topic.partitions.iter().map(|index| failed.clone().with_partition_index(*index));
             let result = AddPartitionsToTxnTopicResult::default().with_name(topic.name.clone());
             result.with_results_by_partition(partitions.collect())
         };
@@ -164,11 +223,18 @@ impl InjectedError {
         });
         wire::AddPartitionsToTxnResponse::default()
             .with_results_by_transaction(transactions.collect())
-            .with_results_by_topic_v3_and_below(request.v3_and_below_topics.iter().map(fail_topic).collect())
+            .with_results_by_topic_v3_and_below(
+                request.v3_and_below_topics.iter().map(fail_topic).collect(),
+            )
     }
 
     /// The response to a request that fails as a whole; `None` if its handler has to run.
-    pub(super) fn fail_request(&self, request: &Request, version: i16, image: &MetadataImage) -> Option<Response> {
+    pub(super) fn fail_request(
+        &self,
+        request: &Request,
+        version: i16,
+        image: &MetadataImage,
+    ) -> Option<Response> {
         if self.is_left_to_handler(request, version) {
             return None;
         }
@@ -180,27 +246,42 @@ impl InjectedError {
         }
         Some(match request {
             Request::Fetch(_) => ClientFetchResponse::from_error(self.error).into(),
-            Request::OffsetFetch(_) if version < OFFSET_FETCH_GROUPS_FROM => failed!(OffsetFetchResponse).into(),
+            Request::OffsetFetch(_) if version < OFFSET_FETCH_GROUPS_FROM => {
+                failed!(OffsetFetchResponse).into()
+            }
             Request::OffsetFetch(request) => {
                 let failed = OffsetFetchResponseGroup::default().with_error_code(error_code);
-                let groups = request.groups.iter().map(|group| failed.clone().with_group_id(group.group_id.clone()));
+                let groups = request
+                    .groups
+                    .iter()
+                    .map(|group| failed.clone().with_group_id(group.group_id.clone()));
                 wire::OffsetFetchResponse::default().with_groups(groups.collect()).into()
             }
             Request::FindCoordinator(_) if version < FIND_COORDINATOR_KEYS_FROM => {
                 failed!(FindCoordinatorResponse).with_node_id((-1).into()).with_port(-1).into()
             }
             Request::FindCoordinator(request) => {
-                let failed = Coordinator::default().with_error_code(error_code).with_node_id((-1).into()).with_port(-1);
-                let keys = request.coordinator_keys.iter().map(|key| failed.clone().with_key(key.clone()));
+                let failed = Coordinator::default()
+                    .with_error_code(error_code)
+                    .with_node_id((-1).into())
+                    .with_port(-1);
+                let keys =
+                    request.coordinator_keys.iter().map(|key| failed.clone().with_key(key.clone()));
                 wire::FindCoordinatorResponse::default().with_coordinators(keys.collect()).into()
             }
             Request::JoinGroup(request) => failed!(JoinGroupResponse)
-                .with_protocol_name((version < JOIN_GROUP_NULL_PROTOCOL_FROM).then(StrBytes::default))
+                .with_protocol_name(
+                    (version < JOIN_GROUP_NULL_PROTOCOL_FROM).then(StrBytes::default),
+                )
                 .with_member_id(request.member_id.clone())
                 .into(),
-            Request::AddPartitionsToTxn(request) => self.fail_add_partitions(request, version, image).into(),
+            Request::AddPartitionsToTxn(request) => {
+                self.fail_add_partitions(request, version, image).into()
+            }
             Request::Heartbeat(_) => failed!(HeartbeatResponse).into(),
-            Request::LeaveGroup(request) if self.removes_member() && !request.members.is_empty() => {
+            Request::LeaveGroup(request)
+                if self.removes_member() && !request.members.is_empty() =>
+            {
                 let members = request.members.iter().map(|member| {
                     MemberResponse::default()
                         .with_member_id(member.member_id.clone())
@@ -211,7 +292,9 @@ impl InjectedError {
             }
             Request::LeaveGroup(_) => failed!(LeaveGroupResponse).into(),
             Request::SyncGroup(_) => failed!(SyncGroupResponse).into(),
-            Request::InitProducerId(_) => init_producer_id_response(version, Err(self.error)).into(),
+            Request::InitProducerId(_) => {
+                init_producer_id_response(version, Err(self.error)).into()
+            }
             Request::AddOffsetsToTxn(_) => add_offsets_response(version, self.error).into(),
             Request::EndTxn(_) => end_txn_response(version, Err(self.error)).into(),
             Request::ConsumerGroupHeartbeat(_) => failed!(ConsumerGroupHeartbeatResponse).into(),
@@ -240,12 +323,16 @@ pub(super) fn needs_handler(request: &Request) -> bool {
 /// A batch that was refused keeps its error: an error that follows the write would report it as written.
 fn merge_produce_errors(response: &mut wire::ProduceResponse, failed: wire::ProduceResponse) {
     for topic in failed.responses {
-        let is_same = |other: &&mut TopicProduceResponse| other.name == topic.name && other.topic_id == topic.topic_id;
+        let is_same = |other: &&mut TopicProduceResponse| {
+            other.name == topic.name && other.topic_id == topic.topic_id
+        };
         let Some(handled) = response.responses.iter_mut().find(is_same) else {
             response.responses.push(topic);
             continue;
         };
-        for (partition, failed) in handled.partition_responses.iter_mut().zip(topic.partition_responses) {
+        for (partition, failed) in
+            handled.partition_responses.iter_mut().zip(topic.partition_responses)
+        {
             if partition.error_code == 0 {
                 *partition = failed;
             }
@@ -277,18 +364,26 @@ fn replace_topics<T>(topics: &mut Vec<T>, failed: Vec<T>, is_same: impl Fn(&T, &
 
 fn merge_errors(response: &mut Response, failed: Response) {
     match (response, failed) {
-        (Response::Produce(response), Response::Produce(failed)) => merge_produce_errors(response, failed),
+        (Response::Produce(response), Response::Produce(failed)) => {
+            merge_produce_errors(response, failed)
+        }
         (Response::OffsetFetch(response), Response::OffsetFetch(failed)) => {
             fail_fetched_offsets(response, failed.error_code)
         }
         (Response::ListOffsets(response), Response::ListOffsets(failed)) => {
-            replace_topics(&mut response.topics, failed.topics, |one, other| one.name == other.name);
+            replace_topics(&mut response.topics, failed.topics, |one, other| {
+                one.name == other.name
+            });
         }
         (Response::OffsetCommit(response), Response::OffsetCommit(failed)) => {
-            replace_topics(&mut response.topics, failed.topics, |one, other| one.name == other.name);
+            replace_topics(&mut response.topics, failed.topics, |one, other| {
+                one.name == other.name
+            });
         }
         (Response::TxnOffsetCommit(response), Response::TxnOffsetCommit(failed)) => {
-            replace_topics(&mut response.topics, failed.topics, |one, other| one.name == other.name);
+            replace_topics(&mut response.topics, failed.topics, |one, other| {
+                one.name == other.name
+            });
         }
         _ => {}
     }
@@ -304,9 +399,16 @@ impl PendingTopicErrors {
     }
 
     /// Adds the error of an OffsetFetch, if it belongs to the partitions.
-    pub(super) fn add_for_offset_fetch(&mut self, caller: &RequestContext, injected: &InjectedError) {
+    pub(super) fn add_for_offset_fetch(
+        &mut self,
+        caller: &RequestContext,
+        injected: &InjectedError,
+    ) {
         if injected.fails_offset_fetch_partitions(caller.header.version) {
-            self.add(caller, wire::OffsetFetchResponse::default().with_error_code(injected.error.code()).into());
+            self.add(
+                caller,
+                wire::OffsetFetchResponse::default().with_error_code(injected.error.code()).into(),
+            );
         }
     }
 
@@ -323,7 +425,9 @@ impl PendingTopicErrors {
                         merge_errors(response, failed);
                     }
                 }
-                Effect::NoResponse { token } => closing.extend(self.0.remove(token).map(|(connection, _)| connection)),
+                Effect::NoResponse { token } => {
+                    closing.extend(self.0.remove(token).map(|(connection, _)| connection))
+                }
                 _ => {}
             }
         }

@@ -23,10 +23,20 @@ fn deny(topic: &str) -> InjectedError {
 }
 
 fn produce(cluster: &mut Cluster, topic: &str, partition: i32) -> ErrorCode {
-    let batch = BatchBuilder::new().with_keyless_record(1, b"v").build().expect("a batch").to_bytes();
-    let data = m::produce_request::PartitionProduceData::default().with_index(partition).with_records(Some(batch));
-    let data = m::produce_request::TopicProduceData::default().with_name(name(topic)).with_partition_data(vec![data]);
-    let response = call!(cluster, Produce, 9, m::ProduceRequest::default().with_acks(1).with_topic_data(vec![data]));
+    let batch =
+        BatchBuilder::new().with_keyless_record(1, b"v").build().expect("a batch").to_bytes();
+    let data = m::produce_request::PartitionProduceData::default()
+        .with_index(partition)
+        .with_records(Some(batch));
+    let data = m::produce_request::TopicProduceData::default()
+        .with_name(name(topic))
+        .with_partition_data(vec![data]);
+    let response = call!(
+        cluster,
+        Produce,
+        9,
+        m::ProduceRequest::default().with_acks(1).with_topic_data(vec![data])
+    );
     ErrorCode::from_code(response.responses[0].partition_responses[0].error_code)
 }
 
@@ -34,7 +44,11 @@ fn fetch(session: i32, epoch: i32, topics: &[&str]) -> m::FetchRequest {
     let partition = m::fetch_request::FetchPartition::default().with_partition_max_bytes(1 << 20);
     let topic = m::fetch_request::FetchTopic::default().with_partitions(vec![partition]);
     let topics = topics.iter().map(|it| topic.clone().with_topic(name(it))).collect();
-    m::FetchRequest::default().with_session_id(session).with_session_epoch(epoch).with_min_bytes(1).with_topics(topics)
+    m::FetchRequest::default()
+        .with_session_id(session)
+        .with_session_epoch(epoch)
+        .with_min_bytes(1)
+        .with_topics(topics)
 }
 
 /// Each topic with the error and the number of batches of its first partition.
@@ -54,8 +68,10 @@ fn every_version_of_every_api_returns_the_error_and_writes_nothing() {
     let writes = cluster.write_count();
     for api in injectable_apis() {
         for version in api.min_version()..=api.max_version() {
-            let mut request =
-                requests::all_requests(id, version).into_iter().find(|it| it.api() == api).expect("a request");
+            let mut request = requests::all_requests(id, version)
+                .into_iter()
+                .find(|it| it.api() == api)
+                .expect("a request");
             match &mut request {
                 Request::AddPartitionsToTxn(add) if version >= 4 => {
                     add.transactions = vec![Default::default()];
@@ -85,13 +101,19 @@ fn an_idle_session_gets_the_error_at_once_and_its_records_afterwards() {
     cluster.add_topic("other");
     let session = call!(cluster, Fetch, 12, fetch(0, 0, &["other", TOPIC])).session_id;
     let idle = |epoch| fetch(session, epoch, &[]).with_max_wait_ms(500);
-    let applies = |topic, request| deny(topic).applies_to(cluster.broker(), 12, &Request::Fetch(request));
-    let forgotten = m::fetch_request::ForgottenTopic::default().with_topic(name(TOPIC)).with_partitions(vec![0]);
+    let applies =
+        |topic, request| deny(topic).applies_to(cluster.broker(), 12, &Request::Fetch(request));
+    let forgotten = m::fetch_request::ForgottenTopic::default()
+        .with_topic(name(TOPIC))
+        .with_partitions(vec![0]);
     assert!(applies(TOPIC, idle(1)) && !applies("third", idle(1)) && !applies(TOPIC, idle(7)));
     assert!(!applies(TOPIC, idle(1).with_forgotten_topics_data(vec![forgotten])));
     cluster.injected = Some((ApiKey::Fetch, deny(TOPIC)));
     assert_eq!(results(&call!(cluster, Fetch, 12, idle(1))), [(TOPIC, DENIED, 0)]);
-    assert_eq!(results(&call!(cluster, Fetch, 12, fetch(session, 2, &[]))), [(TOPIC, ErrorCode::None, 0)]);
+    assert_eq!(
+        results(&call!(cluster, Fetch, 12, fetch(session, 2, &[]))),
+        [(TOPIC, ErrorCode::None, 0)]
+    );
     produce(&mut cluster, TOPIC, 0);
     produce(&mut cluster, "other", 0);
     cluster.injected = Some((ApiKey::Fetch, deny(TOPIC)));
@@ -104,7 +126,8 @@ fn an_idle_session_gets_the_error_at_once_and_its_records_afterwards() {
 fn the_start_of_an_injection_ends_the_waits_for_its_topic() {
     let mut cluster = Cluster::new();
     for epoch in [-1, 0] {
-        let token = cluster.send(12, Request::Fetch(fetch(0, epoch, &[TOPIC]).with_max_wait_ms(9_000)));
+        let token =
+            cluster.send(12, Request::Fetch(fetch(0, epoch, &[TOPIC]).with_max_wait_ms(9_000)));
         for (topic, has_response) in [("other", false), (TOPIC, true)] {
             cluster.input(1, Input::InjectionStarted { api: ApiKey::Fetch, error: deny(topic) });
             assert_eq!(cluster.responses.contains_key(&token), has_response);
@@ -116,7 +139,9 @@ fn the_start_of_an_injection_ends_the_waits_for_its_topic() {
 fn only_the_error_for_a_missing_session_ends_it() {
     let mut cluster = Cluster::new();
     let missing = ErrorCode::FetchSessionIdNotFound;
-    for (error, next) in [(ErrorCode::InvalidFetchSessionEpoch, ErrorCode::None), (missing, missing)] {
+    for (error, next) in
+        [(ErrorCode::InvalidFetchSessionEpoch, ErrorCode::None), (missing, missing)]
+    {
         let session = call!(cluster, Fetch, 12, fetch(0, 0, &[TOPIC])).session_id;
         cluster.fail_next(ApiKey::Fetch, error);
         assert_eq!(call!(cluster, Fetch, 12, fetch(session, 1, &[])).error, error);
@@ -129,11 +154,16 @@ fn only_the_error_for_a_missing_session_ends_it() {
 #[test]
 fn only_a_written_batch_is_reported_as_a_duplicate() {
     let mut cluster = Cluster::new();
-    for (partition, error) in [(0, ErrorCode::DuplicateSequenceNumber), (9, ErrorCode::UnknownTopicOrPartition)] {
+    for (partition, error) in
+        [(0, ErrorCode::DuplicateSequenceNumber), (9, ErrorCode::UnknownTopicOrPartition)]
+    {
         cluster.fail_next(ApiKey::Produce, ErrorCode::DuplicateSequenceNumber);
         assert_eq!(produce(&mut cluster, TOPIC, partition), error);
     }
-    assert_eq!(results(&call!(cluster, Fetch, 12, fetch(0, -1, &[TOPIC]))), [(TOPIC, ErrorCode::None, 1)]);
+    assert_eq!(
+        results(&call!(cluster, Fetch, 12, fetch(0, -1, &[TOPIC]))),
+        [(TOPIC, ErrorCode::None, 1)]
+    );
 }
 
 #[test]
@@ -142,7 +172,8 @@ fn failed_metadata_creates_a_topic_only_with_an_error_of_its_creation() {
     for (error, is_created) in [(DENIED, false), (ErrorCode::LeaderNotAvailable, true)] {
         cluster.fail_next(ApiKey::Metadata, error);
         assert_eq!(
-            call!(cluster, Metadata, 12, requests::metadata("new", Uuid::nil())).topics[0].error_code,
+            call!(cluster, Metadata, 12, requests::metadata("new", Uuid::nil())).topics[0]
+                .error_code,
             error.code()
         );
         cluster.advance(100);
@@ -158,20 +189,27 @@ fn metadata_fails_by_id_for_all_topics_and_as_a_whole() {
     cluster.injected = Some((ApiKey::Metadata, deny(TOPIC)));
     let topic = call!(cluster, Metadata, 12, requests::metadata("", id)).topics.remove(0);
     assert_eq!((topic.topic_id, topic.error_code, topic.partitions.len()), (id, DENIED.code(), 0));
-    let applies = |version| deny(TOPIC).applies_to(cluster.broker(), version, &Request::Metadata(empty.clone()));
+    let applies = |version| {
+        deny(TOPIC).applies_to(cluster.broker(), version, &Request::Metadata(empty.clone()))
+    };
     assert!(applies(0) && !applies(1));
     cluster.fail_next(ApiKey::Metadata, ErrorCode::RebootstrapRequired);
-    assert_eq!(call!(cluster, Metadata, 13, empty).error_code, ErrorCode::RebootstrapRequired.code());
+    assert_eq!(
+        call!(cluster, Metadata, 13, empty).error_code,
+        ErrorCode::RebootstrapRequired.code()
+    );
 }
 
 #[test]
 fn the_other_topics_of_a_transaction_are_not_attempted() {
     let mut cluster = Cluster::new();
-    let topic = m::add_partitions_to_txn_request::AddPartitionsToTxnTopic::default().with_partitions(vec![0]);
+    let topic = m::add_partitions_to_txn_request::AddPartitionsToTxnTopic::default()
+        .with_partitions(vec![0]);
     let topics = [TOPIC, "other"].map(|it| topic.clone().with_name(name(it))).to_vec();
     cluster.injected = Some((ApiKey::AddPartitionsToTxn, deny(TOPIC)));
     let request = m::AddPartitionsToTxnRequest::default().with_v3_and_below_topics(topics);
     let topics = call!(cluster, AddPartitionsToTxn, 3, request).results_by_topic_v3_and_below;
-    let codes: Vec<_> = topics.iter().map(|topic| topic.results_by_partition[0].partition_error_code).collect();
+    let codes: Vec<_> =
+        topics.iter().map(|topic| topic.results_by_partition[0].partition_error_code).collect();
     assert_eq!(codes, [DENIED.code(), ErrorCode::OperationNotAttempted.code()]);
 }

@@ -44,7 +44,11 @@ impl LeaderEpochCache {
         }
 
         let before = self.entries.len();
-        while self.entries.last().is_some_and(|last| last.epoch > epoch || last.start_offset >= start_offset) {
+        while self
+            .entries
+            .last()
+            .is_some_and(|last| last.epoch > epoch || last.start_offset >= start_offset)
+        {
             // A repeated entry is not a change.
             if self.entries.last() == Some(&EpochEntry { epoch, start_offset }) {
                 return self.entries.len() != before;
@@ -78,14 +82,17 @@ impl LeaderEpochCache {
         match (floor, self.entries.get(higher)) {
             (Some(latest), None) if latest == epoch => EpochEnd { epoch, end_offset: log_end },
             (_, None) => UNKNOWN_EPOCH_END,
-            (floor, Some(next)) => EpochEnd { epoch: floor.unwrap_or(epoch), end_offset: next.start_offset },
+            (floor, Some(next)) => {
+                EpochEnd { epoch: floor.unwrap_or(epoch), end_offset: next.start_offset }
+            }
         }
     }
 
     /// Removes epochs that start at or after the new log end offset. Returns whether anything changed.
     pub(super) fn truncate_from_end(&mut self, end_offset: i64) -> bool {
         let before = self.entries.len();
-        self.entries.truncate(self.entries.partition_point(|entry| entry.start_offset < end_offset));
+        self.entries
+            .truncate(self.entries.partition_point(|entry| entry.start_offset < end_offset));
         self.entries.len() != before
     }
 
@@ -129,8 +136,9 @@ impl LeaderEpochCache {
         let mut entries: Vec<EpochEntry> = Vec::with_capacity(from.len() / ENTRY_SIZE);
         while from.has_remaining() {
             let entry = EpochEntry { epoch: from.get_i32(), start_offset: from.get_i64() };
-            let rises =
-                entries.last().is_none_or(|last| last.epoch < entry.epoch && last.start_offset < entry.start_offset);
+            let rises = entries.last().is_none_or(|last| {
+                last.epoch < entry.epoch && last.start_offset < entry.start_offset
+            });
             if !rises {
                 return None;
             }
@@ -165,7 +173,10 @@ mod tests {
         assert!(epochs.assign(4, 20), "a lower epoch further on: the higher one was never written");
         assert_eq!(pairs(&epochs), [(1, 0), (4, 20)]);
         assert!(!epochs.assign(4, 20) && !epochs.assign(-1, 30));
-        assert!(epochs.assign(6, 25) && epochs.assign(4, 25), "epoch 6 was never written, and 4 continues");
+        assert!(
+            epochs.assign(6, 25) && epochs.assign(4, 25),
+            "epoch 6 was never written, and 4 continues"
+        );
         assert_eq!(pairs(&epochs), [(1, 0), (4, 20)]);
     }
 
@@ -198,7 +209,10 @@ mod tests {
         assert_eq!(pairs(&epochs), [(4, 10)]);
         assert!(epochs.truncate_from_start(25));
         assert_eq!(pairs(&epochs), [(4, 25)]);
-        assert_eq!((epochs.epoch_at(24), epochs.epoch_at(25), epochs.epoch_at(99)), (None, Some(4), Some(4)));
+        assert_eq!(
+            (epochs.epoch_at(24), epochs.epoch_at(25), epochs.epoch_at(99)),
+            (None, Some(4), Some(4))
+        );
         assert!(epochs.clear() && !epochs.clear());
     }
 

@@ -110,8 +110,11 @@ impl LogModel {
     }
 
     fn truncate(&mut self, end: i64) {
-        let first_removed =
-            self.batches.iter().position(|(header, _)| header.next_offset() > end).unwrap_or(self.batches.len());
+        let first_removed = self
+            .batches
+            .iter()
+            .position(|(header, _)| header.next_offset() > end)
+            .unwrap_or(self.batches.len());
         let base = self.batches.get(first_removed).map_or(end, |(header, _)| header.base_offset);
         self.batches.truncate(first_removed);
         self.end = end.min(base).max(self.start);
@@ -119,14 +122,22 @@ impl LogModel {
 
     /// Epoch and first offset of each run of batches of one epoch.
     fn epoch_end(&self, epoch: i32) -> EpochEnd {
-        let inside: Vec<_> =
-            self.batches.iter().map(|(header, _)| header).filter(|h| h.next_offset() > self.start).collect();
+        let inside: Vec<_> = self
+            .batches
+            .iter()
+            .map(|(header, _)| header)
+            .filter(|h| h.next_offset() > self.start)
+            .collect();
         let next = inside.iter().find(|header| header.leader_epoch > epoch);
         let floor = inside.iter().rev().find(|header| header.leader_epoch <= epoch);
         match (floor, next) {
-            (Some(floor), None) if floor.leader_epoch == epoch => EpochEnd { epoch, end_offset: self.end },
+            (Some(floor), None) if floor.leader_epoch == epoch => {
+                EpochEnd { epoch, end_offset: self.end }
+            }
             (_, None) => EpochEnd { epoch: -1, end_offset: -1 },
-            (Some(floor), Some(next)) => EpochEnd { epoch: floor.leader_epoch, end_offset: next.base_offset },
+            (Some(floor), Some(next)) => {
+                EpochEnd { epoch: floor.leader_epoch, end_offset: next.base_offset }
+            }
             (None, Some(next)) => EpochEnd { epoch, end_offset: next.base_offset.max(self.start) },
         }
     }
@@ -147,7 +158,8 @@ impl LogModel {
     fn aborted(&self) -> Vec<(i64, i64, i64)> {
         let mut open: BTreeMap<i64, i64> = BTreeMap::new();
         let mut aborted = Vec::new();
-        for (header, aborts) in self.batches.iter().filter(|(header, _)| header.is_transactional()) {
+        for (header, aborts) in self.batches.iter().filter(|(header, _)| header.is_transactional())
+        {
             if !header.is_control() {
                 open.entry(header.producer_id).or_insert(header.base_offset);
             } else if let Some(first) = open.remove(&header.producer_id)
@@ -174,13 +186,24 @@ struct ModelChecker {
 
 impl ModelChecker {
     fn new() -> ModelChecker {
-        let fixture = TestLog::with_config(TopicConfig { segment_bytes: 600, ..TopicConfig::default() });
+        let fixture =
+            TestLog::with_config(TopicConfig { segment_bytes: 600, ..TopicConfig::default() });
         let ops = fixture.harness.store.ops().len();
         let history = vec![(ops, LogModel::default())];
-        ModelChecker { fixture, model: LogModel::default(), epoch: 1, history, persisted_ops: ops, trimmed: false }
+        ModelChecker {
+            fixture,
+            model: LogModel::default(),
+            epoch: 1,
+            history,
+            persisted_ops: ops,
+            trimmed: false,
+        }
     }
 
-    fn append_from_client(&mut self, batch: kafkarium_protocol::batch::Batch) -> Result<crate::log::LogAppendInfo, ()> {
+    fn append_from_client(
+        &mut self,
+        batch: kafkarium_protocol::batch::Batch,
+    ) -> Result<crate::log::LogAppendInfo, ()> {
         let result = self.fixture.append(self.epoch, batch).map_err(|_| ())?;
         if !result.is_duplicate {
             let stored = self.fixture.batches().last().expect("stored").header;
@@ -208,11 +231,14 @@ impl ModelChecker {
             LogOperation::Gap { producer } => {
                 if !self.model.producer(producer).batches.is_empty() {
                     let sequence = self.model.next_sequence(producer) + 1;
-                    self.append_from_client(transactional_batch(producer, 0, sequence, 1)).expect_err("a gap");
+                    self.append_from_client(transactional_batch(producer, 0, sequence, 1))
+                        .expect_err("a gap");
                 }
             }
             LogOperation::Marker { producer, commits } => {
-                self.fixture.append_internal(self.epoch, vec![marker(producer, 0, commits)]).expect("a marker");
+                self.fixture
+                    .append_internal(self.epoch, vec![marker(producer, 0, commits)])
+                    .expect("a marker");
                 self.model.push(self.fixture.batches().last().expect("stored").header, !commits);
             }
             LogOperation::BeginEpoch => {
@@ -252,11 +278,15 @@ impl ModelChecker {
         let known = self.model.producer(producer);
         let Some(index) = known.batches.len().checked_sub(back + 1) else { return };
         let (sequence, records, offset) = known.batches[index];
-        let batch = idempotent_batch(producer, 0, sequence, usize::try_from(records).expect("positive"));
+        let batch =
+            idempotent_batch(producer, 0, sequence, usize::try_from(records).expect("positive"));
         match self.append_from_client(batch) {
             Ok(appended) => {
                 assert!(appended.is_duplicate && back < 5, "{back} back");
-                assert_eq!((appended.first_offset, appended.last_offset), (offset, offset + i64::from(records) - 1));
+                assert_eq!(
+                    (appended.first_offset, appended.last_offset),
+                    (offset, offset + i64::from(records) - 1)
+                );
             }
             Err(()) => assert!(back >= 5, "{back} back"),
         }
@@ -323,7 +353,11 @@ impl ModelChecker {
         assert_eq!(recovered.producers, self.fixture.log.producers);
         if !self.trimmed {
             for epoch in 0..=self.epoch {
-                assert_eq!(recovered.end_offset_for_epoch(epoch), model.epoch_end(epoch), "epoch {epoch}");
+                assert_eq!(
+                    recovered.end_offset_for_epoch(epoch),
+                    model.epoch_end(epoch),
+                    "epoch {epoch}"
+                );
             }
             assert_eq!(recovered.size_bytes(), self.fixture.log.size_bytes());
         }

@@ -174,7 +174,8 @@ impl ProducerStateManager {
 
     /// Whether a producer has a remembered batch that ends in a range of offsets.
     pub(super) fn has_batch_in(&self, producer_id: i64, offsets: std::ops::Range<i64>) -> bool {
-        let mut batches = self.producers.get(&producer_id).into_iter().flat_map(|producer| &producer.batches);
+        let mut batches =
+            self.producers.get(&producer_id).into_iter().flat_map(|producer| &producer.batches);
         batches.any(|batch| offsets.contains(&batch.last_offset))
     }
 
@@ -187,7 +188,11 @@ impl ProducerStateManager {
 
         let first = header.base_sequence;
         let last = header.last_sequence();
-        producer.batches.iter().find(|batch| batch.last_sequence == last && batch.first_sequence() == first).copied()
+        producer
+            .batches
+            .iter()
+            .find(|batch| batch.last_sequence == last && batch.first_sequence() == first)
+            .copied()
     }
 
     /// The offset of a producer's last record.
@@ -200,7 +205,9 @@ impl ProducerStateManager {
     /// can be truncated, and the state is then rebuilt from the log. So only committed batches replace earlier ones.
     /// (Kafka reads a snapshot of the state instead.)
     pub(super) fn is_last_batch_of_producer(&self, header: &BatchHeader, committed: i64) -> bool {
-        let Some(producer) = self.producers.get(&header.producer_id).filter(|_| header.has_producer_id()) else {
+        let Some(producer) =
+            self.producers.get(&header.producer_id).filter(|_| header.has_producer_id())
+        else {
             return false;
         };
         if producer.batches.is_empty() {
@@ -221,7 +228,11 @@ impl ProducerStateManager {
     }
 
     /// Checks a producer's batch. Sequence numbers are checked for clients only (`AppendOrigin.CLIENT`).
-    pub(super) fn check_batch(&self, header: &BatchHeader, from_client: bool) -> Result<(), ProducerStateError> {
+    pub(super) fn check_batch(
+        &self,
+        header: &BatchHeader,
+        from_client: bool,
+    ) -> Result<(), ProducerStateError> {
         let reject = |code, message: String| Err(ProducerStateError { code, message });
         // An unknown producer may start with any sequence number: its state may have expired.
         let Some(producer) = self.producers.get(&header.producer_id) else { return Ok(()) };
@@ -229,7 +240,10 @@ impl ProducerStateManager {
         let epoch = header.producer_epoch;
 
         if epoch < producer.epoch {
-            let message = format!("producer {id} writes in epoch {epoch}, and is in epoch {} already", producer.epoch);
+            let message = format!(
+                "producer {id} writes in epoch {epoch}, and is in epoch {} already",
+                producer.epoch
+            );
             return reject(ErrorCode::InvalidProducerEpoch, message);
         }
         if producer.transaction_first_offset.is_some() && !header.is_transactional() {
@@ -243,7 +257,9 @@ impl ProducerStateManager {
         let sequence = header.base_sequence;
         if epoch > producer.epoch {
             if sequence != 0 {
-                let message = format!("producer {id} begins epoch {epoch} with sequence number {sequence} and not 0");
+                let message = format!(
+                    "producer {id} begins epoch {epoch} with sequence number {sequence} and not 0"
+                );
                 return reject(ErrorCode::OutOfOrderSequenceNumber, message);
             }
         } else if !producer.is_next_sequence(sequence) {
@@ -255,15 +271,21 @@ impl ProducerStateManager {
     }
 
     /// Checks that a coordinator may write a marker, because it was not replaced.
-    pub(super) fn check_marker(&self, header: &BatchHeader, marker: EndTxnMarker) -> Result<(), ProducerStateError> {
+    pub(super) fn check_marker(
+        &self,
+        header: &BatchHeader,
+        marker: EndTxnMarker,
+    ) -> Result<(), ProducerStateError> {
         match self.producers.get(&header.producer_id) {
-            Some(producer) if marker.coordinator_epoch < producer.coordinator_epoch => Err(ProducerStateError {
-                code: ErrorCode::TransactionCoordinatorFenced,
-                message: format!(
-                    "a coordinator of epoch {} writes after one of epoch {}",
-                    marker.coordinator_epoch, producer.coordinator_epoch
-                ),
-            }),
+            Some(producer) if marker.coordinator_epoch < producer.coordinator_epoch => {
+                Err(ProducerStateError {
+                    code: ErrorCode::TransactionCoordinatorFenced,
+                    message: format!(
+                        "a coordinator of epoch {} writes after one of epoch {}",
+                        marker.coordinator_epoch, producer.coordinator_epoch
+                    ),
+                })
+            }
             _ => Ok(()),
         }
     }
@@ -275,8 +297,10 @@ impl ProducerStateManager {
         }
 
         let id = header.producer_id;
-        let producer =
-            self.producers.entry(id).or_insert_with(|| Box::new(ProducerStateEntry::new(header.producer_epoch)));
+        let producer = self
+            .producers
+            .entry(id)
+            .or_insert_with(|| Box::new(ProducerStateEntry::new(header.producer_epoch)));
         producer.update_epoch(header.producer_epoch);
         producer.last_timestamp = header.max_timestamp;
 
@@ -286,7 +310,8 @@ impl ProducerStateManager {
             }
             let offset = header.last_offset();
             let transaction = producer.transaction_first_offset.take().map(|first_offset| {
-                let last_stable_offset = self.transactions.end_transaction(id, first_offset, offset);
+                let last_stable_offset =
+                    self.transactions.end_transaction(id, first_offset, offset);
                 EndedTransaction { first_offset, last_stable_offset }
             });
             return Some(PartlyAppliedTxnMarker { offset, producer_id: id, transaction });
@@ -312,7 +337,11 @@ impl ProducerStateManager {
     }
 
     /// Adds the content of a marker whose header was applied. Markers have to come in the order of their offsets.
-    pub(super) fn apply_marker_content(&mut self, unresolved: PartlyAppliedTxnMarker, marker: EndTxnMarker) {
+    pub(super) fn apply_marker_content(
+        &mut self,
+        unresolved: PartlyAppliedTxnMarker,
+        marker: EndTxnMarker,
+    ) {
         if let Some(producer) = self.producers.get_mut(&unresolved.producer_id) {
             producer.coordinator_epoch = producer.coordinator_epoch.max(marker.coordinator_epoch);
         }
@@ -343,9 +372,11 @@ impl ProducerStateManager {
 
     /// All producers with their last offsets, by id.
     pub(super) fn producer_details(&self) -> impl Iterator<Item = ProducerStateDetail> + '_ {
-        self.describe_producers().zip(self.producers.values()).map(|(summary, producer)| ProducerStateDetail {
-            summary,
-            last_offset: producer.batches.last().map(|batch| batch.last_offset),
+        self.describe_producers().zip(self.producers.values()).map(|(summary, producer)| {
+            ProducerStateDetail {
+                summary,
+                last_offset: producer.batches.last().map(|batch| batch.last_offset),
+            }
         })
     }
 
@@ -425,7 +456,12 @@ mod tests {
             .with_keyless_record(100, b"v")
             .build()
             .expect("a batch");
-        BatchHeader { base_offset, last_offset_delta: records - 1, record_count: records, ..batch.header }
+        BatchHeader {
+            base_offset,
+            last_offset_delta: records - 1,
+            record_count: records,
+            ..batch.header
+        }
     }
 
     fn code(state: &ProducerStateManager, header: &BatchHeader) -> ErrorCode {
@@ -441,10 +477,24 @@ mod tests {
             assert_eq!(state.find_duplicate(&next), None);
             state.apply_header(&next);
         }
-        assert_eq!(state.find_duplicate(&header(0, 2, 2, 0)).map(|batch| batch.first_offset()), Some(10));
-        assert_eq!(state.find_duplicate(&header(0, 10, 2, 0)).map(|batch| batch.last_offset), Some(51));
-        assert_eq!(state.find_duplicate(&header(0, 0, 2, 0)), None, "the sixth from the end is forgotten");
-        assert_eq!(state.find_duplicate(&header(0, 10, 1, 0)), None, "part of a batch is no duplicate");
+        assert_eq!(
+            state.find_duplicate(&header(0, 2, 2, 0)).map(|batch| batch.first_offset()),
+            Some(10)
+        );
+        assert_eq!(
+            state.find_duplicate(&header(0, 10, 2, 0)).map(|batch| batch.last_offset),
+            Some(51)
+        );
+        assert_eq!(
+            state.find_duplicate(&header(0, 0, 2, 0)),
+            None,
+            "the sixth from the end is forgotten"
+        );
+        assert_eq!(
+            state.find_duplicate(&header(0, 10, 1, 0)),
+            None,
+            "part of a batch is no duplicate"
+        );
         assert_eq!(state.find_duplicate(&header(1, 10, 2, 0)), None, "another epoch");
         assert_eq!(code(&state, &header(0, 0, 2, 0)), ErrorCode::OutOfOrderSequenceNumber);
     }
@@ -452,14 +502,20 @@ mod tests {
     #[test]
     fn gaps_old_epochs_and_new_epochs_that_do_not_begin_at_zero_are_refused() {
         let mut state = ProducerStateManager::default();
-        assert_eq!(code(&state, &header(3, 44, 1, 0)), ErrorCode::None, "unknown producers begin anywhere");
+        assert_eq!(
+            code(&state, &header(3, 44, 1, 0)),
+            ErrorCode::None,
+            "unknown producers begin anywhere"
+        );
         state.apply_header(&header(3, 44, 1, 0));
         assert_eq!(code(&state, &header(3, 46, 1, 1)), ErrorCode::OutOfOrderSequenceNumber);
         assert_eq!(code(&state, &header(3, 45, 1, 1)), ErrorCode::None);
         assert_eq!(code(&state, &header(2, 45, 1, 1)), ErrorCode::InvalidProducerEpoch);
         assert_eq!(code(&state, &header(4, 45, 1, 1)), ErrorCode::OutOfOrderSequenceNumber);
         assert_eq!(code(&state, &header(4, 0, 1, 1)), ErrorCode::None);
-        state.check_batch(&header(3, 99, 1, 1), false).expect("coordinators have no sequence numbers");
+        state
+            .check_batch(&header(3, 99, 1, 1), false)
+            .expect("coordinators have no sequence numbers");
     }
 
     #[test]
@@ -471,7 +527,10 @@ mod tests {
         let mut state = ProducerStateManager::default();
         let across = header(0, i32::MAX, 3, 0);
         state.apply_header(&across);
-        assert_eq!(state.describe_producers().next().map(|producer| producer.last_sequence), Some(1));
+        assert_eq!(
+            state.describe_producers().next().map(|producer| producer.last_sequence),
+            Some(1)
+        );
         assert_eq!(state.find_duplicate(&across).map(|batch| batch.first_offset()), Some(0));
         assert_eq!(code(&state, &header(0, 2, 1, 3)), ErrorCode::None);
     }
@@ -491,9 +550,14 @@ mod tests {
         state.apply_marker_content(unresolved, abort_marker(4));
         assert_eq!(state.transactions.first_unstable_offset(13), None);
         assert_eq!(state.transactions.aborted_between(0, 20).len(), 1);
-        assert_eq!(code(&state, &header(1, 0, 1, 13)), ErrorCode::None, "the new epoch begins at zero");
+        assert_eq!(
+            code(&state, &header(1, 0, 1, 13)),
+            ErrorCode::None,
+            "the new epoch begins at zero"
+        );
         assert_eq!(code(&state, &header(1, 2, 1, 13)), ErrorCode::OutOfOrderSequenceNumber);
-        let fenced = state.check_marker(&marker, abort_marker(3)).expect_err("an older coordinator");
+        let fenced =
+            state.check_marker(&marker, abort_marker(3)).expect_err("an older coordinator");
         assert_eq!(fenced.code, ErrorCode::TransactionCoordinatorFenced);
         state.expire(100);
         assert_eq!(state.describe_producers().count(), 0);
@@ -502,7 +566,8 @@ mod tests {
     #[test]
     fn markers_are_read_from_their_batch() {
         let marker = |kind: u8| {
-            let mut builder = BatchBuilder::new().with_producer(7, 0, -1).mark_transactional().mark_control();
+            let mut builder =
+                BatchBuilder::new().with_producer(7, 0, -1).mark_transactional().mark_control();
             builder.push(5, Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 9]), &[]);
             EndTxnMarker::from_batch(&builder.build().expect("a batch"))
         };

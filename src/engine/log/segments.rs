@@ -28,7 +28,13 @@ pub(super) struct LogSegment {
 
 impl LogSegment {
     fn new(base_offset: i64) -> LogSegment {
-        LogSegment { base_offset, size_bytes: 0, max_timestamp: -1, first_timestamp: -1, written_ms: 0 }
+        LogSegment {
+            base_offset,
+            size_bytes: 0,
+            max_timestamp: -1,
+            first_timestamp: -1,
+            written_ms: 0,
+        }
     }
 
     /// The time of its first record, in milliseconds, if known; `max.compaction.lag.ms` counts from it.
@@ -98,7 +104,8 @@ impl LogSegments {
         for (mut segment, segment_end) in self.list.drain(..).zip(ends) {
             let is_compacted = segment_end <= end && segment.base_offset < active;
             if is_compacted {
-                segment.size_bytes = remaining_bytes.get(&segment.base_offset).copied().unwrap_or(0);
+                segment.size_bytes =
+                    remaining_bytes.get(&segment.base_offset).copied().unwrap_or(0);
             }
 
             // Relative offsets in a segment have 32 bits.
@@ -147,7 +154,8 @@ impl LogSegments {
             _ => 0,
         };
         let is_old = u64::try_from(span_ms).is_ok_and(|span_ms| span_ms > self.segment_ms);
-        let exceeds_relative_offsets = header.last_offset() - active.base_offset > i64::from(i32::MAX);
+        let exceeds_relative_offsets =
+            header.last_offset() - active.base_offset > i64::from(i32::MAX);
         is_full || is_old || exceeds_relative_offsets
     }
 
@@ -230,10 +238,16 @@ impl LogSegments {
         }
 
         let rises = list.is_sorted_by(|a, b| a.base_offset < b.base_offset);
-        let size_bytes = list.iter().try_fold(0_u64, |sum, segment| sum.checked_add(segment.size_bytes))?;
+        let size_bytes =
+            list.iter().try_fold(0_u64, |sum, segment| sum.checked_add(segment.size_bytes))?;
         let segment_bytes = config.segment_bytes;
         let segment_ms = config.segment_ms;
-        (rises && !list.is_empty()).then_some(LogSegments { list, size_bytes, segment_bytes, segment_ms })
+        (rises && !list.is_empty()).then_some(LogSegments {
+            list,
+            size_bytes,
+            segment_bytes,
+            segment_ms,
+        })
     }
 }
 

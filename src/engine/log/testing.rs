@@ -11,7 +11,8 @@ use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::BatchBuilder;
 
 pub(super) const LOG: LogId = LogId(7);
-pub(super) const PARTITION: PartitionId = PartitionId { topic: TopicId(uuid::Uuid::from_u128(9)), partition: 0 };
+pub(super) const PARTITION: PartitionId =
+    PartitionId { topic: TopicId(uuid::Uuid::from_u128(9)), partition: 0 };
 
 /// A log with its store and its topic's configuration.
 #[derive(Debug, Clone)]
@@ -34,14 +35,22 @@ impl TestLog {
     }
 
     /// Appends as a leader, as clients do, in a step of its own.
-    pub(super) fn append(&mut self, epoch: i32, batch: Batch) -> Result<LogAppendInfo, AppendError> {
+    pub(super) fn append(
+        &mut self,
+        epoch: i32,
+        batch: Batch,
+    ) -> Result<LogAppendInfo, AppendError> {
         let log = &mut self.log;
         let config = &self.config;
         self.harness.step(|cx| log.append_as_leader(cx, vec![batch], epoch, config, true))
     }
 
     /// Appends as coordinators do.
-    pub(super) fn append_internal(&mut self, epoch: i32, batches: Vec<Batch>) -> Result<LogAppendInfo, AppendError> {
+    pub(super) fn append_internal(
+        &mut self,
+        epoch: i32,
+        batches: Vec<Batch>,
+    ) -> Result<LogAppendInfo, AppendError> {
         let log = &mut self.log;
         let config = &self.config;
         self.harness.step(|cx| log.append_as_leader(cx, batches, epoch, config, false))
@@ -54,7 +63,8 @@ impl TestLog {
 
     pub(super) fn truncate(&mut self, end_offset: i64) -> bool {
         let log = &mut self.log;
-        let truncated = self.harness.step(|cx| log.truncate(cx, end_offset, TruncationReason::DivergingEpoch));
+        let truncated =
+            self.harness.step(|cx| log.truncate(cx, end_offset, TruncationReason::DivergingEpoch));
         truncated.expect("the store is readable")
     }
 
@@ -91,7 +101,8 @@ impl TestLog {
 }
 
 pub(super) fn recover(store: &MemoryStore, config: &TopicConfig) -> PartitionLog {
-    let info = store.log_summaries().into_iter().find(|info| info.log == LOG).expect("the log exists");
+    let info =
+        store.log_summaries().into_iter().find(|info| info.log == LOG).expect("the log exists");
     PartitionLog::recover(&info, store, config).expect("the store is readable")
 }
 
@@ -105,8 +116,9 @@ pub(super) fn plain_batch(records: usize) -> Batch {
 
 /// A client's batch without a producer, with these timestamps.
 pub(super) fn batch_at_times(timestamps: &[i64]) -> Batch {
-    let builder =
-        timestamps.iter().fold(BatchBuilder::new(), |builder, &time| builder.with_keyless_record(time, b"value"));
+    let builder = timestamps
+        .iter()
+        .fold(BatchBuilder::new(), |builder, &time| builder.with_keyless_record(time, b"value"));
     builder.build().expect("a batch")
 }
 
@@ -121,13 +133,22 @@ pub(super) fn idempotent_batch(id: i64, epoch: i16, base_sequence: i32, records:
 }
 
 /// A client's batch in a transaction.
-pub(super) fn transactional_batch(id: i64, epoch: i16, base_sequence: i32, records: usize) -> Batch {
-    producer_builder(id, epoch, base_sequence, records).mark_transactional().build().expect("a batch")
+pub(super) fn transactional_batch(
+    id: i64,
+    epoch: i16,
+    base_sequence: i32,
+    records: usize,
+) -> Batch {
+    producer_builder(id, epoch, base_sequence, records)
+        .mark_transactional()
+        .build()
+        .expect("a batch")
 }
 
 /// A marker that ends a transaction, by a coordinator of epoch 0.
 pub(super) fn marker(id: i64, epoch: i16, commits: bool) -> Batch {
-    let mut builder = BatchBuilder::new().with_producer(id, epoch, -1).mark_transactional().mark_control();
+    let mut builder =
+        BatchBuilder::new().with_producer(id, epoch, -1).mark_transactional().mark_control();
     builder.push(NOW_MS, Some(&[0, 0, 0, u8::from(commits)]), Some(&[0; 6]), &[]);
     builder.build().expect("a batch")
 }

@@ -31,7 +31,12 @@ pub(super) struct TimeIndex {
 
 impl Default for TimeIndex {
     fn default() -> TimeIndex {
-        TimeIndex { entries: Vec::new(), max_timestamp: -1, bytes_since_entry: 0, stride_bytes: FIRST_STRIDE_BYTES }
+        TimeIndex {
+            entries: Vec::new(),
+            max_timestamp: -1,
+            bytes_since_entry: 0,
+            stride_bytes: FIRST_STRIDE_BYTES,
+        }
     }
 }
 
@@ -44,13 +49,17 @@ impl TimeIndex {
     /// Adds a batch that was appended to the log.
     pub(super) fn append(&mut self, header: &BatchHeader) {
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
-        self.bytes_since_entry += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
+        self.bytes_since_entry +=
+            u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
         if self.bytes_since_entry < self.stride_bytes {
             return;
         }
 
         self.bytes_since_entry = 0;
-        self.entries.push(TimeIndexEntry { max_timestamp: self.max_timestamp, last_offset: header.last_offset() });
+        self.entries.push(TimeIndexEntry {
+            max_timestamp: self.max_timestamp,
+            last_offset: header.last_offset(),
+        });
 
         if self.entries.len() >= ENTRIES_MAX {
             // The later entry of each pair stays, because it is valid for both.
@@ -109,10 +118,13 @@ impl TimeIndex {
         let bytes_since_entry = from.try_get_u64().ok()?;
         let stride_bytes = from.try_get_u64().ok()?.max(FIRST_STRIDE_BYTES);
         let count = read_count(from, ENTRY_SIZE)?;
-        let entries: Vec<TimeIndexEntry> =
-            (0..count).map(|_| TimeIndexEntry { max_timestamp: from.get_i64(), last_offset: from.get_i64() }).collect();
+        let entries: Vec<TimeIndexEntry> = (0..count)
+            .map(|_| TimeIndexEntry { max_timestamp: from.get_i64(), last_offset: from.get_i64() })
+            .collect();
 
-        let rises = entries.is_sorted_by(|a, b| a.max_timestamp <= b.max_timestamp && a.last_offset < b.last_offset);
+        let rises = entries.is_sorted_by(|a, b| {
+            a.max_timestamp <= b.max_timestamp && a.last_offset < b.last_offset
+        });
         rises.then_some(TimeIndex { entries, max_timestamp, bytes_since_entry, stride_bytes })
     }
 }
@@ -149,7 +161,10 @@ mod tests {
         assert_eq!(index.search_start_offset(50), Some(1));
         assert_eq!(index.search_start_offset(51), Some(4));
         assert_eq!(index.search_start_offset(61), Some(5));
-        assert_eq!((index.max_timestamp_below(4), index.max_timestamp_below(0)), (Some((50, 4)), None));
+        assert_eq!(
+            (index.max_timestamp_below(4), index.max_timestamp_below(0)),
+            (Some((50, 4)), None)
+        );
     }
 
     #[test]

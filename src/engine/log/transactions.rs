@@ -53,7 +53,12 @@ impl TransactionIndex {
     }
 
     /// Ends a transaction with its marker. Returns the last stable offset for a fully replicated log.
-    pub(super) fn end_transaction(&mut self, producer_id: i64, first_offset: i64, marker_offset: i64) -> i64 {
+    pub(super) fn end_transaction(
+        &mut self,
+        producer_id: i64,
+        first_offset: i64,
+        marker_offset: i64,
+    ) -> i64 {
         self.open.remove(&(first_offset, producer_id));
         self.unreplicated.push_back(UnreplicatedTxn { first_offset, marker_offset });
         self.open.first().map_or(marker_offset + 1, |&(first, _)| first)
@@ -66,7 +71,8 @@ impl TransactionIndex {
 
     /// The first offset below a high watermark whose transaction is undecided, if there is one.
     pub(super) fn first_unstable_offset(&self, high_watermark: i64) -> Option<i64> {
-        let replicated = self.unreplicated.partition_point(|ended| ended.marker_offset < high_watermark);
+        let replicated =
+            self.unreplicated.partition_point(|ended| ended.marker_offset < high_watermark);
         let ended = self.unreplicated.range(replicated..).map(|ended| ended.first_offset).min();
         let open = self.open.first().map(|&(first, _)| first);
         match (ended, open) {
@@ -77,7 +83,8 @@ impl TransactionIndex {
 
     /// Drops transactions that a high watermark has decided, which is final.
     pub(super) fn remove_replicated(&mut self, high_watermark: i64) {
-        let replicated = self.unreplicated.partition_point(|ended| ended.marker_offset < high_watermark);
+        let replicated =
+            self.unreplicated.partition_point(|ended| ended.marker_offset < high_watermark);
         self.unreplicated.drain(..replicated);
     }
 
@@ -131,7 +138,10 @@ impl TransactionIndex {
     pub(super) fn decode(from: &mut Bytes) -> Option<TransactionIndex> {
         let mut unreplicated = VecDeque::new();
         for _ in 0..read_count(from, ENCODED_UNREPLICATED_BYTES)? {
-            unreplicated.push_back(UnreplicatedTxn { first_offset: from.get_i64(), marker_offset: from.get_i64() });
+            unreplicated.push_back(UnreplicatedTxn {
+                first_offset: from.get_i64(),
+                marker_offset: from.get_i64(),
+            });
         }
 
         let mut aborted = Vec::new();
@@ -172,7 +182,10 @@ mod tests {
         assert_eq!(transactions.first_unstable_offset(15), Some(10));
         assert_eq!(transactions.first_unstable_offset(16), Some(12));
         assert_eq!(transactions.end_transaction(2, 12, 17), 18);
-        assert_eq!((transactions.first_unstable_offset(17), transactions.first_unstable_offset(18)), (Some(12), None));
+        assert_eq!(
+            (transactions.first_unstable_offset(17), transactions.first_unstable_offset(18)),
+            (Some(12), None)
+        );
         transactions.remove_replicated(18);
         assert!(transactions.is_empty());
     }
@@ -182,11 +195,21 @@ mod tests {
         let mut transactions = TransactionIndex::default();
         for (producer_id, first_offset, last_offset) in [(1, 0, 5), (2, 3, 9), (3, 20, 25)] {
             transactions.begin_transaction(producer_id, first_offset);
-            let last_stable_offset = transactions.end_transaction(producer_id, first_offset, last_offset);
-            transactions.add_aborted(AbortedTransaction { producer_id, first_offset, last_offset, last_stable_offset });
+            let last_stable_offset =
+                transactions.end_transaction(producer_id, first_offset, last_offset);
+            transactions.add_aborted(AbortedTransaction {
+                producer_id,
+                first_offset,
+                last_offset,
+                last_stable_offset,
+            });
         }
         let producer_ids = |from, upper| -> Vec<i64> {
-            transactions.aborted_between(from, upper).iter().map(|aborted| aborted.producer_id).collect()
+            transactions
+                .aborted_between(from, upper)
+                .iter()
+                .map(|aborted| aborted.producer_id)
+                .collect()
         };
         assert_eq!(producer_ids(0, 30), [1, 2, 3]);
         assert_eq!(producer_ids(6, 20), [2]);

@@ -10,7 +10,9 @@
 use crate::io::Ctx;
 use crate::observe::{EventKind, VoteDecision, VoteRejection};
 use crate::quorum::voters::ReplicaKey;
-use crate::quorum::{Quorum, QuorumElectionState, QuorumRoleState, RETRY_BACKOFF_MS, SentQuorumRequest};
+use crate::quorum::{
+    Quorum, QuorumElectionState, QuorumRoleState, RETRY_BACKOFF_MS, SentQuorumRequest,
+};
 use crate::rpc::RpcTracker;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::{Instant, Wake};
@@ -69,7 +71,12 @@ impl CandidateState {
 
 impl Quorum {
     /// Asks whether it would be elected. It remembers the leader that it followed, if any.
-    pub(super) fn become_prospective(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, reason: &'static str) {
+    pub(super) fn become_prospective(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        reason: &'static str,
+    ) {
         assert!(self.is_voter, "only voters stand");
         // A sole voter gets no response that could complete its pre-vote.
         if self.voters.majority_size() == 1 || cx.has_mutant(Mutant::NoPreVote) {
@@ -85,12 +92,19 @@ impl Quorum {
 
     /// Raises the epoch and votes for itself. It requests votes when that is on the disk.
     pub(super) fn become_candidate(&mut self, cx: &mut Ctx, reason: &'static str) {
-        self.election =
-            QuorumElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
+        self.election = QuorumElectionState {
+            epoch: self.epoch() + 1,
+            voted_for: Some(self.replica_key()),
+            leader: None,
+        };
         self.write_election_state(cx);
 
         let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
-        self.transition_to(cx, QuorumRoleState::Candidate(CandidateState::new(cx.now, deadline)), reason);
+        self.transition_to(
+            cx,
+            QuorumRoleState::Candidate(CandidateState::new(cx.now, deadline)),
+            reason,
+        );
         cx.emit(EventKind::Voted { epoch: self.epoch(), candidate: self.me });
     }
 
@@ -121,7 +135,9 @@ impl Quorum {
 
         // A refused vote is final in its epoch. A refused pre-vote may be granted when that voter has lost the leader too.
         let is_open = |voter: &BrokerId| {
-            *voter != self.me && !state.granted.contains(voter) && (pre_vote || !state.rejected.contains(voter))
+            *voter != self.me
+                && !state.granted.contains(voter)
+                && (pre_vote || !state.rejected.contains(voter))
         };
         let mut recipients = self.voters.current().clone();
         recipients.retain(|voter, _| is_open(voter));
@@ -145,12 +161,19 @@ impl Quorum {
 
     /// Ends the attempt at its deadline. Until then, it repeats the requests for votes at growing intervals.
     pub(super) fn run_candidate_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let can_request = matches!(self.role, QuorumRoleState::Prospective(_)) || self.election_seq.is_none();
-        let (QuorumRoleState::Prospective(state) | QuorumRoleState::Candidate(state)) = &mut self.role else { return };
+        let can_request =
+            matches!(self.role, QuorumRoleState::Prospective(_)) || self.election_seq.is_none();
+        let (QuorumRoleState::Prospective(state) | QuorumRoleState::Candidate(state)) =
+            &mut self.role
+        else {
+            return;
+        };
 
         if cx.now >= state.deadline {
             match &self.role {
-                QuorumRoleState::Prospective(_) => self.abandon_pre_vote(cx, rpc, "no majority of pre-votes"),
+                QuorumRoleState::Prospective(_) => {
+                    self.abandon_pre_vote(cx, rpc, "no majority of pre-votes")
+                }
                 _ => self.on_candidate_deadline(cx, rpc),
             }
         } else if can_request && !state.is_lost && cx.now >= state.resend_at {
@@ -179,7 +202,8 @@ impl Quorum {
         // The bound of the random backoff starts at a quarter of the maximum, and doubles with each lost election.
         let max_ms = self.settings.backoff_max_ms;
         let first_bound_ms = (max_ms / 4).max(1);
-        let bound_ms = (first_bound_ms << self.failed_elections.min(BACKOFF_DOUBLINGS_MAX)).min(max_ms);
+        let bound_ms =
+            (first_bound_ms << self.failed_elections.min(BACKOFF_DOUBLINGS_MAX)).min(max_ms);
 
         self.failed_elections += 1;
         candidate.is_lost = true;
@@ -258,8 +282,15 @@ impl Quorum {
     }
 
     /// Decides a request for a vote or a pre-vote, and responds when the epoch and the vote are on the disk.
-    pub(super) fn on_vote_request(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: &VoteRequest) {
-        let error = if request.voter_directory.is_some_and(|directory| directory != self.directory) {
+    pub(super) fn on_vote_request(
+        &mut self,
+        cx: &mut Ctx,
+        from: BrokerId,
+        correlation_id: u64,
+        request: &VoteRequest,
+    ) {
+        let error = if request.voter_directory.is_some_and(|directory| directory != self.directory)
+        {
             // The request is for a voter with another disk.
             ErrorCode::InvalidVoterKey
         } else if request.candidate != from || !self.is_initial_voter(request.candidate) {
@@ -300,7 +331,8 @@ impl Quorum {
     /// Returns the reason to refuse, or `None` if the request is granted. A new vote is stored; a pre-vote or a
     /// repeated request changes nothing.
     fn decide_vote(&mut self, cx: &mut Ctx, request: &VoteRequest) -> Option<VoteRejection> {
-        let candidate = ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
+        let candidate =
+            ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
         let rejection = self.vote_rejection(cx, request);
         if rejection.is_some() || request.pre_vote || self.election.voted_for == Some(candidate) {
             return rejection;
@@ -341,7 +373,9 @@ impl Quorum {
         if request.pre_vote {
             let leader = match &self.role {
                 QuorumRoleState::Leader(_) => Some(self.me),
-                QuorumRoleState::Follower(follower) if !follower.leader_resigned && follower.has_fetched => {
+                QuorumRoleState::Follower(follower)
+                    if !follower.leader_resigned && follower.has_fetched =>
+                {
                     Some(follower.leader)
                 }
                 _ => None,
@@ -350,13 +384,15 @@ impl Quorum {
         }
 
         // The candidate that has this epoch's vote gets it again, until a leader is known.
-        let candidate = ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
+        let candidate =
+            ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
         let has_leader = self.election.leader.map(VoteRejection::HasLeader);
         if self.election.voted_for == Some(candidate) {
             return has_leader;
         }
 
-        let already_decided = has_leader.or(self.election.voted_for.map(|key| VoteRejection::VotedFor(key.broker)));
+        let already_decided =
+            has_leader.or(self.election.voted_for.map(|key| VoteRejection::VotedFor(key.broker)));
         already_decided.filter(|_| !cx.has_mutant(Mutant::TwoVotesInAnEpoch)).or(log_behind)
     }
 }

@@ -18,8 +18,8 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use kafkarium_protocol::peer::{
-    BeginQuorumEpochRequest, EndQuorumEpochRequest, PeerRequest, PeerResponse, QuorumEpochResponse, QuorumFetchRequest,
-    QuorumFetchResponse, SnapshotId,
+    BeginQuorumEpochRequest, EndQuorumEpochRequest, PeerRequest, PeerResponse, QuorumEpochResponse,
+    QuorumFetchRequest, QuorumFetchResponse, SnapshotId,
 };
 
 /// A snapshot that is being fetched.
@@ -81,7 +81,8 @@ impl QuorumFollowerState {
     /// controlled shutdown.
     pub(super) fn next_wake(&self, joins_elections: bool, can_be_candidate: bool) -> Option<Wake> {
         let fetch = self.fetch.due_at().map(|at| Wake { at, reason: "fetches metadata again" });
-        let can_time_out = (can_be_candidate || !joins_elections) && self.fetch != QuorumFetchState::AwaitsPersist;
+        let can_time_out =
+            (can_be_candidate || !joins_elections) && self.fetch != QuorumFetchState::AwaitsPersist;
         let deadline = can_time_out.then_some(Wake { at: self.deadline, reason: "fetch timeout" });
         Wake::earlier(fetch, deadline)
     }
@@ -95,7 +96,8 @@ impl Quorum {
         let can_time_out = !is_stopping_voter && follower.fetch != QuorumFetchState::AwaitsPersist;
 
         if can_time_out && cx.now >= follower.deadline {
-            let reason = if follower.leader_resigned { "the leader resigned" } else { "fetch timeout" };
+            let reason =
+                if follower.leader_resigned { "the leader resigned" } else { "fetch timeout" };
             // Followers name their lost leader to each other, so a recovering voter may never stay unattached.
             if self.can_join_elections() || self.try_resume_candidacy(cx) {
                 self.become_prospective(cx, rpc, reason);
@@ -126,7 +128,9 @@ impl Quorum {
     pub(super) fn is_current_fetch(&self, id: u64) -> bool {
         match &self.role {
             QuorumRoleState::Follower(follower) => follower.fetch == QuorumFetchState::InFlight(id),
-            QuorumRoleState::Unattached(unattached) => unattached.fetch == QuorumFetchState::InFlight(id),
+            QuorumRoleState::Unattached(unattached) => {
+                unattached.fetch == QuorumFetchState::InFlight(id)
+            }
             _ => false,
         }
     }
@@ -135,12 +139,16 @@ impl Quorum {
     pub(super) fn send_fetch(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let to = match &self.role {
             QuorumRoleState::Follower(follower) => Some(follower.leader),
-            QuorumRoleState::Unattached(_) if !self.can_join_elections() => self.next_voter_to_query(cx),
+            QuorumRoleState::Unattached(_) if !self.can_join_elections() => {
+                self.next_voter_to_query(cx)
+            }
             _ => return,
         };
         let Some(to) = to else {
             // The only voter was this broker, with another disk: there is no other to ask.
-            self.set_fetch_state(QuorumFetchState::DueAt(cx.now.plus_millis(self.settings.fetch_timeout_ms)));
+            self.set_fetch_state(QuorumFetchState::DueAt(
+                cx.now.plus_millis(self.settings.fetch_timeout_ms),
+            ));
             return;
         };
 
@@ -167,7 +175,14 @@ impl Quorum {
             max_wait_ms: u32::try_from(wait_ms).unwrap_or(u32::MAX),
             is_in_doubt: self.is_recovering(),
         });
-        let id = self.send_request(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Fetch { epoch, offset });
+        let id = self.send_request(
+            cx,
+            rpc,
+            to,
+            request,
+            timeout_ms,
+            SentQuorumRequest::Fetch { epoch, offset },
+        );
         self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
@@ -179,12 +194,16 @@ impl Quorum {
 
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         match &mut self.role {
-            QuorumRoleState::Follower(follower) if follower.fetch == QuorumFetchState::AwaitsPersist => {
+            QuorumRoleState::Follower(follower)
+                if follower.fetch == QuorumFetchState::AwaitsPersist =>
+            {
                 // The time that it has waited for its own disk does not count against the leader.
                 follower.deadline = follower.deadline.max(cx.now.plus_millis(fetch_timeout_ms));
                 self.send_fetch(cx, rpc);
             }
-            QuorumRoleState::Unattached(unattached) if unattached.fetch == QuorumFetchState::AwaitsPersist => {
+            QuorumRoleState::Unattached(unattached)
+                if unattached.fetch == QuorumFetchState::AwaitsPersist =>
+            {
                 self.send_fetch(cx, rpc)
             }
             _ => {}
@@ -212,12 +231,17 @@ impl Quorum {
     ) {
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         // The role, the epoch or the log may have changed since the request was sent.
-        let is_current = self.is_current_fetch(id) && epoch == self.epoch() && offset == self.log.end_offset();
+        let is_current =
+            self.is_current_fetch(id) && epoch == self.epoch() && offset == self.log.end_offset();
         let QuorumRoleState::Follower(follower) = &mut self.role else {
             self.on_fetch_failed(cx, id);
             return;
         };
-        if !is_current || follower.leader != from || !response.error.is_none() || response.epoch != epoch {
+        if !is_current
+            || follower.leader != from
+            || !response.error.is_none()
+            || response.epoch != epoch
+        {
             self.on_fetch_failed(cx, id);
             return;
         }
@@ -318,7 +342,12 @@ impl Quorum {
         }
 
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
-        RpcTracker::send_response(cx, from, correlation_id, PeerResponse::BeginQuorumEpoch(response));
+        RpcTracker::send_response(
+            cx,
+            from,
+            correlation_id,
+            PeerResponse::BeginQuorumEpoch(response),
+        );
     }
 
     /// The leader ends its epoch: the voter that it prefers starts an election at once, the others later, in order.
@@ -353,7 +382,10 @@ impl Quorum {
     /// How long to wait with an election after the leader has resigned. Its first choice does not wait. For the others
     /// the delay grows with their rank, and has a random part.
     fn election_delay_ms(&self, cx: &mut Ctx, preferred_candidates: &[BrokerId]) -> u64 {
-        let rank = preferred_candidates.iter().position(|id| *id == self.me).unwrap_or(preferred_candidates.len());
+        let rank = preferred_candidates
+            .iter()
+            .position(|id| *id == self.me)
+            .unwrap_or(preferred_candidates.len());
         if rank == 0 {
             return 0;
         }
@@ -365,7 +397,12 @@ impl Quorum {
     }
 
     /// Why a leader's request is refused (`KafkaRaftClient.validateVoterOnlyRequest`).
-    fn validate_voter_only_request(&self, from: BrokerId, leader: BrokerId, epoch: i32) -> ErrorCode {
+    fn validate_voter_only_request(
+        &self,
+        from: BrokerId,
+        leader: BrokerId,
+        epoch: i32,
+    ) -> ErrorCode {
         if from != leader || !self.is_initial_voter(leader) {
             ErrorCode::InconsistentVoterSet
         } else if epoch < self.epoch() {

@@ -21,7 +21,8 @@ use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId};
 use kafkarium_protocol::peer::{
-    BeginQuorumEpochRequest, PeerRequest, PeerResponse, QuorumFetchRequest, QuorumFetchResponse, SnapshotId,
+    BeginQuorumEpochRequest, PeerRequest, PeerResponse, QuorumFetchRequest, QuorumFetchResponse,
+    SnapshotId,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -139,7 +140,11 @@ impl QuorumLeaderState {
     }
 
     /// The progress of a voter, if its log directory is the one that votes.
-    fn voter_progress(&self, voter: BrokerId, directory: DirectoryId) -> Option<&QuorumReplicaProgress> {
+    fn voter_progress(
+        &self,
+        voter: BrokerId,
+        directory: DirectoryId,
+    ) -> Option<&QuorumReplicaProgress> {
         self.progress.get(&voter).filter(|progress| progress.directory == directory)
     }
 
@@ -157,27 +162,58 @@ impl QuorumLeaderState {
 
     /// A replica fetches, but has to truncate its log or load a snapshot first. That may take longer than a leader may be without a majority
     /// (`LeaderState.updateCheckQuorumForFollowingVoter`).
-    fn record_invalid_fetch(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
-        let first =
-            QuorumReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
+    fn record_invalid_fetch(
+        &mut self,
+        from: BrokerId,
+        directory: DirectoryId,
+        now: Instant,
+        leader_end: i64,
+    ) {
+        let first = QuorumReplicaProgress {
+            directory,
+            end_offset: 0,
+            last_fetch: now,
+            last_caught_up: None,
+            leader_end,
+        };
         self.progress.entry(from).or_insert(first).last_fetch = now;
     }
 
     /// A replica has lost data, and does not know what it acknowledged: none of that counts any more.
-    fn reset_progress(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
-        let empty =
-            QuorumReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
+    fn reset_progress(
+        &mut self,
+        from: BrokerId,
+        directory: DirectoryId,
+        now: Instant,
+        leader_end: i64,
+    ) {
+        let empty = QuorumReplicaProgress {
+            directory,
+            end_offset: 0,
+            last_fetch: now,
+            last_caught_up: None,
+            leader_end,
+        };
         self.progress.insert(from, empty);
     }
 
     /// A replica has everything before `offset` on its disk (`LeaderState.updateReplicaState`).
-    fn record_fetch(&mut self, from: BrokerId, directory: DirectoryId, offset: i64, now: Instant, leader_end: i64) {
+    fn record_fetch(
+        &mut self,
+        from: BrokerId,
+        directory: DirectoryId,
+        offset: i64,
+        now: Instant,
+        leader_end: i64,
+    ) {
         let before = self.progress.get(&from).filter(|progress| progress.directory == directory);
 
         // A replica that has reached the log end of its previous fetch was caught up at the time of that fetch.
         let caught_up = match before {
             _ if offset >= leader_end => Some(now),
-            Some(before) if offset >= before.leader_end => before.last_caught_up.max(Some(before.last_fetch)),
+            Some(before) if offset >= before.leader_end => {
+                before.last_caught_up.max(Some(before.last_fetch))
+            }
             Some(before) => before.last_caught_up,
             None => None,
         };
@@ -185,16 +221,27 @@ impl QuorumLeaderState {
         // A delayed request does not lower the offset: within an epoch a follower does not lose what it has
         // acknowledged.
         let end_offset = before.map_or(offset, |before| before.end_offset.max(offset));
-        let progress =
-            QuorumReplicaProgress { directory, end_offset, last_fetch: now, last_caught_up: caught_up, leader_end };
+        let progress = QuorumReplicaProgress {
+            directory,
+            end_offset,
+            last_fetch: now,
+            last_caught_up: caught_up,
+            leader_end,
+        };
         self.progress.insert(from, progress);
     }
 
     /// The offset that a majority of the voters has on the disk.
-    fn majority_end_offset(&self, me: BrokerId, persisted_end: i64, voters: &VoterSetHistory) -> i64 {
+    fn majority_end_offset(
+        &self,
+        me: BrokerId,
+        persisted_end: i64,
+        voters: &VoterSetHistory,
+    ) -> i64 {
         let mut ends = Vec::with_capacity(voters.current().len());
         for (&id, &directory) in voters.current() {
-            let acknowledged_end = self.voter_progress(id, directory).map_or(0, |progress| progress.end_offset);
+            let acknowledged_end =
+                self.voter_progress(id, directory).map_or(0, |progress| progress.end_offset);
             ends.push(if id == me { persisted_end } else { acknowledged_end });
         }
 
@@ -203,9 +250,15 @@ impl QuorumLeaderState {
     }
 
     /// When it has to resign if no voter fetches until then; never if it is a majority by itself.
-    fn resigns_at(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Instant> {
+    fn resigns_at(
+        &self,
+        me: BrokerId,
+        voters: &VoterSetHistory,
+        settings: &QuorumConfig,
+    ) -> Option<Instant> {
         let others = voters.current().iter().filter(|(id, _)| **id != me);
-        let mut contacts: Vec<Instant> = others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
+        let mut contacts: Vec<Instant> =
+            others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
         contacts.sort_unstable_by_key(|at| Reverse(*at));
 
         // The leader is part of the majority itself. Of the others that it needs, the one with the oldest contact decides.
@@ -225,34 +278,55 @@ impl QuorumLeaderState {
     }
 
     /// When to announce the epoch (again) to a voter that does not fetch.
-    fn next_begin_epoch_at(&self, voter: BrokerId, directory: DirectoryId, settings: &QuorumConfig) -> Instant {
+    fn next_begin_epoch_at(
+        &self,
+        voter: BrokerId,
+        directory: DirectoryId,
+        settings: &QuorumConfig,
+    ) -> Instant {
         let contact = self.last_contact(voter, directory);
-        let latest = self.announced_at.get(&voter).map_or(contact, |announced| contact.max(*announced));
+        let latest =
+            self.announced_at.get(&voter).map_or(contact, |announced| contact.max(*announced));
         latest.plus_millis((settings.fetch_timeout_ms / 2).max(1))
     }
 
     /// The earliest of its timers: a parked fetch, its resignation, or an announcement of its epoch.
-    pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Wake> {
+    pub(super) fn next_wake(
+        &self,
+        me: BrokerId,
+        voters: &VoterSetHistory,
+        settings: &QuorumConfig,
+    ) -> Option<Wake> {
         let parked = self.parked.values().map(|parked| parked.deadline).min();
         let parked = parked.map(|at| Wake { at, reason: "answers an idle metadata fetch" });
         let check_quorum_timer = self.resignation_timer(me, voters, settings);
 
         let others = voters.current().iter().filter(|(id, _)| **id != me);
-        let announcement = others.map(|(id, directory)| self.next_begin_epoch_at(*id, *directory, settings)).min();
-        let announcement = announcement.map(|at| Wake { at, reason: "announces its epoch to a voter" });
+        let announcement =
+            others.map(|(id, directory)| self.next_begin_epoch_at(*id, *directory, settings)).min();
+        let announcement =
+            announcement.map(|at| Wake { at, reason: "announces its epoch to a voter" });
 
         Wake::earlier(parked, Wake::earlier(check_quorum_timer, announcement))
     }
 
     /// For each replica that has fetched: its id, its log end offset, and the time of its last fetch.
     pub(super) fn follower_progress(&self) -> Vec<(BrokerId, i64, Instant)> {
-        self.progress.iter().map(|(id, progress)| (*id, progress.end_offset, progress.last_fetch)).collect()
+        self.progress
+            .iter()
+            .map(|(id, progress)| (*id, progress.end_offset, progress.last_fetch))
+            .collect()
     }
 
     /// The other voters, the furthest in the log first.
-    pub(super) fn preferred_successors(&self, me: BrokerId, voters: &VoterSetHistory) -> Vec<BrokerId> {
-        let end_of =
-            |id: BrokerId, directory| self.voter_progress(id, directory).map_or(-1, |progress| progress.end_offset);
+    pub(super) fn preferred_successors(
+        &self,
+        me: BrokerId,
+        voters: &VoterSetHistory,
+    ) -> Vec<BrokerId> {
+        let end_of = |id: BrokerId, directory| {
+            self.voter_progress(id, directory).map_or(-1, |progress| progress.end_offset)
+        };
 
         // The sort is stable, so voters that are equally far stay in order of id.
         let mut others: Vec<_> = voters.current().iter().filter(|(id, _)| **id != me).collect();
@@ -276,14 +350,19 @@ impl Quorum {
     ///
     /// # Panics
     /// If there is no record.
-    pub fn append(&mut self, cx: &mut Ctx, records: &[MetadataRecord]) -> Result<Range<i64>, NotQuorumLeaderError> {
+    pub fn append(
+        &mut self,
+        cx: &mut Ctx,
+        records: &[MetadataRecord],
+    ) -> Result<Range<i64>, NotQuorumLeaderError> {
         if !self.is_leader() {
             return Err(NotQuorumLeaderError { leader: self.leader(), epoch: self.epoch() });
         }
 
         let first = self.log.end_offset();
         let batch = log::encode_metadata_batch(first, self.epoch(), cx.wall.0, records);
-        let voter_change = last_voter_change(&batch).expect("a batch that was just written is readable");
+        let voter_change =
+            last_voter_change(&batch).expect("a batch that was just written is readable");
         let sync = self.requires_fsync();
         self.log.append(cx, batch, sync);
         self.recent_records.add(first, self.epoch(), records);
@@ -331,7 +410,8 @@ impl Quorum {
         };
 
         let is_caught_up = leader.voter_progress(voter, directory).is_some_and(|progress| {
-            progress.end_offset >= self.high_watermark && progress.last_caught_up >= Some(progress.last_fetch)
+            progress.end_offset >= self.high_watermark
+                && progress.last_caught_up >= Some(progress.last_fetch)
         });
         if !is_caught_up {
             return Err(VoterChangeError::NotCaughtUp);
@@ -392,8 +472,11 @@ impl Quorum {
 
     /// The leader, if it may change the voters now: it knows what is committed, and no other change is pending.
     fn check_voter_change_allowed(&self) -> Result<&QuorumLeaderState, VoterChangeError> {
-        let QuorumRoleState::Leader(leader) = &self.role else { return Err(VoterChangeError::NotLeader) };
-        let has_open_change = self.voters.last_change_offset().is_some_and(|offset| offset >= self.high_watermark);
+        let QuorumRoleState::Leader(leader) = &self.role else {
+            return Err(VoterChangeError::NotLeader);
+        };
+        let has_open_change =
+            self.voters.last_change_offset().is_some_and(|offset| offset >= self.high_watermark);
         if !self.is_leader_caught_up() || has_open_change {
             return Err(VoterChangeError::NotCommitted);
         }
@@ -401,12 +484,19 @@ impl Quorum {
     }
 
     /// How many voters except one have fetched recently, with the directory that votes.
-    fn count_live_voters_except(&self, leader: &QuorumLeaderState, voter: BrokerId, now: Instant) -> usize {
+    fn count_live_voters_except(
+        &self,
+        leader: &QuorumLeaderState,
+        voter: BrokerId,
+        now: Instant,
+    ) -> usize {
         let check_quorum_timeout_ms = self.settings.check_quorum_timeout_ms();
-        let is_recent =
-            |progress: &QuorumReplicaProgress| now < progress.last_fetch.plus_millis(check_quorum_timeout_ms);
-        let is_live =
-            |id: BrokerId, directory| id == self.me || leader.voter_progress(id, directory).is_some_and(is_recent);
+        let is_recent = |progress: &QuorumReplicaProgress| {
+            now < progress.last_fetch.plus_millis(check_quorum_timeout_ms)
+        };
+        let is_live = |id: BrokerId, directory| {
+            id == self.me || leader.voter_progress(id, directory).is_some_and(is_recent)
+        };
 
         let others = self.voters.current().iter().filter(|(id, _)| **id != voter);
         others.filter(|(id, directory)| is_live(**id, **directory)).count()
@@ -440,14 +530,17 @@ impl Quorum {
             last_caught_up: Some(now),
         };
         let voters = self.voters.current().iter();
-        let voters =
-            voters.map(|(id, directory)| if *id == self.me { own } else { replica(*id, *directory) }).collect();
+        let voters = voters
+            .map(|(id, directory)| if *id == self.me { own } else { replica(*id, *directory) })
+            .collect();
 
         let observers = leader
             .progress
             .iter()
             .filter(|(id, progress)| !self.voters.is_voter(**id, progress.directory))
-            .filter(|(_, progress)| now < progress.last_fetch.plus_millis(OBSERVER_SESSION_TIMEOUT_MS))
+            .filter(|(_, progress)| {
+                now < progress.last_fetch.plus_millis(OBSERVER_SESSION_TIMEOUT_MS)
+            })
             .map(|(id, progress)| replica(*id, progress.directory))
             .collect();
 
@@ -482,7 +575,14 @@ impl Quorum {
     fn send_begin_epoch(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, voter: BrokerId) {
         let request = BeginQuorumEpochRequest { epoch: self.epoch(), leader: self.me };
         let timeout_ms = self.settings.request_timeout_ms;
-        self.send_request(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentQuorumRequest::Begin);
+        self.send_request(
+            cx,
+            rpc,
+            voter,
+            PeerRequest::BeginQuorumEpoch(request),
+            timeout_ms,
+            SentQuorumRequest::Begin,
+        );
         if let QuorumRoleState::Leader(leader) = &mut self.role {
             leader.announced_at.insert(voter, cx.now);
         }
@@ -499,7 +599,9 @@ impl Quorum {
 
         let mut silent = Vec::new();
         for (&voter, &directory) in self.voters.current() {
-            if voter != self.me && cx.now >= leader.next_begin_epoch_at(voter, directory, &self.settings) {
+            if voter != self.me
+                && cx.now >= leader.next_begin_epoch_at(voter, directory, &self.settings)
+            {
                 silent.push(voter);
             }
         }
@@ -555,7 +657,8 @@ impl Quorum {
             let _ = self.append(cx, &[MetadataRecord::NoOp]);
         } else if is_valid && !is_recovering {
             self.advance_high_watermark(cx);
-            let awaits_readmission = self.is_initial_voter(from) && !self.voters.is_voter(from, directory);
+            let awaits_readmission =
+                self.is_initial_voter(from) && !self.voters.is_voter(from, directory);
             if awaits_readmission {
                 // If this is refused, the next fetch tries again.
                 let _ = self.replace_voter_directory(cx, from, directory);
@@ -569,7 +672,8 @@ impl Quorum {
     pub(super) fn advance_high_watermark(&mut self, cx: &mut Ctx) {
         let QuorumRoleState::Leader(leader) = &self.role else { return };
         let end = leader.majority_end_offset(self.me, self.log.persisted_end(), &self.voters);
-        let includes_own_epoch = end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
+        let includes_own_epoch =
+            end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
         if end <= self.high_watermark || !includes_own_epoch {
             return;
         }
@@ -602,7 +706,12 @@ impl Quorum {
 
             if let QuorumRoleState::Leader(leader) = &mut self.role {
                 let parked = leader.parked.remove(&from).expect("it waited");
-                RpcTracker::send_response(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
+                RpcTracker::send_response(
+                    cx,
+                    from,
+                    parked.correlation_id,
+                    PeerResponse::QuorumFetch(response),
+                );
             }
         }
     }
@@ -621,8 +730,11 @@ impl Quorum {
                 assert!(response.snapshot.is_some(), "a log that was trimmed starts at a snapshot");
             }
             QuorumFetchOffsetValidation::Valid if request.fetch_offset < self.log.end_offset() => {
-                response.batches =
-                    cx.log_reader().read(LogId::METADATA, request.fetch_offset, self.settings.fetch_max_bytes)?;
+                response.batches = cx.log_reader().read(
+                    LogId::METADATA,
+                    request.fetch_offset,
+                    self.settings.fetch_max_bytes,
+                )?;
             }
             // There are no new records, but the replica has to learn of the new high watermark.
             QuorumFetchOffsetValidation::Valid if request.high_watermark < self.high_watermark => {}
@@ -649,7 +761,12 @@ impl Quorum {
     pub(super) fn fail_parked_fetches(&mut self, cx: &mut Ctx, leader: QuorumLeaderState) {
         for (from, parked) in leader.parked {
             let response = self.empty_fetch_response(ErrorCode::NotLeaderOrFollower);
-            RpcTracker::send_response(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
+            RpcTracker::send_response(
+                cx,
+                from,
+                parked.correlation_id,
+                PeerResponse::QuorumFetch(response),
+            );
         }
     }
 }

@@ -71,10 +71,15 @@ impl MetadataLog {
         snapshots: &[SnapshotId],
         limit: i64,
     ) -> Result<(MetadataLog, Vec<VoterSetChange>), LogReadError> {
-        let summary = read.log_summaries().into_iter().find(|summary| summary.log == LogId::METADATA);
+        let summary =
+            read.log_summaries().into_iter().find(|summary| summary.log == LogId::METADATA);
         let Some(summary) = summary else {
             let log = LogId::METADATA;
-            let create = StorageOp::CreateLog { log, partition: PartitionId::METADATA, topic: TOPIC.to_owned() };
+            let create = StorageOp::CreateLog {
+                log,
+                partition: PartitionId::METADATA,
+                topic: TOPIC.to_owned(),
+            };
             return Ok((MetadataLog::empty(Some(create)), Vec::new()));
         };
         let start = summary.start_offset;
@@ -82,7 +87,9 @@ impl MetadataLog {
 
         // A log that does not connect to the latest snapshot starts again at the end of that snapshot.
         let latest = snapshots.last().copied();
-        if let Some(snapshot) = latest.filter(|snapshot| !(start..=end).contains(&snapshot.end_offset)) {
+        if let Some(snapshot) =
+            latest.filter(|snapshot| !(start..=end).contains(&snapshot.end_offset))
+        {
             return Ok((MetadataLog::from_snapshot(snapshot), Vec::new()));
         }
         if latest.is_none() && start > 0 {
@@ -92,7 +99,8 @@ impl MetadataLog {
         }
 
         let is_truncated = end < summary.end_offset;
-        let truncation = is_truncated.then_some(StorageOp::Truncate { log: LogId::METADATA, end_offset: end });
+        let truncation =
+            is_truncated.then_some(StorageOp::Truncate { log: LogId::METADATA, end_offset: end });
         let mut log = MetadataLog::empty(truncation);
         log.start = start;
         log.end = end;
@@ -105,7 +113,9 @@ impl MetadataLog {
         // If the log has another epoch at the end of the snapshot, it has diverged from what is committed.
         let snapshot_end = latest.map_or(0, |snapshot| snapshot.end_offset);
         let control_offsets = log.scan_batches(read, snapshot_end)?;
-        if let Some(snapshot) = latest.filter(|snapshot| log.epoch_before(snapshot.end_offset) != snapshot.epoch) {
+        if let Some(snapshot) =
+            latest.filter(|snapshot| log.epoch_before(snapshot.end_offset) != snapshot.epoch)
+        {
             return Ok((MetadataLog::from_snapshot(snapshot), Vec::new()));
         }
 
@@ -121,7 +131,11 @@ impl MetadataLog {
 
     /// Reads the headers between the log's bounds, for its epochs and its size after `snapshot_end`. Returns the offsets
     /// of the control batches.
-    fn scan_batches(&mut self, read: &dyn LogReader, snapshot_end: i64) -> Result<Vec<i64>, LogReadError> {
+    fn scan_batches(
+        &mut self,
+        read: &dyn LogReader,
+        snapshot_end: i64,
+    ) -> Result<Vec<i64>, LogReadError> {
         let start = self.start;
         let end = self.end;
         let mut control_offsets = Vec::new();
@@ -139,7 +153,11 @@ impl MetadataLog {
             }
 
             // The batches after the end may be unreadable.
-            if header.next_offset() == end { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            if header.next_offset() == end {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
         };
 
         if start < end {
@@ -229,7 +247,11 @@ impl MetadataLog {
 
     /// Validates the position of a fetcher whose last record has `last_epoch`
     /// (`KafkaRaftClient.validateOffsetAndEpoch`).
-    pub(super) fn validate_fetch(&self, fetch_offset: i64, last_epoch: i32) -> QuorumFetchOffsetValidation {
+    pub(super) fn validate_fetch(
+        &self,
+        fetch_offset: i64,
+        last_epoch: i32,
+    ) -> QuorumFetchOffsetValidation {
         if fetch_offset < self.start {
             return QuorumFetchOffsetValidation::NeedsSnapshot;
         }
@@ -243,7 +265,8 @@ impl MetadataLog {
         }
 
         let ours = self.end_offset_for_epoch(last_epoch);
-        let diverges_in_snapshot = ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0);
+        let diverges_in_snapshot =
+            ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0);
         if ours.epoch == last_epoch && ours.end_offset >= fetch_offset {
             QuorumFetchOffsetValidation::Valid
         } else if diverges_in_snapshot {
@@ -256,7 +279,11 @@ impl MetadataLog {
     /// Where a follower truncates its log when the leader reports a diverging epoch (KIP-595).
     pub(super) fn truncation_point(&self, leader: EpochEnd) -> i64 {
         let ours = self.end_offset_for_epoch(leader.epoch);
-        if ours.epoch == leader.epoch { ours.end_offset.min(leader.end_offset) } else { ours.end_offset }
+        if ours.epoch == leader.epoch {
+            ours.end_offset.min(leader.end_offset)
+        } else {
+            ours.end_offset
+        }
     }
 
     /// Creates the log at the first start, or completes what a crash interrupted. Returns whether that wrote anything.
@@ -275,7 +302,10 @@ impl MetadataLog {
     /// Adds a batch whose base offset is the log's end.
     pub(super) fn append(&mut self, cx: &mut Ctx, batch: Batch, sync: bool) {
         let header = batch.header;
-        assert_eq!(header.base_offset, self.end, "a batch of the metadata log follows the one before");
+        assert_eq!(
+            header.base_offset, self.end,
+            "a batch of the metadata log follows the one before"
+        );
         assert!(header.leader_epoch >= self.last_epoch(), "epochs of the metadata log do not fall");
 
         self.assign_epoch(header.leader_epoch, header.base_offset);
@@ -288,7 +318,12 @@ impl MetadataLog {
 
     /// Removes everything from an offset on.
     pub(super) fn truncate(&mut self, cx: &mut Ctx, end: i64, sync: bool) {
-        assert!((self.start..self.end).contains(&end), "truncation to {end} of {}..{}", self.start, self.end);
+        assert!(
+            (self.start..self.end).contains(&end),
+            "truncation to {end} of {}..{}",
+            self.start,
+            self.end
+        );
 
         self.end = end;
         self.persisted_end = self.persisted_end.min(end);
@@ -298,7 +333,8 @@ impl MetadataLog {
 
         // The epoch of the snapshot that the log starts at stays, even if no record does.
         let snapshot_entries = usize::from(self.start > 0).min(self.epochs.len());
-        let log_entries = self.epochs[snapshot_entries..].partition_point(|entry| entry.first_offset < end);
+        let log_entries =
+            self.epochs[snapshot_entries..].partition_point(|entry| entry.first_offset < end);
         self.epochs.truncate(snapshot_entries + log_entries);
 
         write_storage_op(cx, StorageOp::Truncate { log: LogId::METADATA, end_offset: end }, sync);
@@ -309,7 +345,11 @@ impl MetadataLog {
     pub(super) fn truncate_from_start(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
         let start = snapshot.end_offset;
         assert!((self.start..=self.end).contains(&start), "a snapshot ends within the log");
-        assert_eq!(self.epoch_before(start), snapshot.epoch, "a snapshot's epoch is that of the log");
+        assert_eq!(
+            self.epoch_before(start),
+            snapshot.epoch,
+            "a snapshot's epoch is that of the log"
+        );
 
         self.epochs.retain(|entry| entry.first_offset >= start && entry.epoch > snapshot.epoch);
         self.epochs.insert(0, EpochStart { epoch: snapshot.epoch, first_offset: start });
@@ -324,7 +364,11 @@ impl MetadataLog {
     /// Empties the log, which continues after a snapshot from the leader.
     pub(super) fn reset_to_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
         self.reset_offsets_and_epochs(snapshot);
-        write_storage_op(cx, StorageOp::Reset { log: LogId::METADATA, offset: snapshot.end_offset }, sync);
+        write_storage_op(
+            cx,
+            StorageOp::Reset { log: LogId::METADATA, offset: snapshot.end_offset },
+            sync,
+        );
         self.track_pending_write(cx);
     }
 
@@ -382,10 +426,17 @@ fn batch_size(header: &BatchHeader) -> u64 {
 ///
 /// # Panics
 /// If there is no record.
-pub(super) fn encode_metadata_batch(base_offset: i64, epoch: i32, timestamp: i64, records: &[MetadataRecord]) -> Batch {
-    let is_control =
-        |record: &MetadataRecord| matches!(record, MetadataRecord::Voters { .. } | MetadataRecord::LeaderChange { .. });
-    let mut builder = records::BatchBuilder::new().with_base_offset(base_offset).with_leader_epoch(epoch);
+pub(super) fn encode_metadata_batch(
+    base_offset: i64,
+    epoch: i32,
+    timestamp: i64,
+    records: &[MetadataRecord],
+) -> Batch {
+    let is_control = |record: &MetadataRecord| {
+        matches!(record, MetadataRecord::Voters { .. } | MetadataRecord::LeaderChange { .. })
+    };
+    let mut builder =
+        records::BatchBuilder::new().with_base_offset(base_offset).with_leader_epoch(epoch);
     if records.iter().any(is_control) {
         builder = builder.mark_control();
     }
@@ -402,7 +453,9 @@ pub(super) fn decode_metadata_batch(batch: &Batch) -> Result<Vec<MetadataRecord>
     let stored = records::decode(batch).map_err(|error| unreadable(error.to_string()))?;
 
     let values = stored.iter().map(|record| record.value.as_deref().unwrap_or_default());
-    values.map(|value| record::decode(value).map_err(|error| unreadable(error.to_string()))).collect()
+    values
+        .map(|value| record::decode(value).map_err(|error| unreadable(error.to_string())))
+        .collect()
 }
 
 /// The last change of the voters within a batch.
@@ -432,7 +485,12 @@ mod tests {
             for epoch in epochs {
                 log.append(
                     cx,
-                    encode_metadata_batch(log.end_offset(), *epoch, 1, &[MetadataRecord::NoOp, MetadataRecord::NoOp]),
+                    encode_metadata_batch(
+                        log.end_offset(),
+                        *epoch,
+                        1,
+                        &[MetadataRecord::NoOp, MetadataRecord::NoOp],
+                    ),
                     true,
                 );
             }
@@ -449,7 +507,8 @@ mod tests {
             harness.store.damaged = Some((LogId::METADATA, damaged.clone()));
             let error = MetadataLog::recover(&harness.store, &[], i64::MAX).expect_err("damaged");
             assert_eq!(error.damaged, Some(damaged.clone()));
-            let (log, _) = MetadataLog::recover(&harness.store, &[], damaged.start).expect("readable up to there");
+            let (log, _) = MetadataLog::recover(&harness.store, &[], damaged.start)
+                .expect("readable up to there");
             assert_eq!(log.end_offset(), damaged.start);
         }
     }
@@ -492,21 +551,30 @@ mod tests {
         let snapshot = SnapshotId { end_offset: 4, epoch: 3 };
         harness.step(|cx| log.truncate_from_start(cx, snapshot, true));
         for log in [&log, &recovered(&harness.store, &[snapshot])] {
-            assert_eq!((log.start_offset(), log.end_offset(), log.last_epoch(), log.epoch_before(4)), (4, 8, 5, 3));
+            assert_eq!(
+                (log.start_offset(), log.end_offset(), log.last_epoch(), log.epoch_before(4)),
+                (4, 8, 5, 3)
+            );
             assert_eq!(log.validate_fetch(4, 3), QuorumFetchOffsetValidation::Valid);
             assert_eq!(log.validate_fetch(4, 1), QuorumFetchOffsetValidation::NeedsSnapshot);
             assert_eq!(log.validate_fetch(3, 3), QuorumFetchOffsetValidation::NeedsSnapshot);
             assert_eq!(log.validate_fetch(6, 2), QuorumFetchOffsetValidation::NeedsSnapshot);
         }
         harness.step(|cx| log.truncate(cx, 4, true));
-        assert_eq!((log.last_epoch(), log.end_offset()), (3, 4), "an empty log still knows what comes before it");
+        assert_eq!(
+            (log.last_epoch(), log.end_offset()),
+            (3, 4),
+            "an empty log still knows what comes before it"
+        );
     }
 
     #[test]
     fn a_crash_between_a_snapshots_arrival_and_the_new_log_is_repaired() {
         let mut harness = StepHarness::new(1);
         create_log(&mut harness, &[1, 1]);
-        for snapshot in [SnapshotId { end_offset: 9, epoch: 4 }, SnapshotId { end_offset: 2, epoch: 4 }] {
+        for snapshot in
+            [SnapshotId { end_offset: 9, epoch: 4 }, SnapshotId { end_offset: 2, epoch: 4 }]
+        {
             let mut log = recovered(&harness.store, &[snapshot]);
             assert_eq!(
                 (log.start_offset(), log.end_offset(), log.last_epoch()),
@@ -523,9 +591,13 @@ mod tests {
         let mut harness = StepHarness::new(1);
         let mut log = create_log(&mut harness, &[1, 1]);
         assert_eq!((log.persisted_end(), log.is_persisted()), (0, false));
-        harness.step(|cx| log.append(cx, encode_metadata_batch(4, 1, 1, &[MetadataRecord::NoOp]), true));
+        harness.step(|cx| {
+            log.append(cx, encode_metadata_batch(4, 1, 1, &[MetadataRecord::NoOp]), true)
+        });
         harness.step(|cx| log.truncate(cx, 2, true));
-        harness.step(|cx| log.append(cx, encode_metadata_batch(2, 2, 1, &[MetadataRecord::NoOp]), true));
+        harness.step(|cx| {
+            log.append(cx, encode_metadata_batch(2, 2, 1, &[MetadataRecord::NoOp]), true)
+        });
         log.on_persisted(2);
         assert_eq!((log.persisted_end(), log.is_persisted()), (2, false));
         log.on_persisted(4);

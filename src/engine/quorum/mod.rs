@@ -176,13 +176,20 @@ impl Quorum {
         rng: &mut Prng,
     ) -> Result<Quorum, LogReadError> {
         let has_other_voters = config.initial_voters.keys().any(|voter| *voter != config.broker);
-        let RecoveredQuorumState { mut election, snapshots, latest_image, log, mut changes, unreadable } =
-            RecoveredQuorumState::read(read, has_other_voters)?;
+        let RecoveredQuorumState {
+            mut election,
+            snapshots,
+            latest_image,
+            log,
+            mut changes,
+            unreadable,
+        } = RecoveredQuorumState::read(read, has_other_voters)?;
         let recovering = RecoveringVoter::from_losses(losses, unreadable, now);
 
         // A stored election that is older than the log says nothing about the current epoch.
         if election.epoch < log.last_epoch() {
-            election = QuorumElectionState { epoch: log.last_epoch(), ..QuorumElectionState::default() };
+            election =
+                QuorumElectionState { epoch: log.last_epoch(), ..QuorumElectionState::default() };
         }
 
         // Only the snapshot is known to be committed. It includes the changes of the voters before its end.
@@ -201,8 +208,15 @@ impl Quorum {
             snapshot_bytes: cluster.metadata_snapshot_bytes,
             fetch_max_bytes: leader::FETCH_MAX_BYTES,
         };
-        let role =
-            QuorumRoleState::recover(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
+        let role = QuorumRoleState::recover(
+            config.broker,
+            &election,
+            &voters,
+            &settings,
+            recovering.is_some(),
+            now,
+            rng,
+        );
 
         Ok(Quorum {
             me: config.broker,
@@ -236,8 +250,9 @@ impl Quorum {
     /// only voter, or the first one of a new cluster.
     pub fn start(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.begin_recovery(cx);
-        let is_fresh =
-            self.election == QuorumElectionState::default() && self.log.end_offset() == 0 && !self.is_recovering();
+        let is_fresh = self.election == QuorumElectionState::default()
+            && self.log.end_offset() == 0
+            && !self.is_recovering();
 
         let sync = self.requires_fsync();
         if !self.log.create_or_repair(cx, sync) {
@@ -251,7 +266,8 @@ impl Quorum {
 
         if self.is_sole_voter() {
             self.become_candidate(cx, "only voter");
-        } else if is_fresh && self.is_voter && self.voters.current().keys().next() == Some(&self.me) {
+        } else if is_fresh && self.is_voter && self.voters.current().keys().next() == Some(&self.me)
+        {
             self.become_prospective(cx, rpc, "first start");
         } else {
             self.on_wake(cx, rpc);
@@ -272,21 +288,37 @@ impl Quorum {
         }
 
         match request {
-            QuorumRequest::Vote(request) => self.on_vote_request(cx, from, correlation_id, &request),
-            QuorumRequest::BeginEpoch(request) => self.on_begin_epoch(cx, rpc, from, correlation_id, &request),
-            QuorumRequest::EndEpoch(request) => self.on_end_epoch(cx, rpc, from, correlation_id, &request),
-            QuorumRequest::Fetch(request) => self.on_fetch_request(cx, from, correlation_id, request),
-            QuorumRequest::FetchSnapshot(request) => self.on_fetch_snapshot_request(cx, from, correlation_id, request),
+            QuorumRequest::Vote(request) => {
+                self.on_vote_request(cx, from, correlation_id, &request)
+            }
+            QuorumRequest::BeginEpoch(request) => {
+                self.on_begin_epoch(cx, rpc, from, correlation_id, &request)
+            }
+            QuorumRequest::EndEpoch(request) => {
+                self.on_end_epoch(cx, rpc, from, correlation_id, &request)
+            }
+            QuorumRequest::Fetch(request) => {
+                self.on_fetch_request(cx, from, correlation_id, request)
+            }
+            QuorumRequest::FetchSnapshot(request) => {
+                self.on_fetch_snapshot_request(cx, from, correlation_id, request)
+            }
         }
     }
 
     /// Handles the result of a request with [`RpcPurpose::Quorum`].
-    pub(crate) fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, result: PeerRequestResult) {
+    pub(crate) fn on_rpc_result(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        result: PeerRequestResult,
+    ) {
         let id = result.request.id;
         let Some(InFlightRequest { sent, .. }) = self.in_flight.remove(&id) else { return };
         let from = result.request.to;
         let Ok(response) = result.outcome else {
-            if matches!(sent, SentQuorumRequest::Fetch { .. } | SentQuorumRequest::Snapshot { .. }) {
+            if matches!(sent, SentQuorumRequest::Fetch { .. } | SentQuorumRequest::Snapshot { .. })
+            {
                 self.on_fetch_failed(cx, id);
             }
             return;
@@ -310,8 +342,12 @@ impl Quorum {
             {
                 self.on_snapshot_chunk(cx, rpc, response);
             }
-            (SentQuorumRequest::End, PeerResponse::EndQuorumEpoch(_)) => self.on_end_epoch_response(from),
-            (SentQuorumRequest::Fetch { .. } | SentQuorumRequest::Snapshot { .. }, _) => self.on_fetch_failed(cx, id),
+            (SentQuorumRequest::End, PeerResponse::EndQuorumEpoch(_)) => {
+                self.on_end_epoch_response(from)
+            }
+            (SentQuorumRequest::Fetch { .. } | SentQuorumRequest::Snapshot { .. }, _) => {
+                self.on_fetch_failed(cx, id)
+            }
             _ => {}
         }
     }
@@ -331,7 +367,9 @@ impl Quorum {
         match &self.role {
             QuorumRoleState::Candidate(_) => self.on_candidate_persisted(cx, rpc),
             QuorumRoleState::Leader(_) => self.advance_high_watermark(cx),
-            QuorumRoleState::Follower(_) | QuorumRoleState::Unattached(_) => self.on_fetch_persisted(cx, rpc),
+            QuorumRoleState::Follower(_) | QuorumRoleState::Unattached(_) => {
+                self.on_fetch_persisted(cx, rpc)
+            }
             QuorumRoleState::Prospective(_) | QuorumRoleState::Resigned(_) => {}
         }
     }
@@ -340,7 +378,9 @@ impl Quorum {
     pub(crate) fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         match &self.role {
             QuorumRoleState::Unattached(_) => self.run_unattached_timers(cx, rpc),
-            QuorumRoleState::Prospective(_) | QuorumRoleState::Candidate(_) => self.run_candidate_timers(cx, rpc),
+            QuorumRoleState::Prospective(_) | QuorumRoleState::Candidate(_) => {
+                self.run_candidate_timers(cx, rpc)
+            }
             QuorumRoleState::Follower(_) => self.run_follower_timers(cx, rpc),
             QuorumRoleState::Leader(_) => self.run_leader_timers(cx, rpc),
             QuorumRoleState::Resigned(_) => self.run_resigned_timers(cx, rpc),
@@ -352,11 +392,19 @@ impl Quorum {
         let joins_elections = self.can_join_elections();
         let can_be_candidate = joins_elections && !self.is_stopping;
         match &self.role {
-            QuorumRoleState::Unattached(unattached) => unattached.next_wake(joins_elections, can_be_candidate),
+            QuorumRoleState::Unattached(unattached) => {
+                unattached.next_wake(joins_elections, can_be_candidate)
+            }
             QuorumRoleState::Prospective(candidate) => Some(candidate.next_wake(true)),
-            QuorumRoleState::Candidate(candidate) => Some(candidate.next_wake(self.election_seq.is_none())),
-            QuorumRoleState::Follower(follower) => follower.next_wake(joins_elections, can_be_candidate),
-            QuorumRoleState::Leader(leader) => leader.next_wake(self.me, &self.voters, &self.settings),
+            QuorumRoleState::Candidate(candidate) => {
+                Some(candidate.next_wake(self.election_seq.is_none()))
+            }
+            QuorumRoleState::Follower(follower) => {
+                follower.next_wake(joins_elections, can_be_candidate)
+            }
+            QuorumRoleState::Leader(leader) => {
+                leader.next_wake(self.me, &self.voters, &self.settings)
+            }
             QuorumRoleState::Resigned(resigned) => resigned.next_wake(can_be_candidate),
         }
     }
@@ -365,7 +413,9 @@ impl Quorum {
     pub fn set_election_timer(&mut self, at: Instant) {
         match &mut self.role {
             QuorumRoleState::Unattached(unattached) => unattached.deadline = at,
-            QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => candidate.deadline = at,
+            QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => {
+                candidate.deadline = at
+            }
             QuorumRoleState::Follower(follower) => follower.deadline = at,
             QuorumRoleState::Resigned(resigned) => resigned.deadline = at,
             QuorumRoleState::Leader(_) => {}
@@ -382,7 +432,9 @@ impl Quorum {
                 let epoch = self.epoch();
                 self.become_unattached(cx, epoch, "controlled shutdown");
             }
-            QuorumRoleState::Unattached(_) | QuorumRoleState::Follower(_) | QuorumRoleState::Resigned(_) => {}
+            QuorumRoleState::Unattached(_)
+            | QuorumRoleState::Follower(_)
+            | QuorumRoleState::Resigned(_) => {}
         }
     }
 
@@ -401,7 +453,9 @@ impl Quorum {
     pub fn leader(&self) -> Option<BrokerId> {
         match &self.role {
             QuorumRoleState::Leader(_) => Some(self.me),
-            QuorumRoleState::Follower(follower) if !follower.leader_resigned => Some(follower.leader),
+            QuorumRoleState::Follower(follower) if !follower.leader_resigned => {
+                Some(follower.leader)
+            }
             _ => None,
         }
     }
@@ -466,15 +520,25 @@ impl Quorum {
 
     /// Writes the epoch, the vote and the leader with a sync. They are safe when `election_seq` is `None` again.
     fn write_election_state(&mut self, cx: &mut Ctx) {
-        let value = Bytes::from(serde_json::to_vec(&self.election).expect("nothing in it that JSON cannot hold"));
+        let value = Bytes::from(
+            serde_json::to_vec(&self.election).expect("nothing in it that JSON cannot hold"),
+        );
         cx.write_synced(StorageOp::PutMeta { key: STATE_KEY.to_owned(), value });
         self.election_seq = Some(cx.persist_seq());
     }
 
     /// Responds when the vote and the epoch in the response are safe.
-    fn respond_when_persisted(&mut self, cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
+    fn respond_when_persisted(
+        &mut self,
+        cx: &mut Ctx,
+        to: BrokerId,
+        correlation_id: u64,
+        response: PeerResponse,
+    ) {
         match self.election_seq {
-            Some(seq) => self.deferred.push_back(DeferredPeerResponse { seq, to, correlation_id, response }),
+            Some(seq) => {
+                self.deferred.push_back(DeferredPeerResponse { seq, to, correlation_id, response })
+            }
             None => RpcTracker::send_response(cx, to, correlation_id, response),
         }
     }
@@ -520,7 +584,9 @@ impl Quorum {
         let leader = leader.filter(|leader| *leader != self.me);
         if epoch > self.epoch() {
             match leader {
-                Some(leader) => self.become_follower(cx, rpc, epoch, leader, "leader of a higher epoch"),
+                Some(leader) => {
+                    self.become_follower(cx, rpc, epoch, leader, "leader of a higher epoch")
+                }
                 None => self.become_unattached(cx, epoch, "higher epoch"),
             }
             return;
@@ -529,7 +595,9 @@ impl Quorum {
         let Some(leader) = leader.filter(|_| epoch == self.epoch()) else { return };
         let is_known = self.election.leader == Some(leader);
         match &self.role {
-            QuorumRoleState::Leader(_) | QuorumRoleState::Resigned(_) | QuorumRoleState::Follower(_) => {}
+            QuorumRoleState::Leader(_)
+            | QuorumRoleState::Resigned(_)
+            | QuorumRoleState::Follower(_) => {}
             // Others may still trust the lost leader: only the leader itself can prove that it is alive.
             QuorumRoleState::Prospective(_) if is_known && from != leader => {}
             // An epoch has one leader: a broker that names another is wrong.
@@ -557,7 +625,8 @@ impl Quorum {
             self.write_election_state(cx);
         }
 
-        let unattached = UnattachedState { deadline, fetch: QuorumFetchState::DueAt(cx.now), last_queried };
+        let unattached =
+            UnattachedState { deadline, fetch: QuorumFetchState::DueAt(cx.now), last_queried };
         self.transition_to(cx, QuorumRoleState::Unattached(unattached), reason);
     }
 
@@ -582,7 +651,11 @@ impl Quorum {
         }
 
         let deadline = cx.now.plus_millis(self.settings.fetch_timeout_ms);
-        self.transition_to(cx, QuorumRoleState::Follower(QuorumFollowerState::new(leader, cx.now, deadline)), reason);
+        self.transition_to(
+            cx,
+            QuorumRoleState::Follower(QuorumFollowerState::new(leader, cx.now, deadline)),
+            reason,
+        );
         self.send_fetch(cx, rpc);
     }
 
@@ -605,7 +678,9 @@ impl Quorum {
 
     /// Reports that the voters in the log have changed, which can turn a follower into an observer or back.
     fn on_voters_changed(&mut self, cx: &mut Ctx) {
-        cx.emit(EventKind::VotersChanged { voters: self.voters.current().keys().copied().collect() });
+        cx.emit(EventKind::VotersChanged {
+            voters: self.voters.current().keys().copied().collect(),
+        });
 
         let from = self.quorum_role();
         self.is_voter = self.voters.is_voter(self.me, self.directory);
@@ -627,7 +702,11 @@ impl QuorumRoleState {
         rng: &mut Prng,
     ) -> QuorumRoleState {
         let deadline = settings.random_election_deadline(now, rng);
-        let unattached = UnattachedState { deadline, fetch: QuorumFetchState::AwaitsPersist, last_queried: None };
+        let unattached = UnattachedState {
+            deadline,
+            fetch: QuorumFetchState::AwaitsPersist,
+            last_queried: None,
+        };
 
         match election.leader {
             _ if is_recovering => QuorumRoleState::Unattached(unattached),

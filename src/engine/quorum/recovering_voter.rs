@@ -96,7 +96,9 @@ impl Quorum {
     /// A part of the log that is committed but not applied cannot be read. The log now ends before it, and the rest is fetched from others. Returns false if
     /// the error is another one.
     pub(crate) fn on_log_damaged(&mut self, cx: &mut Ctx, error: &LogReadError) -> bool {
-        let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else { return false };
+        let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else {
+            return false;
+        };
         let end = range.start.max(self.applied);
         if !(self.log.start_offset()..self.log.end_offset()).contains(&end) {
             return false;
@@ -143,13 +145,16 @@ impl Quorum {
 
     /// Whether it takes part in elections; if not, it looks for the leader instead.
     pub(super) fn can_join_elections(&self) -> bool {
-        self.is_voter && (self.recovering.is_none() || (!self.is_recovering() && self.has_longest_log()))
+        self.is_voter
+            && (self.recovering.is_none() || (!self.is_recovering() && self.has_longest_log()))
     }
 
     /// At the start: records the losses, in case the broker restarts before they are repaired.
     pub(super) fn begin_recovery(&mut self, cx: &mut Ctx) {
         let Some(recovering) = &mut self.recovering else { return };
-        if let Some(UnreadableQuorumData { reason, repairs, is_reported }) = recovering.unrecorded.take() {
+        if let Some(UnreadableQuorumData { reason, repairs, is_reported }) =
+            recovering.unrecorded.take()
+        {
             if !is_reported {
                 cx.emit(EventKind::StoreDamaged { everything: false, reason: reason.clone() });
             }
@@ -160,7 +165,13 @@ impl Quorum {
         }
 
         if let Some(LostLogRange { from, until, is_certain, reason }) = recovering.loss.clone() {
-            cx.emit(EventKind::LogDamaged { partition: PartitionId::METADATA, from, until, is_certain, reason });
+            cx.emit(EventKind::LogDamaged {
+                partition: PartitionId::METADATA,
+                from,
+                until,
+                is_certain,
+                reason,
+            });
         }
 
         if cx.has_mutant(Mutant::NoteRemovedTooEarly) {
@@ -172,7 +183,12 @@ impl Quorum {
     }
 
     /// Another voter reports its position. One that just returned may be intact: the wait for a leader restarts.
-    pub(super) fn record_voter_position(&mut self, from: BrokerId, reported: VoterEpochAndLogEnd, now: Instant) {
+    pub(super) fn record_voter_position(
+        &mut self,
+        from: BrokerId,
+        reported: VoterEpochAndLogEnd,
+        now: Instant,
+    ) {
         let Some(recovering) = &mut self.recovering else { return };
         match recovering.reported.get_mut(&from) {
             Some(before) => before.position = reported.position,
@@ -198,7 +214,8 @@ impl Quorum {
     /// Whether it has all records of every other voter, despite its loss.
     fn has_longest_log(&self) -> bool {
         let own = (self.log.last_epoch(), self.log.end_offset());
-        self.max_reported_position().is_some_and(|others| self.epoch() >= others.epoch && own >= others.position)
+        self.max_reported_position()
+            .is_some_and(|others| self.epoch() >= others.epoch && own >= others.position)
     }
 
     /// Handles the leader's log end offset and high watermark: removes the loss markers when this voter has caught
@@ -219,7 +236,8 @@ impl Quorum {
 
         // After a vote during its recovery, any committed record of this leader is enough: it has all that is left.
         let has_new_commit = first_fetch.epoch == epoch && committed > first_fetch.leader_end;
-        let is_settled = if recovering.votes_despite_loss { is_of_this_leader } else { has_new_commit };
+        let is_settled =
+            if recovering.votes_despite_loss { is_of_this_leader } else { has_new_commit };
         if is_settled && persisted_end >= committed && recovering.removal_seq.is_none() {
             clear_loss_markers(cx);
             recovering.removal_seq = Some(cx.persist_seq());
@@ -228,7 +246,9 @@ impl Quorum {
 
     /// Ends the recovery if the removal of the loss markers is among the writes up to `seq`.
     pub(super) fn end_recovery_if_persisted(&mut self, cx: &mut Ctx, seq: u64) {
-        let ended = self.recovering.take_if(|recovering| recovering.removal_seq.is_some_and(|removal| removal <= seq));
+        let ended = self
+            .recovering
+            .take_if(|recovering| recovering.removal_seq.is_some_and(|removal| removal <= seq));
         if ended.is_some_and(|recovering| recovering.loss.is_some()) {
             cx.emit(EventKind::LogRepaired { partition: PartitionId::METADATA });
         }
@@ -244,7 +264,12 @@ impl Quorum {
         let from = loss.map_or(self.log.end_offset(), |loss| loss.from);
         let until = loss.and_then(|loss| loss.until);
         let is_certain = loss.is_some_and(|loss| loss.is_certain);
-        cx.emit(EventKind::LeadsWithLoss { partition: PartitionId::METADATA, from, until, is_certain });
+        cx.emit(EventKind::LeadsWithLoss {
+            partition: PartitionId::METADATA,
+            from,
+            until,
+            is_certain,
+        });
     }
 
     /// Whether its losses keep it from voting: until there was no leader for a long time, and then if another voter is ahead of the candidate, or if it may
@@ -254,11 +279,13 @@ impl Quorum {
         let Some(others) = self.max_reported_position() else { return true };
 
         // A pre-vote has the epoch before that of its election.
-        let is_new_epoch = request.epoch > others.epoch || (request.pre_vote && request.epoch == others.epoch);
+        let is_new_epoch =
+            request.epoch > others.epoch || (request.pre_vote && request.epoch == others.epoch);
         let is_furthest = (request.last_epoch, request.last_epoch_end_offset) >= others.position;
         let is_safe = (is_new_epoch && is_furthest) || cx.has_mutant(Mutant::LossNotCompared);
 
-        let has_waited = recovering.votes_despite_loss || self.is_leaderless_for(cx.now, VOTE_AFTER_TIMEOUTS);
+        let has_waited =
+            recovering.votes_despite_loss || self.is_leaderless_for(cx.now, VOTE_AFTER_TIMEOUTS);
         !(is_safe && has_waited)
     }
 
@@ -274,8 +301,10 @@ impl Quorum {
     pub(super) fn try_resume_candidacy(&mut self, cx: &Ctx) -> bool {
         let is_safe = self.has_longest_log()
             || (cx.has_mutant(Mutant::LossNotCompared) && self.max_reported_position().is_some());
-        let is_due =
-            self.is_voter && !self.is_stopping && is_safe && self.is_leaderless_for(cx.now, CANDIDATE_AFTER_TIMEOUTS);
+        let is_due = self.is_voter
+            && !self.is_stopping
+            && is_safe
+            && self.is_leaderless_for(cx.now, CANDIDATE_AFTER_TIMEOUTS);
         if is_due {
             self.resume_voting();
         }
@@ -285,7 +314,9 @@ impl Quorum {
     /// Whether it is recovering, and has been without a leader for this many election timeouts.
     fn is_leaderless_for(&self, now: Instant, timeouts: u64) -> bool {
         let timeout_ms = self.settings.election_timeout_ms * timeouts;
-        self.recovering.as_ref().is_some_and(|recovering| now >= recovering.leaderless_since.plus_millis(timeout_ms))
+        self.recovering
+            .as_ref()
+            .is_some_and(|recovering| now >= recovering.leaderless_since.plus_millis(timeout_ms))
     }
 }
 

@@ -39,23 +39,34 @@ impl RecoveredQuorumState {
     ///
     /// # Errors
     /// If the disk fails, or votes or a snapshot cannot be read and there is no other voter.
-    pub(super) fn read(read: &dyn LogReader, has_other_voters: bool) -> Result<RecoveredQuorumState, LogReadError> {
+    pub(super) fn read(
+        read: &dyn LogReader,
+        has_other_voters: bool,
+    ) -> Result<RecoveredQuorumState, LogReadError> {
         // Data that cannot be read is noted and skipped. The reason is that of the first failure.
         let mut unreadable: Option<UnreadableQuorumData> = None;
         let mut skip_unreadable = |error: LogReadError, repair: Option<StorageOp>| {
             if !has_other_voters && error.damaged.is_none() {
                 return Err(error);
             }
-            let first = || UnreadableQuorumData { reason: error.reason, repairs: Vec::new(), is_reported: false };
+            let first = || UnreadableQuorumData {
+                reason: error.reason,
+                repairs: Vec::new(),
+                is_reported: false,
+            };
             let so_far = unreadable.get_or_insert_with(first);
             so_far.repairs.extend(repair);
             Ok(())
         };
 
-        let election = match read.meta_value(STATE_KEY).map(|bytes| serde_json::from_slice(&bytes)) {
+        let election = match read.meta_value(STATE_KEY).map(|bytes| serde_json::from_slice(&bytes))
+        {
             Some(Ok(election)) => election,
             Some(Err(error)) => {
-                skip_unreadable(LogReadError::disk_failure(LogId::METADATA, format!("{STATE_KEY}: {error}")), None)?;
+                skip_unreadable(
+                    LogReadError::disk_failure(LogId::METADATA, format!("{STATE_KEY}: {error}")),
+                    None,
+                )?;
                 QuorumElectionState::default()
             }
             None => QuorumElectionState::default(),
@@ -69,7 +80,10 @@ impl RecoveredQuorumState {
                     latest_image = Some(image);
                     break;
                 }
-                Err(error) => skip_unreadable(error, Some(StorageOp::DeleteMeta { key: snapshot::store_key(latest) }))?,
+                Err(error) => skip_unreadable(
+                    error,
+                    Some(StorageOp::DeleteMeta { key: snapshot::store_key(latest) }),
+                )?,
             }
             snapshots.pop();
         }

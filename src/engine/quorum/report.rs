@@ -31,7 +31,10 @@ impl RecentMetadataRecords {
         for (offset, record) in (base_offset..).zip(records).skip(skipped) {
             // A leader adds its records again when they are committed, which needs no second copy.
             if self.0.get(&offset).is_none_or(|known| known.epoch != epoch) {
-                self.0.insert(offset, MetadataLogEntry { offset, epoch, record: Arc::new(record.clone()) });
+                self.0.insert(
+                    offset,
+                    MetadataLogEntry { offset, epoch, record: Arc::new(record.clone()) },
+                );
             }
         }
 
@@ -70,11 +73,15 @@ impl Quorum {
     /// This broker's report.
     pub fn status(&self) -> QuorumNodeStatus {
         let candidate = match &self.role {
-            QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => Some(candidate),
+            QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => {
+                Some(candidate)
+            }
             _ => None,
         };
-        let votes_granted = candidate.map_or_else(Vec::new, |candidate| candidate.granted.iter().copied().collect());
-        let votes_refused = candidate.map_or_else(Vec::new, |candidate| candidate.rejected.iter().copied().collect());
+        let votes_granted = candidate
+            .map_or_else(Vec::new, |candidate| candidate.granted.iter().copied().collect());
+        let votes_refused = candidate
+            .map_or_else(Vec::new, |candidate| candidate.rejected.iter().copied().collect());
 
         QuorumNodeStatus {
             role: self.quorum_role(),
@@ -92,7 +99,11 @@ impl Quorum {
             votes_refused,
             failed_elections: self.failed_elections,
             vote_decisions: self.vote_decisions.0.iter().copied().collect(),
-            requests: self.in_flight.values().map(|request| (request.to, summarize_request(request.sent))).collect(),
+            requests: self
+                .in_flight
+                .values()
+                .map(|request| (request.to, summarize_request(request.sent)))
+                .collect(),
             timer: self.election_timer(),
             recent_records: self.recent_records.to_vec(),
             followers: match &self.role {
@@ -106,9 +117,8 @@ impl Quorum {
     fn election_timer(&self) -> Option<Wake> {
         let can_be_candidate = self.can_join_elections() && !self.is_stopping;
         match &self.role {
-            QuorumRoleState::Unattached(unattached) => {
-                can_be_candidate.then_some(Wake { at: unattached.deadline, reason: "election timeout" })
-            }
+            QuorumRoleState::Unattached(unattached) => can_be_candidate
+                .then_some(Wake { at: unattached.deadline, reason: "election timeout" }),
             QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => {
                 Some(candidate.election_timer())
             }
@@ -116,17 +126,20 @@ impl Quorum {
                 let runs = can_be_candidate && follower.fetch != QuorumFetchState::AwaitsPersist;
                 runs.then_some(Wake { at: follower.deadline, reason: "fetch timeout" })
             }
-            QuorumRoleState::Leader(leader) => leader.resignation_timer(self.me, &self.voters, &self.settings),
-            QuorumRoleState::Resigned(resigned) => {
-                can_be_candidate.then_some(Wake { at: resigned.deadline, reason: "election timeout" })
+            QuorumRoleState::Leader(leader) => {
+                leader.resignation_timer(self.me, &self.voters, &self.settings)
             }
+            QuorumRoleState::Resigned(resigned) => can_be_candidate
+                .then_some(Wake { at: resigned.deadline, reason: "election timeout" }),
         }
     }
 }
 
 fn summarize_request(sent: SentQuorumRequest) -> PendingQuorumRequestKind {
     match sent {
-        SentQuorumRequest::Vote { epoch, pre_vote } => PendingQuorumRequestKind::Vote { epoch, is_pre_vote: pre_vote },
+        SentQuorumRequest::Vote { epoch, pre_vote } => {
+            PendingQuorumRequestKind::Vote { epoch, is_pre_vote: pre_vote }
+        }
         SentQuorumRequest::Begin => PendingQuorumRequestKind::Begin,
         SentQuorumRequest::End => PendingQuorumRequestKind::End,
         SentQuorumRequest::Fetch { offset, .. } => PendingQuorumRequestKind::Fetch { offset },
@@ -142,14 +155,22 @@ mod tests {
     use kafkarium_protocol::ids::BrokerId;
 
     fn decision(at_ms: u64, epoch: i32, rejection: Option<VoteRejection>) -> VoteDecision {
-        VoteDecision { at: Instant::from_millis(at_ms), epoch, candidate: BrokerId(2), is_pre_vote: true, rejection }
+        VoteDecision {
+            at: Instant::from_millis(at_ms),
+            epoch,
+            candidate: BrokerId(2),
+            is_pre_vote: true,
+            rejection,
+        }
     }
 
     #[test]
     fn the_newest_records_are_retained_until_they_are_truncated() {
         let mut recent = RecentMetadataRecords::default();
         recent.add(0, 1, &vec![MetadataRecord::NoOp; 100]);
-        let offsets = |recent: &RecentMetadataRecords| recent.to_vec().iter().map(|one| one.offset).collect::<Vec<_>>();
+        let offsets = |recent: &RecentMetadataRecords| {
+            recent.to_vec().iter().map(|one| one.offset).collect::<Vec<_>>()
+        };
         assert_eq!(offsets(&recent), (68..100).collect::<Vec<_>>());
         recent.truncate(98);
         recent.add(98, 2, &[MetadataRecord::LeaderChange { leader: BrokerId(3), epoch: 2 }]);

@@ -1,7 +1,8 @@
 //! The requests between members of the metadata quorum.
 
 use kafkarium_protocol::peer::{
-    BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchSnapshotRequest, QuorumFetchRequest, VoteRequest,
+    BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchSnapshotRequest, QuorumFetchRequest,
+    VoteRequest,
 };
 
 /// A request between brokers that the quorum handles.
@@ -39,7 +40,9 @@ impl QuorumRequest {
                 let position = (request.last_fetched_epoch, request.fetch_offset);
                 Some(VoterEpochAndLogEnd { epoch: request.epoch, position })
             }
-            QuorumRequest::BeginEpoch(_) | QuorumRequest::EndEpoch(_) | QuorumRequest::FetchSnapshot(_) => None,
+            QuorumRequest::BeginEpoch(_)
+            | QuorumRequest::EndEpoch(_)
+            | QuorumRequest::FetchSnapshot(_) => None,
         }
     }
 }

@@ -33,8 +33,10 @@ impl ResignedState {
 
     pub(super) fn next_wake(&self, can_be_candidate: bool) -> Option<Wake> {
         let notifies = !self.unacknowledged.is_empty() && self.notify_at < self.deadline;
-        let notification = notifies.then_some(Wake { at: self.notify_at, reason: "reports the end of its epoch" });
-        let election = can_be_candidate.then_some(Wake { at: self.deadline, reason: "election timeout" });
+        let notification =
+            notifies.then_some(Wake { at: self.notify_at, reason: "reports the end of its epoch" });
+        let election =
+            can_be_candidate.then_some(Wake { at: self.deadline, reason: "election timeout" });
         Wake::earlier(notification, election)
     }
 }
@@ -48,13 +50,22 @@ impl Quorum {
     }
 
     /// Ends its leadership.
-    pub(super) fn become_resigned(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, reason: &'static str) {
+    pub(super) fn become_resigned(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        reason: &'static str,
+    ) {
         let preferred = match &self.role {
             QuorumRoleState::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
             _ => self.other_voters(),
         };
         let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
-        self.transition_to(cx, QuorumRoleState::Resigned(ResignedState::new(cx.now, deadline, preferred)), reason);
+        self.transition_to(
+            cx,
+            QuorumRoleState::Resigned(ResignedState::new(cx.now, deadline, preferred)),
+            reason,
+        );
         self.run_resigned_timers(cx, rpc);
     }
 

@@ -19,7 +19,9 @@ use crate::rpc::RpcTracker;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
-use kafkarium_protocol::peer::{FetchSnapshotRequest, FetchSnapshotResponse, PeerRequest, PeerResponse, SnapshotId};
+use kafkarium_protocol::peer::{
+    FetchSnapshotRequest, FetchSnapshotResponse, PeerRequest, PeerResponse, SnapshotId,
+};
 
 /// The largest piece of a snapshot in one response, in bytes.
 const CHUNK_BYTES: u32 = 1024 * 1024;
@@ -59,7 +61,10 @@ fn len_as_u64(bytes: &[u8]) -> u64 {
 
 /// The size of the latest of these, in bytes; 0 if there is none.
 pub(super) fn latest_size(snapshots: &[SnapshotId], read: &dyn LogReader) -> u64 {
-    snapshots.last().and_then(|latest| read.meta_value(&store_key(*latest))).map_or(0, |bytes| len_as_u64(&bytes))
+    snapshots
+        .last()
+        .and_then(|latest| read.meta_value(&store_key(*latest)))
+        .map_or(0, |bytes| len_as_u64(&bytes))
 }
 
 /// The snapshots in the store, the latest last.
@@ -72,11 +77,16 @@ pub(super) fn list_snapshots(read: &dyn LogReader) -> Vec<SnapshotId> {
 }
 
 /// A snapshot's image.
-pub(super) fn load_snapshot(read: &dyn LogReader, snapshot: SnapshotId) -> Result<MetadataImage, LogReadError> {
+pub(super) fn load_snapshot(
+    read: &dyn LogReader,
+    snapshot: SnapshotId,
+) -> Result<MetadataImage, LogReadError> {
     let store_key = store_key(snapshot);
     let read_error = |reason: String| LogReadError::disk_failure(LogId::METADATA, reason);
-    let bytes = read.meta_value(&store_key).ok_or_else(|| read_error(format!("{store_key} is gone")))?;
-    MetadataImage::from_snapshot_bytes(&bytes).map_err(|error| read_error(format!("{store_key}: {error}")))
+    let bytes =
+        read.meta_value(&store_key).ok_or_else(|| read_error(format!("{store_key} is gone")))?;
+    MetadataImage::from_snapshot_bytes(&bytes)
+        .map_err(|error| read_error(format!("{store_key}: {error}")))
 }
 
 impl Quorum {
@@ -110,10 +120,16 @@ impl Quorum {
                     break;
                 }
                 if batch.header.next_offset() > self.high_watermark {
-                    assert!(self.applied == self.high_watermark, "the high watermark lies between batches");
+                    assert!(
+                        self.applied == self.high_watermark,
+                        "the high watermark lies between batches"
+                    );
                     break;
                 }
-                assert_eq!(batch.header.base_offset, self.applied, "committed batches follow each other");
+                assert_eq!(
+                    batch.header.base_offset, self.applied,
+                    "committed batches follow each other"
+                );
                 self.applied = batch.header.next_offset();
 
                 let base_offset = batch.header.base_offset;
@@ -165,16 +181,21 @@ impl Quorum {
     /// writes one if that replaces records which cannot be read.
     fn snapshot_if_grown(&mut self, cx: &mut Ctx, image: &MetadataImage, threshold_bytes: u64) {
         // Unreadable records that others request are in the image, if they were applied.
-        let is_in_image =
-            |failure: &mut LogReadError| failure.damaged.as_ref().is_some_and(|range| range.end <= image.end_offset);
+        let is_in_image = |failure: &mut LogReadError| {
+            failure.damaged.as_ref().is_some_and(|range| range.end <= image.end_offset)
+        };
         let replaces_unreadable = self.failure.take_if(is_in_image).is_some();
-        let has_grown = self.log.bytes_since_snapshot() >= self.settings.snapshot_bytes.min(threshold_bytes);
+        let has_grown =
+            self.log.bytes_since_snapshot() >= self.settings.snapshot_bytes.min(threshold_bytes);
         let latest_end = self.snapshots.last().map_or(0, |snapshot| snapshot.end_offset);
         if !(has_grown || replaces_unreadable) || image.end_offset <= latest_end {
             return;
         }
 
-        assert!(image.end_offset <= self.high_watermark, "only what is committed goes into a snapshot");
+        assert!(
+            image.end_offset <= self.high_watermark,
+            "only what is committed goes into a snapshot"
+        );
         let snapshot = SnapshotId { end_offset: image.end_offset, epoch: image.epoch };
         let sync = self.requires_fsync();
         let value = image.to_snapshot_bytes();
@@ -221,9 +242,13 @@ impl Quorum {
             leader.record_contact(from, cx.now);
 
             // The snapshot stays in memory between requests, so that it is not read again for each piece.
-            let cached =
-                leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot).map(|(_, bytes)| bytes);
-            let stored = cached.or_else(|| cx.log_reader().meta_value(&store_key(request.snapshot)));
+            let cached = leader
+                .served_snapshot
+                .take()
+                .filter(|(id, _)| *id == request.snapshot)
+                .map(|(_, bytes)| bytes);
+            let stored =
+                cached.or_else(|| cx.log_reader().meta_value(&store_key(request.snapshot)));
             let is_known = self.snapshots.contains(&request.snapshot);
 
             match stored.filter(|_| is_known) {
@@ -258,14 +283,25 @@ impl Quorum {
         });
 
         let timeout_ms = self.settings.request_timeout_ms;
-        let id =
-            self.send_request(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Snapshot { epoch: self.epoch() });
+        let id = self.send_request(
+            cx,
+            rpc,
+            to,
+            request,
+            timeout_ms,
+            SentQuorumRequest::Snapshot { epoch: self.epoch() },
+        );
         self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
     /// Adds a piece from the current leader to the download, and fetches the next one. After the last piece, it
     /// installs the snapshot.
-    pub(super) fn on_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, response: FetchSnapshotResponse) {
+    pub(super) fn on_snapshot_chunk(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        response: FetchSnapshotResponse,
+    ) {
         let retry_at = cx.now.plus_millis(super::RETRY_BACKOFF_MS);
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         let QuorumRoleState::Follower(follower) = &mut self.role else { return };
@@ -305,7 +341,13 @@ impl Quorum {
 
     /// Replaces the log and the voters by a snapshot from the leader. [`Quorum::take_committed`] returns its image
     /// next.
-    fn install_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId, bytes: Bytes, image: MetadataImage) {
+    fn install_snapshot(
+        &mut self,
+        cx: &mut Ctx,
+        snapshot: SnapshotId,
+        bytes: Bytes,
+        image: MetadataImage,
+    ) {
         // A snapshot has only committed records: one that ends below the high watermark is of no use.
         if snapshot.end_offset < self.high_watermark {
             return;

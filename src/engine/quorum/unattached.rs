@@ -25,7 +25,8 @@ impl UnattachedState {
     /// The election timeout of a broker that takes part in elections, or else its next request for the leader.
     pub(super) fn next_wake(&self, joins_elections: bool, can_be_candidate: bool) -> Option<Wake> {
         if joins_elections {
-            return can_be_candidate.then_some(Wake { at: self.deadline, reason: "election timeout" });
+            return can_be_candidate
+                .then_some(Wake { at: self.deadline, reason: "election timeout" });
         }
         self.fetch.due_at().map(|at| Wake { at, reason: "looks for the leader" })
     }
@@ -53,7 +54,11 @@ impl Quorum {
             }
         } else if unattached.fetch.due_at().is_some_and(|at| cx.now >= at) {
             if self.try_resume_candidacy(cx) {
-                self.become_prospective(cx, rpc, "there is no leader, and no voter with complete data");
+                self.become_prospective(
+                    cx,
+                    rpc,
+                    "there is no leader, and no voter with complete data",
+                );
             } else {
                 self.send_fetch(cx, rpc);
             }

@@ -139,13 +139,17 @@ mod tests {
     use uuid::Uuid;
 
     fn voter_set(directories: &[u128]) -> VoterSet {
-        (1..).map(BrokerId).zip(directories.iter().map(|d| DirectoryId(Uuid::from_u128(*d)))).collect()
+        (1..)
+            .map(BrokerId)
+            .zip(directories.iter().map(|d| DirectoryId(Uuid::from_u128(*d))))
+            .collect()
     }
 
     #[test]
     fn the_latest_change_counts_until_it_is_truncated_and_a_trim_keeps_it() {
         let change = |offset, voters| VoterSetChange { offset, voters };
-        let mut history = VoterSetHistory::new(&voter_set(&[1, 2, 3]), Some(&VoterSet::new()), Vec::new());
+        let mut history =
+            VoterSetHistory::new(&voter_set(&[1, 2, 3]), Some(&VoterSet::new()), Vec::new());
         assert!(!history.has_voters_record());
         history.push(change(1, voter_set(&[1, 2, 3])));
         history.push(change(9, voter_set(&[1, 2, 4])));
@@ -154,7 +158,10 @@ mod tests {
         assert_eq!(history.current(), &voter_set(&[1, 2, 3]));
         history.push(change(9, voter_set(&[1, 2, 5])));
         history.truncate_from_start(20);
-        assert_eq!((history.current(), history.last_change_offset()), (&voter_set(&[1, 2, 5]), None));
+        assert_eq!(
+            (history.current(), history.last_change_offset()),
+            (&voter_set(&[1, 2, 5]), None)
+        );
         assert!(history.has_voters_record() && history.majority_size() == 2);
     }
 }

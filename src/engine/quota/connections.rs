@@ -57,17 +57,22 @@ mod tests {
         let mut quotas = QuotaImage::default();
         let mut connections = ConnectionQuotas::default();
         let windows = QuotaWindows::default();
-        let [exceeding, within_quota] = ["10.0.0.7", "10.0.0.8"].map(|address| address.parse().expect("an address"));
+        let [exceeding, within_quota] =
+            ["10.0.0.7", "10.0.0.8"].map(|address| address.parse().expect("an address"));
         let now = Instant::from_millis(1_000);
         assert_eq!(connections.record_connection(&quotas, windows, now, exceeding), None);
         let entity = QuotaEntity { ip: Some(String::new()), ..QuotaEntity::default() };
         let key = QuotaType::ConnectionCreationRate;
         let value = Some(QuotaLimit::from_integer(2));
         quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
-        let held =
-            (0..25).filter_map(|_| connections.record_connection(&quotas, windows, now, exceeding)).collect::<Vec<_>>();
+        let held = (0..25)
+            .filter_map(|_| connections.record_connection(&quotas, windows, now, exceeding))
+            .collect::<Vec<_>>();
         assert_eq!(held, [500; 5], "twenty in ten seconds, and then each waits for its turn");
         assert_eq!(connections.record_connection(&quotas, windows, now, within_quota), None);
-        assert_eq!(connections.record_connection(&quotas, windows, now.plus_millis(11_000), exceeding), None);
+        assert_eq!(
+            connections.record_connection(&quotas, windows, now.plus_millis(11_000), exceeding),
+            None
+        );
     }
 }

@@ -75,10 +75,14 @@ impl QuotaImage {
             if of_client.is_some() && client_id.is_empty() {
                 return None;
             }
-            let entity =
-                QuotaEntity { user: of_user.map(str::to_owned), client_id: of_client.map(str::to_owned), ip: None };
+            let entity = QuotaEntity {
+                user: of_user.map(str::to_owned),
+                client_id: of_client.map(str::to_owned),
+                ip: None,
+            };
             let limit = self.get(&entity, key)?;
-            let counted = |name: &str, counts: bool| if counts { name.to_owned() } else { String::new() };
+            let counted =
+                |name: &str, counts: bool| if counts { name.to_owned() } else { String::new() };
             let group = QuotaSharingKey {
                 user: counted(user, of_user.is_some()),
                 client_id: counted(client_id, of_client.is_some()),
@@ -115,12 +119,21 @@ mod tests {
     const KEY: QuotaType = QuotaType::ProducerByteRate;
 
     fn entity(user: Option<&str>, client_id: Option<&str>) -> QuotaEntity {
-        QuotaEntity { user: user.map(str::to_owned), client_id: client_id.map(str::to_owned), ip: None }
+        QuotaEntity {
+            user: user.map(str::to_owned),
+            client_id: client_id.map(str::to_owned),
+            ip: None,
+        }
     }
 
     #[test]
     fn a_limit_round_trips_exactly() {
-        for (value, text) in [(1_000_000.0, "1000000"), (0.5, "0.5"), (12.25, "12.25"), (1e18, "1000000000000000000")] {
+        for (value, text) in [
+            (1_000_000.0, "1000000"),
+            (0.5, "0.5"),
+            (12.25, "12.25"),
+            (1e18, "1000000000000000000"),
+        ] {
             let limit = QuotaLimit::from_wire(value).expect("a limit");
             assert_eq!((limit.to_string().as_str(), limit.to_wire()), (text, value));
             let json = serde_json::to_string(&limit).expect("written");
@@ -153,8 +166,11 @@ mod tests {
         let mut image = QuotaImage::default();
         assert_eq!(image.client_quota(KEY, "app", "loud"), None);
         for (number, (entity, (user, client_id))) in (1..).zip(order) {
-            let record =
-                MetadataRecord::ClientQuota { entity, key: KEY, value: Some(QuotaLimit::from_integer(number)) };
+            let record = MetadataRecord::ClientQuota {
+                entity,
+                key: KEY,
+                value: Some(QuotaLimit::from_integer(number)),
+            };
             image.apply(&record);
             let group = QuotaSharingKey { user: user.to_owned(), client_id: client_id.to_owned() };
             assert_eq!(
@@ -164,7 +180,10 @@ mod tests {
             );
         }
         // It has no client id: the user's quota applies.
-        assert_eq!(image.client_quota(KEY, "app", "").map(|(_, limit)| limit), Some(QuotaLimit::from_integer(6)));
+        assert_eq!(
+            image.client_quota(KEY, "app", "").map(|(_, limit)| limit),
+            Some(QuotaLimit::from_integer(6))
+        );
         assert_eq!(image.client_quota(KEY, "", "loud"), None, "a broker");
         assert_eq!(image.client_quota(QuotaType::ConsumerByteRate, "app", "loud"), None);
     }
@@ -175,9 +194,14 @@ mod tests {
         let mut image = QuotaImage::default();
         for (ip, limit) in [("", 5), ("10.0.0.7", 2)] {
             let entity = QuotaEntity { ip: Some(ip.to_owned()), ..QuotaEntity::default() };
-            image.apply(&MetadataRecord::ClientQuota { entity, key, value: Some(QuotaLimit::from_integer(limit)) });
+            image.apply(&MetadataRecord::ClientQuota {
+                entity,
+                key,
+                value: Some(QuotaLimit::from_integer(limit)),
+            });
         }
-        let limit = |address: &str| image.connection_rate_limit(address.parse().expect("an address"));
+        let limit =
+            |address: &str| image.connection_rate_limit(address.parse().expect("an address"));
         assert_eq!(limit("::ffff:10.0.0.7"), Some(QuotaLimit::from_integer(2)));
         assert_eq!(limit("10.0.0.8"), Some(QuotaLimit::from_integer(5)));
     }

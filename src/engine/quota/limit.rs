@@ -115,7 +115,9 @@ impl FromStr for QuotaLimit {
     fn from_str(text: &str) -> Result<QuotaLimit, ParseQuotaLimitError> {
         let read = || {
             let (integer, fraction) = text.split_once('.').unwrap_or((text, "0"));
-            let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
+            let is_number = |digits: &str| {
+                !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit())
+            };
             if !is_number(integer) || !is_number(fraction) {
                 return None;
             }

@@ -92,7 +92,11 @@ pub(crate) struct QuotaManager {
 
 impl QuotaManager {
     /// Applies the metadata's quotas; without any, `quotas` becomes `None`.
-    pub(crate) fn apply_image(quotas: &mut Option<Box<QuotaManager>>, image: &Arc<QuotaImage>, windows: QuotaWindows) {
+    pub(crate) fn apply_image(
+        quotas: &mut Option<Box<QuotaManager>>,
+        image: &Arc<QuotaImage>,
+        windows: QuotaWindows,
+    ) {
         if image.is_empty() {
             *quotas = None;
             return;
@@ -134,7 +138,10 @@ impl QuotaManager {
         user: &str,
         client_id: &str,
     ) -> Arc<ResolvedClientQuotas> {
-        let known = self.clients.get(&connection).filter(|client| client.user == user && client.client_id == client_id);
+        let known = self
+            .clients
+            .get(&connection)
+            .filter(|client| client.user == user && client.client_id == client_id);
         if let Some(client) = known {
             return Arc::clone(client);
         }
@@ -163,37 +170,58 @@ impl QuotaManager {
         request: &mut Request,
     ) {
         self.remove_expired(now);
-        let client = self.resolve_client_quotas(connection, user, header.client_id.as_deref().unwrap_or_default());
+        let client = self.resolve_client_quotas(
+            connection,
+            user,
+            header.client_id.as_deref().unwrap_or_default(),
+        );
         let mut bytes = 0;
         match request {
             Request::Produce(produce) => {
                 let partitions = produce.topic_data.iter().flat_map(|topic| &topic.partition_data);
-                bytes =
-                    partitions.filter_map(|partition| partition.records.as_ref()).map(|records| records.len()).sum();
+                bytes = partitions
+                    .filter_map(|partition| partition.records.as_ref())
+                    .map(|records| records.len())
+                    .sum();
             }
             Request::Fetch(FetchRequest { max_bytes, .. })
             | Request::ShareFetch(ShareFetchRequest { max_bytes, .. }) => {
                 // A larger response would always be throttled.
                 if let Some(quota) = &client.fetch {
                     let allowed =
-                        i32::try_from(rate::max_unthrottled_usage(self.windows, quota.limit)).unwrap_or(i32::MAX);
+                        i32::try_from(rate::max_unthrottled_usage(self.windows, quota.limit))
+                            .unwrap_or(i32::MAX);
                     *max_bytes = allowed.max(1).min(*max_bytes);
                 }
             }
             // Requests for authentication and from coordinators are exempt (`sendResponseExemptThrottle`).
-            Request::SaslHandshake(_) | Request::SaslAuthenticate(_) | Request::WriteTxnMarkers(_) => return,
+            Request::SaslHandshake(_)
+            | Request::SaslAuthenticate(_)
+            | Request::WriteTxnMarkers(_) => return,
             _ => {}
         }
         self.in_flight.insert(token, PendingQuotaCharge { connection, client, bytes });
     }
 
     /// Adds the thread time of a connection's request, in nanoseconds.
-    pub(crate) fn record_request_time(&mut self, now: Instant, connection: ConnectionId, nanoseconds: u64) {
-        let Some(quota) = self.clients.get(&connection).and_then(|client| client.requests.clone()) else { return };
+    pub(crate) fn record_request_time(
+        &mut self,
+        now: Instant,
+        connection: ConnectionId,
+        nanoseconds: u64,
+    ) {
+        let Some(quota) = self.clients.get(&connection).and_then(|client| client.requests.clone())
+        else {
+            return;
+        };
         // One percent of a second is 10 ms.
         let windows = self.windows;
         let percent = u128::from(nanoseconds) * ONE / 10_000_000;
-        self.usage_mut(QuotaType::RequestPercentage, &quota).rate.record(windows, now.as_millis(), percent);
+        self.usage_mut(QuotaType::RequestPercentage, &quota).rate.record(
+            windows,
+            now.as_millis(),
+            percent,
+        );
     }
 
     fn usage_mut(&mut self, key: QuotaType, quota: &AppliedQuota) -> &mut QuotaUsage {
@@ -211,7 +239,9 @@ impl QuotaManager {
                 Effect::NoResponse { token } => (*token, None),
                 _ => continue,
             };
-            let Some(PendingQuotaCharge { connection, client, bytes }) = self.in_flight.remove(&token) else {
+            let Some(PendingQuotaCharge { connection, client, bytes }) =
+                self.in_flight.remove(&token)
+            else {
                 continue;
             };
             // The controller has set it for partitions that are created or deleted.
@@ -247,15 +277,19 @@ impl QuotaManager {
         // Requests without a response (acks=0) are not charged for their time.
         let for_time = client.requests.as_ref().filter(|_| response.is_some()).map(|quota| {
             let meter = self.usage_mut(QuotaType::RequestPercentage, quota);
-            let excess_ms = meter.rate.throttle_time_ms(windows, now_ms, quota.limit).min(windows.window_size_ms());
+            let excess_ms = meter
+                .rate
+                .throttle_time_ms(windows, now_ms, quota.limit)
+                .min(windows.window_size_ms());
             (QuotaType::RequestPercentage, quota.clone(), excess_ms)
         });
         let for_bytes = match response {
             Some(Response::Fetch(reply)) => {
                 let partitions = || reply.topics.iter().flat_map(|topic| &topic.partitions);
-                let amount =
-                    QuotaLimit::from_integer(partitions().map(|partition| partition.records_size() as u64).sum())
-                        .billionths();
+                let amount = QuotaLimit::from_integer(
+                    partitions().map(|partition| partition.records_size() as u64).sum(),
+                )
+                .billionths();
                 let is_late = for_time.as_ref().is_some_and(|(_, _, excess_ms)| *excess_ms > 0);
                 let mut excess_ms = 0;
                 let mut is_withheld = is_late;
@@ -270,7 +304,8 @@ impl QuotaManager {
                     }
                 }
                 if is_withheld {
-                    for partition in reply.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+                    for partition in reply.topics.iter_mut().flat_map(|topic| &mut topic.partitions)
+                    {
                         partition.records.clear();
                         partition.aborted = partition.aborted.take().map(|_| Vec::new());
                     }
@@ -279,15 +314,26 @@ impl QuotaManager {
             }
             Some(Response::ShareFetch(reply)) => {
                 let partitions = reply.responses.iter().flat_map(|topic| &topic.partitions);
-                let bytes = partitions.filter_map(|partition| partition.records.as_ref()).map(Bytes::len).sum();
-                client.fetch.as_ref().map(|quota| self.charge_bytes(now, QuotaType::ConsumerByteRate, quota, bytes))
+                let bytes = partitions
+                    .filter_map(|partition| partition.records.as_ref())
+                    .map(Bytes::len)
+                    .sum();
+                client
+                    .fetch
+                    .as_ref()
+                    .map(|quota| self.charge_bytes(now, QuotaType::ConsumerByteRate, quota, bytes))
             }
-            _ if bytes > 0 => {
-                client.produce.as_ref().map(|quota| self.charge_bytes(now, QuotaType::ProducerByteRate, quota, bytes))
-            }
+            _ if bytes > 0 => client
+                .produce
+                .as_ref()
+                .map(|quota| self.charge_bytes(now, QuotaType::ProducerByteRate, quota, bytes)),
             _ => None,
         };
-        [for_time, for_bytes].into_iter().flatten().filter(|charge| charge.2 > 0).max_by_key(|charge| charge.2)
+        [for_time, for_bytes]
+            .into_iter()
+            .flatten()
+            .filter(|charge| charge.2 > 0)
+            .max_by_key(|charge| charge.2)
     }
 
     /// Adds bytes to the usage of a quota. Returns the quota, and its throttle time in milliseconds.
@@ -332,7 +378,9 @@ impl QuotaManager {
         self.next_sweep = now.plus_millis(SWEEP_INTERVAL_MS);
         let windows = self.windows;
         self.usage.retain(|_, meter| {
-            let is_muted = meter.throttled_until.is_some_and(|until| until.plus_millis(windows.total_span_ms()) > now);
+            let is_muted = meter
+                .throttled_until
+                .is_some_and(|until| until.plus_millis(windows.total_span_ms()) > now);
             meter.rate.retain_recent_usage(windows, now.as_millis()) || is_muted
         });
     }

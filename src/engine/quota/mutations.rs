@@ -33,7 +33,11 @@ impl ControllerMutationQuotas {
         let quota = quotas.client_quota(QuotaType::ControllerMutationRate, user, client_id);
         if quota.is_some() && self.buckets.len() >= BUCKETS_MAX {
             self.buckets.retain(|group, bucket| {
-                let limit = quotas.client_quota(QuotaType::ControllerMutationRate, &group.user, &group.client_id);
+                let limit = quotas.client_quota(
+                    QuotaType::ControllerMutationRate,
+                    &group.user,
+                    &group.client_id,
+                );
                 limit.is_some_and(|(_, limit)| bucket.throttle_time_ms(windows, now_ms, limit) > 0)
             });
         }
@@ -58,7 +62,11 @@ impl PartitionMutationBudget<'_> {
     ///
     /// # Errors
     /// Why the request is refused.
-    pub(crate) fn acquire(&mut self, partitions: usize, is_strict: bool) -> Result<(), (ErrorCode, String)> {
+    pub(crate) fn acquire(
+        &mut self,
+        partitions: usize,
+        is_strict: bool,
+    ) -> Result<(), (ErrorCode, String)> {
         let Some((bucket, limit)) = &mut self.bucket else { return Ok(()) };
         let debt_ms = bucket.throttle_time_ms(self.windows, self.now_ms, *limit);
         if is_strict && debt_ms > 0 {
@@ -68,7 +76,8 @@ impl PartitionMutationBudget<'_> {
         }
         bucket.take(QuotaLimit::from_integer(partitions as u64).billionths());
         if !is_strict {
-            self.throttle_ms = self.throttle_ms.max(bucket.throttle_time_ms(self.windows, self.now_ms, *limit));
+            self.throttle_ms =
+                self.throttle_ms.max(bucket.throttle_time_ms(self.windows, self.now_ms, *limit));
         }
         Ok(())
     }

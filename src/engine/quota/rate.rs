@@ -29,9 +29,15 @@ pub struct SampledRate {
 impl SampledRate {
     /// Adds usage.
     pub fn record(&mut self, windows: QuotaWindows, now_ms: u64, amount: u128) {
-        let is_complete = |sample: &QuotaRateSample| now_ms.saturating_sub(sample.start_ms) >= windows.window_size_ms();
+        let is_complete = |sample: &QuotaRateSample| {
+            now_ms.saturating_sub(sample.start_ms) >= windows.window_size_ms()
+        };
         if self.samples.back().is_none_or(is_complete) {
-            self.samples.push_back(QuotaRateSample { start_ms: now_ms, last_ms: now_ms, amount: 0 });
+            self.samples.push_back(QuotaRateSample {
+                start_ms: now_ms,
+                last_ms: now_ms,
+                amount: 0,
+            });
             // One sample more than windows, because the oldest can overlap with them.
             if self.samples.len() as u64 > windows.count.saturating_add(1) {
                 self.samples.pop_front();
@@ -51,7 +57,8 @@ impl SampledRate {
 
     /// Drops old samples, and returns whether any are left.
     pub(crate) fn retain_recent_usage(&mut self, windows: QuotaWindows, now_ms: u64) -> bool {
-        self.samples.retain(|sample| now_ms.saturating_sub(sample.last_ms) < windows.total_span_ms());
+        self.samples
+            .retain(|sample| now_ms.saturating_sub(sample.last_ms) < windows.total_span_ms());
         self.samples.iter().any(|sample| sample.amount > 0)
     }
 
@@ -61,7 +68,8 @@ impl SampledRate {
 
     /// The time for the rate, in milliseconds: at least all windows except the current one.
     fn elapsed_ms(&self, windows: QuotaWindows, now_ms: u64) -> u64 {
-        let elapsed_ms = self.samples.front().map_or(0, |oldest| now_ms.saturating_sub(oldest.start_ms));
+        let elapsed_ms =
+            self.samples.front().map_or(0, |oldest| now_ms.saturating_sub(oldest.start_ms));
         let full = elapsed_ms / windows.window_size_ms().max(1);
         let missing = windows.count.saturating_sub(1).saturating_sub(full);
         elapsed_ms.saturating_add(missing.saturating_mul(windows.window_size_ms())).max(1)
@@ -73,7 +81,12 @@ impl SampledRate {
     }
 
     /// How long to wait until the rate is within a limit, in milliseconds (`QuotaUtils.throttleTime`).
-    pub fn throttle_time_ms(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) -> u64 {
+    pub fn throttle_time_ms(
+        &mut self,
+        windows: QuotaWindows,
+        now_ms: u64,
+        limit: QuotaLimit,
+    ) -> u64 {
         self.retain_recent_usage(windows, now_ms);
         let allowed_for_ms = div_rounded(self.total().saturating_mul(1_000), limit.billionths());
         allowed_for_ms.saturating_sub(self.elapsed_ms(windows, now_ms))
@@ -95,16 +108,23 @@ pub struct TokenBucket {
 impl TokenBucket {
     fn refill(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) {
         let signed = |amount: u128| i128::try_from(amount).unwrap_or(i128::MAX);
-        let full = signed(limit.billionths().saturating_mul(u128::from(windows.total_span_ms())) / 1_000);
+        let full =
+            signed(limit.billionths().saturating_mul(u128::from(windows.total_span_ms())) / 1_000);
         self.tokens = self.filled_ms.map_or(full, |then| {
-            let back = limit.billionths().saturating_mul(u128::from(now_ms.saturating_sub(then))) / 1_000;
+            let back =
+                limit.billionths().saturating_mul(u128::from(now_ms.saturating_sub(then))) / 1_000;
             self.tokens.saturating_add(signed(back)).min(full)
         });
         self.filled_ms = Some(now_ms);
     }
 
     /// The time until the balance is not negative, in milliseconds (`ControllerMutationQuotaManager.throttleTimeMs`).
-    pub fn throttle_time_ms(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) -> u64 {
+    pub fn throttle_time_ms(
+        &mut self,
+        windows: QuotaWindows,
+        now_ms: u64,
+        limit: QuotaLimit,
+    ) -> u64 {
         self.refill(windows, now_ms, limit);
         if self.tokens >= 0 {
             0
@@ -153,7 +173,10 @@ mod tests {
         assert!(rate.samples.len() <= 12);
         assert_eq!(rate.per_second(WINDOWS, 99_000), bytes(20) * 11 / 10);
         assert!(rate.throttle_time_ms(WINDOWS, 99_000, limit) > 10_000);
-        assert!(rate.retain_recent_usage(WINDOWS, 109_999) && !rate.retain_recent_usage(WINDOWS, 110_000));
+        assert!(
+            rate.retain_recent_usage(WINDOWS, 109_999)
+                && !rate.retain_recent_usage(WINDOWS, 110_000)
+        );
         assert_eq!(rate.throttle_time_ms(WINDOWS, 110_000, limit), 0);
     }
 
@@ -170,7 +193,11 @@ mod tests {
         bucket.take(bytes(1));
         assert_eq!(bucket.throttle_time_ms(WINDOWS, 1_000_000, limit), 0);
         bucket.take(bytes(56));
-        assert_eq!(bucket.throttle_time_ms(WINDOWS, 1_000_000, limit), 200, "it is never more than full");
+        assert_eq!(
+            bucket.throttle_time_ms(WINDOWS, 1_000_000, limit),
+            200,
+            "it is never more than full"
+        );
     }
 
     #[test]

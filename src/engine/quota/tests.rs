@@ -17,10 +17,13 @@ const TOPIC: &str = "orders";
 impl Cluster {
     /// Sets a quota of an entity's, of every other one if it has no name, or removes it.
     fn set_quota(&mut self, (kind, name): (&str, Option<&str>), key: &str, value: Option<f64>) {
-        let entity =
-            EntityData::default().with_entity_type(to_str_bytes(kind)).with_entity_name(name.map(to_str_bytes));
-        let op =
-            OpData::default().with_key(to_str_bytes(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none());
+        let entity = EntityData::default()
+            .with_entity_type(to_str_bytes(kind))
+            .with_entity_name(name.map(to_str_bytes));
+        let op = OpData::default()
+            .with_key(to_str_bytes(key))
+            .with_value(value.unwrap_or(0.0))
+            .with_remove(value.is_none());
         let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
         let alter = m::AlterClientQuotasRequest::default().with_entries(vec![entry]);
         let altered = call!(self, AlterClientQuotas, 1, alter);
@@ -29,13 +32,19 @@ impl Cluster {
 
     /// Writes a record with this many bytes. Returns the throttle time in the response, in milliseconds.
     fn produce_bytes(&mut self, bytes: usize, acks: i16) -> Option<i32> {
-        let batch =
-            BatchBuilder::new().with_keyless_record(1_704_067_200_000, &vec![b'x'; bytes]).build().expect("a batch");
-        let partition = PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
+        let batch = BatchBuilder::new()
+            .with_keyless_record(1_704_067_200_000, &vec![b'x'; bytes])
+            .build()
+            .expect("a batch");
+        let partition =
+            PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
         let topic = TopicProduceData::default()
             .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_data(vec![partition]);
-        let produce = m::ProduceRequest::default().with_acks(acks).with_timeout_ms(1_000).with_topic_data(vec![topic]);
+        let produce = m::ProduceRequest::default()
+            .with_acks(acks)
+            .with_timeout_ms(1_000)
+            .with_topic_data(vec![topic]);
         let token = self.send(9, Request::Produce(produce));
         match self.responses.remove(&token) {
             Some(Response::Produce(produced)) => Some(produced.throttle_time_ms),
@@ -46,13 +55,22 @@ impl Cluster {
 
     /// Reads from the start. Returns the number of bytes, and the throttle time in the response, in milliseconds.
     fn fetch_bytes(&mut self) -> (usize, i32) {
-        let partition = FetchPartition::default().with_partition(0).with_partition_max_bytes(1 << 20);
-        let topic =
-            FetchTopic::default().with_topic(m::TopicName(to_str_bytes(TOPIC))).with_partitions(vec![partition]);
-        let fetch = m::FetchRequest::default().with_max_bytes(1 << 20).with_session_epoch(-1).with_topics(vec![topic]);
+        let partition =
+            FetchPartition::default().with_partition(0).with_partition_max_bytes(1 << 20);
+        let topic = FetchTopic::default()
+            .with_topic(m::TopicName(to_str_bytes(TOPIC)))
+            .with_partitions(vec![partition]);
+        let fetch = m::FetchRequest::default()
+            .with_max_bytes(1 << 20)
+            .with_session_epoch(-1)
+            .with_topics(vec![topic]);
         let reply = call!(self, Fetch, 12, fetch);
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
-        assert!(partitions.clone().all(|partition| partition.error.is_none() && partition.high_watermark > 0));
+        assert!(
+            partitions
+                .clone()
+                .all(|partition| partition.error.is_none() && partition.high_watermark > 0)
+        );
         (partitions.map(|partition| partition.records_size()).sum(), reply.throttle_time_ms)
     }
 
@@ -61,7 +79,8 @@ impl Cluster {
             .with_name(m::TopicName(to_str_bytes(name)))
             .with_num_partitions(partitions)
             .with_replication_factor(1);
-        let create = m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
+        let create =
+            m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
         let created = call!(self, CreateTopics, version, create);
         (ErrorCode::from_code(created.topics[0].error_code), created.throttle_time_ms)
     }
@@ -79,11 +98,18 @@ fn a_producer_beyond_its_quota_waits_and_others_do_not() {
     assert!((2_000..2_300).contains(&throttle_ms), "{throttle_ms}");
     assert_eq!(cluster.muted, [u64::try_from(throttle_ms).expect("positive")]);
     let throttled = |cluster: &Cluster| -> Vec<EventKind> {
-        cluster.events(1).filter(|event| matches!(event, EventKind::ClientThrottled { .. })).cloned().collect()
+        cluster
+            .events(1)
+            .filter(|event| matches!(event, EventKind::ClientThrottled { .. }))
+            .cloned()
+            .collect()
     };
     let events = throttled(&cluster);
-    let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &events[..] else { panic!("{events:?}") };
-    let expected = ("ANONYMOUS", "client", QuotaType::ProducerByteRate, QuotaLimit::from_integer(1_000));
+    let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &events[..] else {
+        panic!("{events:?}")
+    };
+    let expected =
+        ("ANONYMOUS", "client", QuotaType::ProducerByteRate, QuotaLimit::from_integer(1_000));
     assert_eq!((user.as_str(), client_id.as_str(), *quota, *limit), expected);
     // A producer with acks=0 is muted too, and continued throttling emits no further event.
     assert_eq!(cluster.produce_bytes(1_000, 0), None);
@@ -155,7 +181,11 @@ fn slow_requests_throttle_their_client_for_at_most_one_window() {
 fn partitions_beyond_the_quota_are_refused_or_waited_for() {
     let mut cluster = Cluster::new();
     cluster.set_quota(("client-id", None), "controller_mutation_rate", Some(1.0));
-    assert_eq!(cluster.create_throttled(7, "a", 13), (ErrorCode::None, 0), "there were permits left");
+    assert_eq!(
+        cluster.create_throttled(7, "a", 13),
+        (ErrorCode::None, 0),
+        "there were permits left"
+    );
     let (error, throttle_ms) = cluster.create_throttled(7, "b", 1);
     assert!(
         error == ErrorCode::ThrottlingQuotaExceeded && (1_900..=2_000).contains(&throttle_ms),

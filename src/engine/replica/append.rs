@@ -83,7 +83,9 @@ impl ProduceAppendError {
     fn from_log_error(error: impl Into<ProduceAppendError>, log_start: i64) -> ProduceAppendError {
         let produce_error = error.into();
         match produce_error.code {
-            ErrorCode::MessageTooLarge | ErrorCode::CorruptMessage | ErrorCode::NotLeaderOrFollower => produce_error,
+            ErrorCode::MessageTooLarge
+            | ErrorCode::CorruptMessage
+            | ErrorCode::NotLeaderOrFollower => produce_error,
             _ => ProduceAppendError { log_start, ..produce_error },
         }
     }
@@ -97,7 +99,10 @@ impl From<ErrorCode> for ProduceAppendError {
 
 impl From<BatchError> for ProduceAppendError {
     fn from(error: BatchError) -> ProduceAppendError {
-        ProduceAppendError { message: Some(error.to_string()), ..ProduceAppendError::from_code(error.code()) }
+        ProduceAppendError {
+            message: Some(error.to_string()),
+            ..ProduceAppendError::from_code(error.code())
+        }
     }
 }
 
@@ -125,8 +130,8 @@ impl ReplicaManager {
         params: ProduceRequestFields,
         verification: Result<Option<VerificationGuard>, ErrorCode>,
     ) -> Result<ProduceAppendResult, ProduceAppendError> {
-        let guard =
-            verification.map_err(|error| self.on_verification_failed(cx, id, records, error, params.version))?;
+        let guard = verification
+            .map_err(|error| self.on_verification_failed(cx, id, records, error, params.version))?;
         if !matches!(params.acks, ACKS_ALL | ACKS_NONE | ACKS_LEADER) {
             return Err(ProduceAppendError::from_code(ErrorCode::InvalidRequiredAcks));
         }
@@ -150,7 +155,9 @@ impl ReplicaManager {
         let batch = parse_batch(records, params.version)?;
         let header = batch.header;
         if header.is_transactional() && !params.has_transactional_id {
-            return Err(ProduceAppendError::from_code(ErrorCode::TransactionalIdAuthorizationFailed));
+            return Err(ProduceAppendError::from_code(
+                ErrorCode::TransactionalIdAuthorizationFailed,
+            ));
         }
 
         // A batch must not overtake one of its producer that was just refused (`rejected_batches.rs`).
@@ -233,7 +240,8 @@ impl ReplicaManager {
 
         let old_end = replica.log.end_offset();
         let from_client = false;
-        let appended = replica.log.append_as_leader(cx, batches, leader_epoch, &replica.config, from_client);
+        let appended =
+            replica.log.append_as_leader(cx, batches, leader_epoch, &replica.config, from_client);
         let end = appended.map_err(|error| error.code)?.last_offset + 1;
         self.on_leader_appended(cx, env, id, old_end);
         Ok(end)
@@ -256,7 +264,13 @@ impl ReplicaManager {
     }
 
     /// Refuses a batch with the error of a log directory that Kafka has taken offline.
-    fn on_disk_full(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, version: i16) -> ProduceAppendError {
+    fn on_disk_full(
+        &mut self,
+        cx: &Ctx,
+        id: PartitionId,
+        records: Option<&Bytes>,
+        version: i16,
+    ) -> ProduceAppendError {
         let code = if version >= STORAGE_ERROR_MIN_VERSION {
             ErrorCode::KafkaStorageError
         } else {
@@ -276,7 +290,8 @@ impl ReplicaManager {
         id: PartitionId,
         acks: i16,
     ) -> Result<(), ErrorCode> {
-        let replica = self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)?;
+        let replica =
+            self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)?;
         let leader = replica.as_leader().expect("the lookup returns only leaders");
         if acks == ACKS_ALL && leader.is_under_min_isr(&replica.config) {
             self.emit_not_enough_replicas(cx, id);
@@ -286,7 +301,13 @@ impl ReplicaManager {
     }
 
     /// Remembers a batch that was refused with a retriable error, so that the next ones of its producer get it too.
-    fn track_rejected_batch(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, code: ErrorCode) {
+    fn track_rejected_batch(
+        &mut self,
+        cx: &Ctx,
+        id: PartitionId,
+        records: Option<&Bytes>,
+        code: ErrorCode,
+    ) {
         if let Some(batch) = records.and_then(|records| Batch::parse_single(records).ok()) {
             self.rejected.record(cx.now, id, &batch.header, code);
         }
@@ -294,7 +315,8 @@ impl ReplicaManager {
 
     /// Reports too few in-sync replicas, once until there are enough again: a producer may retry a thousand times a second.
     fn emit_not_enough_replicas(&mut self, cx: &mut Ctx, id: PartitionId) {
-        let leader = self.replica_mut(id).and_then(|replica| replica.as_leader_mut()).expect("just found");
+        let leader =
+            self.replica_mut(id).and_then(|replica| replica.as_leader_mut()).expect("just found");
         if !std::mem::replace(&mut leader.reported_under_min_isr, true) {
             cx.emit(EventKind::NotEnoughReplicas { partition: id });
         }

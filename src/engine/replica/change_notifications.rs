@@ -10,7 +10,12 @@ use std::collections::BTreeSet;
 
 impl ReplicaManager {
     /// Coordinators have run: sends what they wrote to waiting followers.
-    pub(crate) fn flush_coordinator_writes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(crate) fn flush_coordinator_writes(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+    ) {
         self.finish_step(cx, rpc, env);
     }
 

@@ -46,11 +46,13 @@ impl HighWatermarkCheckpoint {
         if let Some(former) = read.meta_value(LEGACY_KEY) {
             checkpoint.written.extend(decode_entries(former));
             // All of them are written again, in groups.
-            checkpoint.groups = checkpoint.written.keys().map(|log| log.0 / LOGS_PER_GROUP).collect();
+            checkpoint.groups =
+                checkpoint.written.keys().map(|log| log.0 / LOGS_PER_GROUP).collect();
         }
 
         // The first directory has its values under the plain prefix, and each other one under a prefix of its own.
-        let in_other_dirs = read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(KEY_PREFIX));
+        let in_other_dirs =
+            read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(KEY_PREFIX));
         for key in read.meta_keys(KEY_PREFIX).into_iter().chain(in_other_dirs) {
             checkpoint.written.extend(read.meta_value(&key).into_iter().flat_map(decode_entries));
         }
@@ -69,7 +71,12 @@ impl HighWatermarkCheckpoint {
     }
 
     /// A high watermark has moved.
-    pub(crate) fn mark_changed(&mut self, now: Instant, timers: &mut ReplicaTimerQueue, id: PartitionId) {
+    pub(crate) fn mark_changed(
+        &mut self,
+        now: Instant,
+        timers: &mut ReplicaTimerQueue,
+        id: PartitionId,
+    ) {
         self.changed.insert(id);
         if self.due.is_none() {
             let at = now.plus_millis(INTERVAL_MS);
@@ -197,11 +204,17 @@ mod tests {
             checkpoint: HighWatermarkCheckpoint::recover(&harness.store),
             ..ReplicaManager::default()
         };
-        assert_eq!([3, 200, 4].map(|log| replicas.checkpoint.get(LogId(log))), [Some(7), Some(9), None]);
+        assert_eq!(
+            [3, 200, 4].map(|log| replicas.checkpoint.get(LogId(log))),
+            [Some(7), Some(9), None]
+        );
         harness.step(|cx| replicas.migrate_legacy_checkpoint(cx));
         assert_eq!(harness.store.meta_value(LEGACY_KEY), None);
         assert_eq!(harness.store.meta_keys(KEY_PREFIX).len(), 2);
-        assert_eq!(HighWatermarkCheckpoint::recover(&harness.store).written, replicas.checkpoint.written);
+        assert_eq!(
+            HighWatermarkCheckpoint::recover(&harness.store).written,
+            replicas.checkpoint.written
+        );
     }
 
     #[test]
@@ -218,6 +231,9 @@ mod tests {
         assert_eq!(harness.store.ops().len(), before + 1);
         (0..1_000).for_each(|log| checkpoint.remove(LogId(log)));
         harness.step(|cx| checkpoint.write_changed(cx));
-        assert!(harness.store.meta_keys(KEY_PREFIX).is_empty(), "nothing is left of logs that are gone");
+        assert!(
+            harness.store.meta_keys(KEY_PREFIX).is_empty(),
+            "nothing is left of logs that are gone"
+        );
     }
 }

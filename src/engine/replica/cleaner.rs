@@ -46,14 +46,21 @@ impl ReplicaManager {
     }
 
     /// Cleans the next slice of a pass. Returns whether to continue at once, with this log or the next.
-    fn continue_cleaning(&mut self, cx: &mut Ctx, id: PartitionId, mut cleaning: CleaningPass) -> bool {
+    fn continue_cleaning(
+        &mut self,
+        cx: &mut Ctx,
+        id: PartitionId,
+        mut cleaning: CleaningPass,
+    ) -> bool {
         self.mark_for_maintenance(id);
 
         // The pass is dropped if the log has begun to move, is gone, or is no longer compacted.
         if self.is_moving(id) {
             return true;
         }
-        let Some(replica) = self.partitions.get_mut(&id).filter(|replica| replica.config.cleanup_compact) else {
+        let Some(replica) =
+            self.partitions.get_mut(&id).filter(|replica| replica.config.cleanup_compact)
+        else {
             return true;
         };
 
@@ -76,7 +83,8 @@ impl ReplicaManager {
             if self.cleaner.unreadable.contains(&id) || self.is_moving(id) {
                 self.skip_cleaning(id);
             } else if let Some(replica) = self.partitions.get(&id) {
-                let cleaning = replica.log.begin_cleaning(cx, replica.high_watermark, &replica.config);
+                let cleaning =
+                    replica.log.begin_cleaning(cx, replica.high_watermark, &replica.config);
                 self.cleaner.in_progress = Some((id, cleaning));
                 return true;
             }

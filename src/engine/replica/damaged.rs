@@ -56,9 +56,13 @@ pub(crate) struct DamagedReplicaTracker {
 impl DamagedReplicaTracker {
     /// The losses that the store has recorded.
     pub(crate) fn from_losses(cx: &mut Ctx, losses: StoreDataLoss) -> DamagedReplicaTracker {
-        let mut damages =
-            DamagedReplicaTracker { store_loss_reason: losses.everything, ..DamagedReplicaTracker::default() };
-        for (id, loss) in losses.partitions.into_iter().filter(|(id, _)| *id != PartitionId::METADATA) {
+        let mut damages = DamagedReplicaTracker {
+            store_loss_reason: losses.everything,
+            ..DamagedReplicaTracker::default()
+        };
+        for (id, loss) in
+            losses.partitions.into_iter().filter(|(id, _)| *id != PartitionId::METADATA)
+        {
             if cx.has_mutant(Mutant::NoteRemovedTooEarly) {
                 cx.write(data_loss::clear_partition_loss_op(id));
             }
@@ -85,7 +89,10 @@ impl DamagedReplicaTracker {
                 Err(error) => error,
             };
 
-            let range = error.damaged.clone().filter(|range| !range.is_empty() && removed_ranges < DAMAGED_RANGES_MAX);
+            let range = error
+                .damaged
+                .clone()
+                .filter(|range| !range.is_empty() && removed_ranges < DAMAGED_RANGES_MAX);
             let Some(range) = range else { return Err(error) };
 
             removed_ranges += 1;
@@ -96,18 +103,25 @@ impl DamagedReplicaTracker {
 
     /// Records that a range of a log cannot be read.
     fn record_damage(&mut self, cx: &mut Ctx, id: PartitionId, range: &Range<i64>, reason: &str) {
-        let loss =
-            LostLogRange { from: range.start, until: Some(range.end), is_certain: true, reason: reason.to_owned() };
+        let loss = LostLogRange {
+            from: range.start,
+            until: Some(range.end),
+            is_certain: true,
+            reason: reason.to_owned(),
+        };
         emit_log_damaged(cx, id, &loss);
 
         // A replica has one loss, which spans all of its damaged ranges. An unknown end stays unknown.
         let damaged = self.replicas.entry(id).or_insert_with(|| DamagedReplica::new(loss.clone()));
         damaged.loss.from = damaged.loss.from.min(loss.from);
-        damaged.loss.until = damaged.loss.until.zip(loss.until).map(|(known, found)| known.max(found));
+        damaged.loss.until =
+            damaged.loss.until.zip(loss.until).map(|(known, found)| known.max(found));
         damaged.loss.is_certain = true;
 
-        let losses =
-            StoreDataLoss { partitions: BTreeMap::from([(id, damaged.loss.clone())]), ..StoreDataLoss::default() };
+        let losses = StoreDataLoss {
+            partitions: BTreeMap::from([(id, damaged.loss.clone())]),
+            ..StoreDataLoss::default()
+        };
         for op in losses.to_ops() {
             cx.write(op);
         }
@@ -116,7 +130,10 @@ impl DamagedReplicaTracker {
     /// All losses, for a registration.
     pub(crate) fn all_losses(&self) -> DamagedReplicas {
         let partitions = self.replicas.iter().map(|(id, damaged)| (*id, damaged.loss.from));
-        DamagedReplicas { partitions: partitions.collect(), everything: self.store_loss_reason.is_some() }
+        DamagedReplicas {
+            partitions: partitions.collect(),
+            everything: self.store_loss_reason.is_some(),
+        }
     }
 
     /// The losses that the metadata does not have, for a heartbeat.
@@ -145,7 +162,11 @@ impl ReplicaManager {
     /// After every input: records the unreadable ranges of logs, for a report to the controller.
     pub(super) fn record_damaged_ranges(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         for error in cx.take_damaged_reads() {
-            let found = self.partitions.iter().find(|(_, replica)| replica.log.id() == error.log).map(|(id, _)| *id);
+            let found = self
+                .partitions
+                .iter()
+                .find(|(_, replica)| replica.log.id() == error.log)
+                .map(|(id, _)| *id);
             let (Some(id), Some(range)) = (found, error.damaged) else { continue };
             let known = self.damages.replicas.get(&id);
             if known.is_some_and(|damaged| damaged.ranges.contains(&range)) {
@@ -171,18 +192,23 @@ impl ReplicaManager {
     /// Compares the losses with the complete metadata, and drops those of replicas that this broker no longer has. If
     /// nothing in the store could be read, every replica is damaged: records each one separately.
     pub(super) fn reconcile_store_damage(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
-        let is_removed =
-            |id: &PartitionId| env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker));
-        let removed: Vec<PartitionId> = self.damages.replicas.keys().copied().filter(is_removed).collect();
+        let is_removed = |id: &PartitionId| {
+            env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker))
+        };
+        let removed: Vec<PartitionId> =
+            self.damages.replicas.keys().copied().filter(is_removed).collect();
         for id in removed {
             self.clear_damage(cx, id);
         }
 
         let Some(reason) = self.damages.store_loss_reason.take() else { return };
         let mut losses = StoreDataLoss::default();
-        for (id, _, _) in env.image.partitions().filter(|(_, _, state)| state.is_replica_damaged(env.broker)) {
+        for (id, _, _) in
+            env.image.partitions().filter(|(_, _, state)| state.is_replica_damaged(env.broker))
+        {
             self.damages.replicas.entry(id).or_insert_with(|| {
-                let loss = LostLogRange { from: 0, until: None, is_certain: true, reason: reason.clone() };
+                let loss =
+                    LostLogRange { from: 0, until: None, is_certain: true, reason: reason.clone() };
                 emit_log_damaged(cx, id, &loss);
                 losses.partitions.insert(id, loss.clone());
                 DamagedReplica::new(loss)
@@ -217,7 +243,9 @@ impl ReplicaManager {
 
     /// No other replica is left: removes what cannot be read, and reports what is missing.
     fn accept_data_loss(&mut self, cx: &mut Ctx, id: PartitionId) {
-        let (Some(damaged), Some(replica)) = (self.damages.replicas.get(&id), self.partitions.get_mut(&id)) else {
+        let (Some(damaged), Some(replica)) =
+            (self.damages.replicas.get(&id), self.partitions.get_mut(&id))
+        else {
             return;
         };
         for range in &damaged.ranges {
@@ -233,7 +261,9 @@ impl ReplicaManager {
 
     /// Another replica leads, and this one is in neither ISR nor ELR: everything from the damage on is fetched again.
     pub(super) fn truncate_at_damage(&mut self, cx: &mut Ctx, id: PartitionId) {
-        let (Some(damaged), Some(replica)) = (self.damages.replicas.get_mut(&id), self.partitions.get_mut(&id)) else {
+        let (Some(damaged), Some(replica)) =
+            (self.damages.replicas.get_mut(&id), self.partitions.get_mut(&id))
+        else {
             return;
         };
         let from = damaged.loss.from;
@@ -254,7 +284,8 @@ impl ReplicaManager {
     /// Logs whose partitions the metadata does not know.
     pub(crate) fn orphan_logs(&self, image: &MetadataImage) -> Vec<OrphanLog> {
         // Logs of removed partitions that are about to be deleted do not count.
-        let is_orphan = |id: PartitionId| image.partition(id).is_none() && !self.backlog.contains(id);
+        let is_orphan =
+            |id: PartitionId| image.partition(id).is_none() && !self.backlog.contains(id);
         self.replicas()
             .filter(|(id, _)| is_orphan(*id))
             .map(|(partition, replica)| OrphanLog {

@@ -32,7 +32,8 @@ use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use kafkarium_protocol::peer::{
-    PeerRequest, PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
+    PeerRequest, PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse,
+    ReplicaFetchResult,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -150,14 +151,21 @@ impl ReplicaManager {
         let Some(leader) = replica.leader else { return };
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
 
-        if replica.log.persisted_end() >= replica.log.end_offset() && fetcher.unpersisted.remove(&id) {
+        if replica.log.persisted_end() >= replica.log.end_offset()
+            && fetcher.unpersisted.remove(&id)
+        {
             fetcher.to_send.insert(id);
             self.touched_fetchers.insert(leader);
         }
     }
 
     /// Sends what the fetchers that were touched may send.
-    pub(super) fn send_fetches(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(super) fn send_fetches(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+    ) {
         if env.broker_epoch.is_none() {
             // A broker that has to register again fetches after that.
             return;
@@ -170,7 +178,9 @@ impl ReplicaManager {
                 continue;
             }
             // Positions that are too many for one request go with the next.
-            while self.send_fetch(cx, rpc, env, leader, &mut fetcher) && !fetcher.to_send.is_empty() {}
+            while self.send_fetch(cx, rpc, env, leader, &mut fetcher) && !fetcher.to_send.is_empty()
+            {
+            }
             self.fetchers.insert(leader, fetcher);
         }
     }
@@ -218,9 +228,12 @@ impl ReplicaManager {
             forgotten: std::mem::take(&mut fetcher.to_forget).into_iter().collect(),
         };
         let request = PeerRequest::ReplicaFetch(request);
-        let correlation_id = rpc.send_request(cx, leader, RpcPurpose::ReplicaFetch, request, probe_interval_ms(env));
+        let correlation_id =
+            rpc.send_request(cx, leader, RpcPurpose::ReplicaFetch, request, probe_interval_ms(env));
 
-        fetcher.in_flight.push_back(InFlightFetch { correlation_id, session_epoch: fetcher.session_epoch });
+        fetcher
+            .in_flight
+            .push_back(InFlightFetch { correlation_id, session_epoch: fetcher.session_epoch });
         fetcher.session_epoch = next_session_epoch(fetcher.session_epoch);
         true
     }
@@ -233,8 +246,10 @@ impl ReplicaManager {
         env: &ReplicaManagerContext,
         fetcher: &mut ReplicaFetcher,
     ) -> Vec<ReplicaFetchPartition> {
-        let forgets_epoch = cx.has_mutant(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
-        let mut partitions = Vec::with_capacity(fetcher.to_send.len().min(env.config.partitions_per_step));
+        let forgets_epoch =
+            cx.has_mutant(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
+        let mut partitions =
+            Vec::with_capacity(fetcher.to_send.len().min(env.config.partitions_per_step));
         while partitions.len() < env.config.partitions_per_step
             && let Some(id) = fetcher.to_send.pop_first()
         {
@@ -268,7 +283,9 @@ impl ReplicaManager {
     ) {
         let leader = result.request.to;
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
-        let Some(oldest) = fetcher.in_flight.front().map(|fetch| fetch.correlation_id) else { return };
+        let Some(oldest) = fetcher.in_flight.front().map(|fetch| fetch.correlation_id) else {
+            return;
+        };
         // Correlation ids rise, so a request before the oldest pending one belongs to an earlier session.
         if result.request.id < oldest {
             return;
@@ -282,13 +299,18 @@ impl ReplicaManager {
         }
 
         // A probe is not among the pending requests, and its failure proves nothing.
-        let Some(index) = fetcher.in_flight.iter().position(|fetch| fetch.correlation_id == result.request.id) else {
+        let Some(index) =
+            fetcher.in_flight.iter().position(|fetch| fetch.correlation_id == result.request.id)
+        else {
             return;
         };
 
         // An overdue response may only be slow: the follower keeps waiting, and a probe finds out whether it is lost.
         if matches!(result.outcome, Err(RpcFailure::TimedOut)) && !fetcher.partitions.is_empty() {
-            rpc.track(InFlightRpc { deadline: cx.now.plus_millis(probe_interval_ms(env)), ..result.request });
+            rpc.track(InFlightRpc {
+                deadline: cx.now.plus_millis(probe_interval_ms(env)),
+                ..result.request
+            });
             if index == 0 {
                 send_probe(cx, rpc, env, leader);
             }
@@ -297,7 +319,11 @@ impl ReplicaManager {
 
         let request_epoch = fetcher.in_flight.remove(index).expect("just found").session_epoch;
         match result.outcome {
-            Ok(PeerResponse::ReplicaFetch(ReplicaFetchResponse { error: ErrorCode::None, session_id, partitions })) => {
+            Ok(PeerResponse::ReplicaFetch(ReplicaFetchResponse {
+                error: ErrorCode::None,
+                session_id,
+                partitions,
+            })) => {
                 fetcher.session_id = session_id;
                 for response in partitions {
                     self.on_partition_fetched(cx, env, leader, request_epoch, response);
@@ -343,8 +369,9 @@ impl ReplicaManager {
         }
 
         // After these results the leader returns nothing more until it gets the position again.
-        let needs_position =
-            !response.error.is_none() || response.diverging_epoch.is_some() || !response.batches.is_empty();
+        let needs_position = !response.error.is_none()
+            || response.diverging_epoch.is_some()
+            || !response.batches.is_empty();
         if needs_position {
             fetcher.sent.remove(&id);
         }
@@ -405,7 +432,8 @@ impl ReplicaManager {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         let end = replica.log.end_offset();
 
-        let is_within_first = response.batches.first().is_some_and(|first| first.header.base_offset < end);
+        let is_within_first =
+            response.batches.first().is_some_and(|first| first.header.base_offset < end);
         if is_within_first && end <= response.log_start_offset && replica.log.start_offset() < end {
             // The leader has deleted all that this log has, and starts within a batch. Only a log that starts there too can append that.
             replica.log.reset_to_offset(cx, end, TruncationReason::OutOfRange);
@@ -429,7 +457,13 @@ impl ReplicaManager {
     }
 
     /// The high watermark and the log start follow the leader's.
-    fn apply_leader_offsets(&mut self, cx: &mut Ctx, id: PartitionId, leader_high_watermark: i64, leader_start: i64) {
+    fn apply_leader_offsets(
+        &mut self,
+        cx: &mut Ctx,
+        id: PartitionId,
+        leader_high_watermark: i64,
+        leader_start: i64,
+    ) {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         let high_watermark = match cx.has_mutant(Mutant::FollowerHighWatermarkBeyondEnd) {
             true => leader_high_watermark,
@@ -475,7 +509,8 @@ impl ReplicaManager {
             _ => replica.log.end_offset_for_epoch(leader_end.epoch).end_offset,
         };
         // A negative end means that the epoch is unknown here.
-        let target = if own_end < 0 { leader_end.end_offset } else { own_end.min(leader_end.end_offset) };
+        let target =
+            if own_end < 0 { leader_end.end_offset } else { own_end.min(leader_end.end_offset) };
         self.truncate_follower(cx, env, leader, id, target);
     }
 
@@ -515,7 +550,11 @@ impl ReplicaManager {
                 self.truncate_follower(cx, env, leader, id, leader_end.end_offset);
             }
             _ if end < response.log_start_offset => {
-                replica.log.reset_to_offset(cx, response.log_start_offset, TruncationReason::OutOfRange);
+                replica.log.reset_to_offset(
+                    cx,
+                    response.log_start_offset,
+                    TruncationReason::OutOfRange,
+                );
                 self.on_log_truncated(cx, id);
             }
             _ => self.back_off_partition(cx, env, leader, id),
@@ -549,7 +588,13 @@ impl ReplicaManager {
     }
 
     /// Pauses the fetches of a partition after an error, for longer after each consecutive one.
-    fn back_off_partition(&mut self, cx: &Ctx, env: &ReplicaManagerContext, leader: BrokerId, id: PartitionId) {
+    fn back_off_partition(
+        &mut self,
+        cx: &Ctx,
+        env: &ReplicaManagerContext,
+        leader: BrokerId,
+        id: PartitionId,
+    ) {
         let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.insert(id) {
             let errors = fetcher.errors.entry(id).or_default();
@@ -586,5 +631,11 @@ fn send_probe(cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, l
         partitions: Vec::new(),
         forgotten: Vec::new(),
     };
-    rpc.send_request(cx, leader, RpcPurpose::ReplicaFetchProbe, PeerRequest::ReplicaFetch(probe), PROBE_TIMEOUT_MS);
+    rpc.send_request(
+        cx,
+        leader,
+        RpcPurpose::ReplicaFetchProbe,
+        PeerRequest::ReplicaFetch(probe),
+        PROBE_TIMEOUT_MS,
+    );
 }

@@ -9,7 +9,9 @@
 use super::leader::FollowerProgress;
 use super::session::{INITIAL_SESSION_EPOCH, NO_SESSION_ID, next_session_epoch, random_session_id};
 use super::timers::ReplicaManagerTimer;
-use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint};
+use super::{
+    NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint,
+};
 use crate::io::Ctx;
 use crate::rpc::RpcTracker;
 use kafkarium_base::mutant::Mutant;
@@ -17,7 +19,8 @@ use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use kafkarium_protocol::peer::{
-    PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
+    PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse,
+    ReplicaFetchResult,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -142,8 +145,17 @@ impl ReplicaManager {
         match self.open_follower_session(cx, env, from, &request) {
             Ok(()) => self.handle_fetch_positions(cx, env, from, correlation_id, request),
             Err(error) => {
-                let response = ReplicaFetchResponse { error, session_id: NO_SESSION_ID, partitions: Vec::new() };
-                RpcTracker::send_response(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
+                let response = ReplicaFetchResponse {
+                    error,
+                    session_id: NO_SESSION_ID,
+                    partitions: Vec::new(),
+                };
+                RpcTracker::send_response(
+                    cx,
+                    from,
+                    correlation_id,
+                    PeerResponse::ReplicaFetch(response),
+                );
             }
         }
         self.finish_step(cx, rpc, env);
@@ -176,11 +188,15 @@ impl ReplicaManager {
         if is_new {
             self.close_follower_session(from);
             let id = random_session_id(cx.rng);
-            self.follower_sessions.insert(from, FollowerFetchSession::new(id, request.broker_epoch, cx.now));
+            self.follower_sessions
+                .insert(from, FollowerFetchSession::new(id, request.broker_epoch, cx.now));
         }
 
-        let session = self.follower_sessions.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        if !is_new && (session.id != request.session_id || session.broker_epoch != request.broker_epoch) {
+        let session =
+            self.follower_sessions.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        if !is_new
+            && (session.id != request.session_id || session.broker_epoch != request.broker_epoch)
+        {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
         if request.session_epoch != session.next_epoch {
@@ -207,7 +223,11 @@ impl ReplicaManager {
         let requested = request.partitions.iter().map(|partition| &partition.partition);
         for id in request.forgotten.iter().chain(requested) {
             self.deactivate_for_follower(*id, from);
-            self.follower_sessions.get_mut(&from).expect("the follower has a session").early_positions.remove(id);
+            self.follower_sessions
+                .get_mut(&from)
+                .expect("the follower has a session")
+                .early_positions
+                .remove(id);
         }
         for partition in request.partitions {
             self.handle_fetch_position(cx, env, from, request.broker_epoch, partition);
@@ -235,13 +255,17 @@ impl ReplicaManager {
         let is_ahead = known_epoch.is_none_or(|epoch| epoch < position.current_leader_epoch);
         if is_ahead && !cx.has_mutant(Mutant::NoLeaderEpochFencing) {
             // The follower has newer metadata. Keeping its position saves it an error and a pause.
-            let session = self.follower_sessions.get_mut(&from).expect("the follower has a session");
+            let session =
+                self.follower_sessions.get_mut(&from).expect("the follower has a session");
             session.early_positions.insert(position.partition, position);
             return;
         }
 
-        if let Err(response) = self.try_record_follower_position(cx, env, from, broker_epoch, &position) {
-            let session = self.follower_sessions.get_mut(&from).expect("the follower has a session");
+        if let Err(response) =
+            self.try_record_follower_position(cx, env, from, broker_epoch, &position)
+        {
+            let session =
+                self.follower_sessions.get_mut(&from).expect("the follower has a session");
             session.responses.push(*response);
         }
     }
@@ -258,7 +282,12 @@ impl ReplicaManager {
     }
 
     /// Metadata of a partition was applied: uses the positions that faster followers have already sent.
-    pub(super) fn apply_early_positions(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(super) fn apply_early_positions(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         let mut early = Vec::new();
         for (follower, session) in &mut self.follower_sessions {
             if let Some(position) = session.early_positions.remove(&id) {
@@ -287,9 +316,14 @@ impl ReplicaManager {
         let id = position.partition;
         let refusal = |error| Box::new(error_response(env, id, error));
 
-        let leader_epoch =
-            if cx.has_mutant(Mutant::NoLeaderEpochFencing) { NO_LEADER_EPOCH } else { position.current_leader_epoch };
-        let replica = self.find_serving_replica(env, id, leader_epoch, RequiredReplicaRole::Leader).map_err(refusal)?;
+        let leader_epoch = if cx.has_mutant(Mutant::NoLeaderEpochFencing) {
+            NO_LEADER_EPOCH
+        } else {
+            position.current_leader_epoch
+        };
+        let replica = self
+            .find_serving_replica(env, id, leader_epoch, RequiredReplicaRole::Leader)
+            .map_err(refusal)?;
         let leader = replica.as_leader().expect("a leader was asked for");
         if !leader.followers.contains_key(&from) {
             // The follower knows of a reassignment that this broker has not applied yet.
@@ -299,10 +333,13 @@ impl ReplicaManager {
         let start = replica.log.start_offset();
         let end = replica.log.end_offset();
         let high_watermark = replica.high_watermark;
-        let diverging = replica.log.diverging_epoch(position.last_fetched_epoch, position.fetch_offset);
+        let diverging =
+            replica.log.diverging_epoch(position.last_fetched_epoch, position.fetch_offset);
         let is_same_epoch = position.current_leader_epoch == replica.leader_epoch;
         let diverging = match cx.mutant {
-            Some(Mutant::NoEpochComparison) => diverging.filter(|end| end.end_offset < position.fetch_offset),
+            Some(Mutant::NoEpochComparison) => {
+                diverging.filter(|end| end.end_offset < position.fetch_offset)
+            }
             Some(Mutant::NoLeaderEpochFencing) => diverging.filter(|_| is_same_epoch),
             _ => diverging,
         };
@@ -315,15 +352,26 @@ impl ReplicaManager {
                 return Err(refusal(ErrorCode::OffsetOutOfRange));
             }
             let response = refusal(ErrorCode::None);
-            return Err(Box::new(ReplicaFetchResult { high_watermark, diverging_epoch: Some(diverging), ..*response }));
+            return Err(Box::new(ReplicaFetchResult {
+                high_watermark,
+                diverging_epoch: Some(diverging),
+                ..*response
+            }));
         }
 
         if position.fetch_offset < start || position.fetch_offset > end {
             // A follower beyond the end truncates to it, and one before the start restarts there.
-            let leader_end = EpochEnd { epoch: replica.log.last_epoch().unwrap_or(NO_LEADER_EPOCH), end_offset: end };
+            let leader_end = EpochEnd {
+                epoch: replica.log.last_epoch().unwrap_or(NO_LEADER_EPOCH),
+                end_offset: end,
+            };
             let response = refusal(ErrorCode::OffsetOutOfRange);
             let diverging_epoch = (position.fetch_offset > end).then_some(leader_end);
-            return Err(Box::new(ReplicaFetchResult { log_start_offset: start, diverging_epoch, ..*response }));
+            return Err(Box::new(ReplicaFetchResult {
+                log_start_offset: start,
+                diverging_epoch,
+                ..*response
+            }));
         }
 
         self.record_follower_position(cx, env, from, broker_epoch, position);
@@ -371,7 +419,13 @@ impl ReplicaManager {
 
         let leader = replica.as_leader_mut().expect("the replica leads");
         let progress = leader.followers.get_mut(&from).expect("the broker is a follower");
-        progress.update_fetch_state(cx.now, position.fetch_offset, position.log_start_offset, broker_epoch, end);
+        progress.update_fetch_state(
+            cx.now,
+            position.fetch_offset,
+            position.log_start_offset,
+            broker_epoch,
+            end,
+        );
         progress.is_active_in_session = true;
         let needs_high_watermark = progress.needs_high_watermark(cx.now, high_watermark);
 
@@ -419,7 +473,11 @@ impl ReplicaManager {
     }
 
     /// What this broker knows of a follower, if it leads the partition.
-    fn follower_progress_mut(&mut self, id: PartitionId, follower: BrokerId) -> Option<&mut FollowerProgress> {
+    fn follower_progress_mut(
+        &mut self,
+        id: PartitionId,
+        follower: BrokerId,
+    ) -> Option<&mut FollowerProgress> {
         self.partitions.get_mut(&id)?.as_leader_mut()?.followers.get_mut(&follower)
     }
 
@@ -462,7 +520,8 @@ impl ReplicaManager {
 
     /// A follower's parked fetch has waited long enough: responds with what there is.
     pub(super) fn expire_follower_fetch(&mut self, cx: &mut Ctx, follower: BrokerId) {
-        let parked = self.follower_sessions.get(&follower).and_then(|session| session.parked.as_ref());
+        let parked =
+            self.follower_sessions.get(&follower).and_then(|session| session.parked.as_ref());
         if parked.is_some_and(|parked| parked.deadline <= cx.now) {
             self.respond_to_follower(cx, follower);
         }
@@ -494,9 +553,18 @@ impl ReplicaManager {
         self.read_ready_partitions(cx, follower, &mut session, parked.max_bytes, &mut responses);
         self.add_changed_offsets(follower, &mut session, &mut responses);
 
-        let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: session.id, partitions: responses };
+        let response = ReplicaFetchResponse {
+            error: ErrorCode::None,
+            session_id: session.id,
+            partitions: responses,
+        };
         self.follower_sessions.insert(follower, session);
-        RpcTracker::send_response(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
+        RpcTracker::send_response(
+            cx,
+            follower,
+            parked.correlation_id,
+            PeerResponse::ReplicaFetch(response),
+        );
     }
 
     /// Adds the partitions without records whose high watermark or log start the follower does not know yet.
@@ -507,10 +575,15 @@ impl ReplicaManager {
         responses: &mut Vec<ReplicaFetchResult>,
     ) {
         for id in std::mem::take(&mut session.changed) {
-            let (Some(replica), Some(slot)) = (self.partitions.get(&id), session.active.get_mut(&id)) else { continue };
+            let (Some(replica), Some(slot)) =
+                (self.partitions.get(&id), session.active.get_mut(&id))
+            else {
+                continue;
+            };
             let high_watermark = replica.high_watermark;
             let log_start_offset = replica.log.start_offset();
-            if slot.sent_high_watermark == high_watermark && slot.sent_log_start == log_start_offset {
+            if slot.sent_high_watermark == high_watermark && slot.sent_log_start == log_start_offset
+            {
                 continue;
             }
 
@@ -564,7 +637,12 @@ impl ReplicaManager {
                 // Deleted since the follower sent its position. After a response without records it would wait, and never send it again.
                 (ErrorCode::OffsetOutOfRange, Vec::new())
             } else {
-                match replica.log.read(cx.log_reader(), slot.offset, limit, replica.log.end_offset()) {
+                match replica.log.read(
+                    cx.log_reader(),
+                    slot.offset,
+                    limit,
+                    replica.log.end_offset(),
+                ) {
                     Ok(batches) => (ErrorCode::None, batches),
                     Err(error) => (Self::on_read_error(cx, &error), Vec::new()),
                 }
@@ -608,15 +686,26 @@ impl ReplicaManager {
     }
 
     /// A consumer is sent to a follower, which needs the high watermark soon.
-    pub(crate) fn mark_preferred_read_replica(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
+    pub(crate) fn mark_preferred_read_replica(
+        &mut self,
+        now: Instant,
+        id: PartitionId,
+        follower: BrokerId,
+    ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let high_watermark = replica.high_watermark;
-        let progress = replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));
+        let progress =
+            replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));
         let Some(progress) = progress else { return };
 
         progress.has_readers_until = Some(now.plus_millis(READERS_TIMEOUT_MS));
         let needs_update = progress.needs_high_watermark(now, high_watermark);
-        if needs_update && self.follower_sessions.get_mut(&follower).is_some_and(|session| session.mark_urgent(id)) {
+        if needs_update
+            && self
+                .follower_sessions
+                .get_mut(&follower)
+                .is_some_and(|session| session.mark_urgent(id))
+        {
             self.touched_followers.insert(follower);
         }
     }
@@ -631,7 +720,11 @@ fn round_robin_order(set: &BTreeSet<PartitionId>, next: Option<PartitionId>) -> 
 }
 
 /// A partition's result without records or offsets. It names the leader if the follower has asked the wrong one.
-fn error_response(env: &ReplicaManagerContext, id: PartitionId, error: ErrorCode) -> ReplicaFetchResult {
+fn error_response(
+    env: &ReplicaManagerContext,
+    id: PartitionId,
+    error: ErrorCode,
+) -> ReplicaFetchResult {
     let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
     ReplicaFetchResult {
         partition: id,

@@ -15,7 +15,8 @@ use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::{
-    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult, PeerRequest, PeerResponse,
+    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult,
+    PeerRequest, PeerResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -104,12 +105,19 @@ impl ReplicaManager {
     }
 
     /// Ends the request in flight with the controller's response, or `None` if it failed.
-    fn handle_isr_response(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, response: Option<PeerResponse>) {
+    fn handle_isr_response(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        response: Option<PeerResponse>,
+    ) {
         self.isr_changes.in_flight = InFlightAlterPartition::None;
         let mut unhandled = std::mem::take(&mut self.isr_changes.sent);
 
-        if let Some(PeerResponse::AlterPartition(AlterPartitionResponse { error: ErrorCode::None, partitions })) =
-            response
+        if let Some(PeerResponse::AlterPartition(AlterPartitionResponse {
+            error: ErrorCode::None,
+            partitions,
+        })) = response
         {
             for item in partitions {
                 if let Some(sent_epoch) = unhandled.remove(&item.partition) {
@@ -140,7 +148,8 @@ impl ReplicaManager {
             return;
         }
 
-        let is_current_epoch = replica.leader_epoch == response.leader_epoch && response.partition_epoch >= sent_epoch;
+        let is_current_epoch =
+            replica.leader_epoch == response.leader_epoch && response.partition_epoch >= sent_epoch;
         let Some(leader) = replica.as_leader_mut() else { return };
         match response.error {
             ErrorCode::None if is_current_epoch => {
@@ -150,7 +159,10 @@ impl ReplicaManager {
                 // The proposal has certainly failed, so the high watermark no longer waits for the replicas that were
                 // to join.
                 leader.pending_isr = None;
-                self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaManagerTimer::Isr(id));
+                self.timers.set(
+                    cx.now.plus_millis(env.config.replica_fetch_backoff_ms),
+                    ReplicaManagerTimer::Isr(id),
+                );
                 self.raise_high_watermark(cx, env, id);
             }
             // Fenced, outdated, unknown: newer metadata will arrive. It is safe to ask again: the epochs in the request
@@ -180,7 +192,8 @@ impl ReplicaManager {
         leader.isr = isr.to_vec();
         leader.pending_isr = None;
         if cx.has_mutant(Mutant::ProgressWiped) {
-            let replicas: Vec<BrokerId> = std::mem::take(&mut leader.followers).into_keys().collect();
+            let replicas: Vec<BrokerId> =
+                std::mem::take(&mut leader.followers).into_keys().collect();
             leader.set_replicas(env.broker, &replicas, cx.now);
         }
         // Once enough replicas are in sync, the next shortage is reported again.
@@ -193,7 +206,12 @@ impl ReplicaManager {
     }
 
     /// Looks for members to add or to remove.
-    pub(super) fn maybe_change_isr(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(super) fn maybe_change_isr(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         self.maybe_expand_isr(cx, env, id);
         self.maybe_shrink_isr(cx, env, id);
         self.schedule_lag_check(cx, env, id);
@@ -201,12 +219,20 @@ impl ReplicaManager {
 
     /// Proposes replicas that have caught up (`Partition.maybeExpandIsr`). While the proposal waits to be sent, others
     /// that catch up join it: brokers that start together cost one change per partition.
-    pub(super) fn maybe_expand_isr(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(super) fn maybe_expand_isr(
+        &mut self,
+        cx: &Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
 
-        let may_propose = leader.pending_isr.as_ref().is_none_or(|pending| pending.is_expansion && !pending.is_sent);
+        let may_propose = leader
+            .pending_isr
+            .as_ref()
+            .is_none_or(|pending| pending.is_expansion && !pending.is_sent);
         let is_isr_complete = leader.isr.len() > leader.followers.len();
         if !may_propose || is_isr_complete {
             return;
@@ -225,7 +251,12 @@ impl ReplicaManager {
     }
 
     /// Proposes to remove members that have not kept up (`Partition.maybeShrinkIsr`).
-    pub(super) fn maybe_shrink_isr(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(super) fn maybe_shrink_isr(
+        &mut self,
+        cx: &Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
@@ -249,8 +280,16 @@ impl ReplicaManager {
     }
 
     /// A follower's lag time may have run out.
-    pub(super) fn on_lag_timer(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
-        let Some(leader) = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut()) else { return };
+    pub(super) fn on_lag_timer(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
+        let Some(leader) = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut())
+        else {
+            return;
+        };
         // A timer of an earlier term as the leader does not count.
         if leader.lag_check_at.is_none_or(|at| at > cx.now) {
             return;
@@ -267,18 +306,30 @@ impl ReplicaManager {
     fn back_off_isr_changes(&mut self, cx: &Ctx, env: &ReplicaManagerContext) {
         if !self.isr_changes.is_backing_off {
             self.isr_changes.is_backing_off = true;
-            self.timers
-                .set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaManagerTimer::AlterPartition);
+            self.timers.set(
+                cx.now.plus_millis(env.config.replica_fetch_backoff_ms),
+                ReplicaManagerTimer::AlterPartition,
+            );
         }
     }
 
     /// Sends a portion of the waiting proposals, if no request is pending.
-    pub(super) fn send_isr_changes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(super) fn send_isr_changes(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+    ) {
         let changes = &self.isr_changes;
-        if changes.queue.is_empty() || changes.in_flight != InFlightAlterPartition::None || changes.is_backing_off {
+        if changes.queue.is_empty()
+            || changes.in_flight != InFlightAlterPartition::None
+            || changes.is_backing_off
+        {
             return;
         }
-        let (Some(controller), Some(broker_epoch)) = (env.controller, env.broker_epoch) else { return };
+        let (Some(controller), Some(broker_epoch)) = (env.controller, env.broker_epoch) else {
+            return;
+        };
 
         let mut items = Vec::with_capacity(changes.queue.len().min(env.config.partitions_per_step));
         while items.len() < env.config.partitions_per_step
@@ -300,7 +351,9 @@ impl ReplicaManager {
             let purpose = RpcPurpose::AlterPartition;
             let timeout_ms = env.config.peer_request_timeout_ms;
             let request = PeerRequest::AlterPartition(request);
-            InFlightAlterPartition::Remote(rpc.send_request(cx, controller, purpose, request, timeout_ms))
+            InFlightAlterPartition::Remote(
+                rpc.send_request(cx, controller, purpose, request, timeout_ms),
+            )
         };
     }
 
@@ -319,7 +372,11 @@ impl ReplicaManager {
         pending.is_sent = true;
 
         let with_epoch = |member: &ProposedIsrMember| {
-            let epoch = if member.broker == env.broker { broker_epoch } else { member.broker_epoch.unwrap_or(-1) };
+            let epoch = if member.broker == env.broker {
+                broker_epoch
+            } else {
+                member.broker_epoch.unwrap_or(-1)
+            };
             (member.broker, epoch)
         };
         Some(AlterPartitionItem {

@@ -61,7 +61,8 @@ impl FollowerProgress {
 
     /// Whether consumers wait there for a high watermark that it does not know: it is sent at once, and not with the next records.
     pub(crate) fn needs_high_watermark(&self, now: Instant, high_watermark: i64) -> bool {
-        self.has_readers_until.is_some_and(|until| until > now) && self.sent_high_watermark < high_watermark
+        self.has_readers_until.is_some_and(|until| until > now)
+            && self.sent_high_watermark < high_watermark
     }
 
     /// The leader's log is about to grow beyond `end`: a follower with all of it was caught up at its last fetch.
@@ -74,7 +75,8 @@ impl FollowerProgress {
     /// Whether it has all records, or had them recently (`Replica.isCaughtUp`).
     pub(crate) fn is_caught_up(&self, leader_end: i64, now: Instant, lag_time_max_ms: u64) -> bool {
         let has_all_records = self.offset.is_some_and(|offset| offset >= leader_end);
-        has_all_records || self.caught_up_at.is_some_and(|at| at.plus_millis(lag_time_max_ms) >= now)
+        has_all_records
+            || self.caught_up_at.is_some_and(|at| at.plus_millis(lag_time_max_ms) >= now)
     }
 }
 
@@ -182,15 +184,21 @@ impl PartitionLeaderState {
 
     /// Records the ISR to request from the controller.
     pub(crate) fn propose_isr(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
-        let epoch_of = |member| self.followers.get(&member).and_then(|progress| progress.broker_epoch);
-        let isr = isr.into_iter().map(|broker| ProposedIsrMember { broker, broker_epoch: epoch_of(broker) }).collect();
+        let epoch_of =
+            |member| self.followers.get(&member).and_then(|progress| progress.broker_epoch);
+        let isr = isr
+            .into_iter()
+            .map(|broker| ProposedIsrMember { broker, broker_epoch: epoch_of(broker) })
+            .collect();
         self.pending_isr = Some(PendingIsrChange { isr, is_expansion, is_sent: false });
     }
 
     /// The committed ISR and those that are about to join (`PartitionState.maximalIsr`).
     pub(crate) fn maximal_isr(&self) -> Vec<BrokerId> {
         match &self.pending_isr {
-            Some(pending) if pending.is_expansion => pending.isr.iter().map(|member| member.broker).collect(),
+            Some(pending) if pending.is_expansion => {
+                pending.isr.iter().map(|member| member.broker).collect()
+            }
             _ => self.isr.clone(),
         }
     }
@@ -215,7 +223,9 @@ impl PartitionLeaderState {
         log_end: i64,
         context: &IsrCheckContext,
     ) -> Option<i64> {
-        if self.is_under_min_isr(context.config) && context.mutant != Some(Mutant::HighWatermarkBelowMinIsr) {
+        if self.is_under_min_isr(context.config)
+            && context.mutant != Some(Mutant::HighWatermarkBelowMinIsr)
+        {
             return None;
         }
 
@@ -245,17 +255,21 @@ impl PartitionLeaderState {
         context: &IsrCheckContext,
     ) -> Vec<BrokerId> {
         let ignores_start = context.mutant == Some(Mutant::JoinBelowEpochStart);
-        let has_caught_up = |offset: i64| offset >= high_watermark && (offset >= self.epoch_start || ignores_start);
+        let has_caught_up =
+            |offset: i64| offset >= high_watermark && (offset >= self.epoch_start || ignores_start);
         // Both bugs come from a rule without the clause on the lag.
-        let ignores_lag =
-            matches!(context.mutant, Some(Mutant::JoinBelowEpochStart | Mutant::StaleBrokerEpochJoinsIsr));
+        let ignores_lag = matches!(
+            context.mutant,
+            Some(Mutant::JoinBelowEpochStart | Mutant::StaleBrokerEpochJoinsIsr)
+        );
 
         self.followers
             .iter()
             .filter(|(broker, progress)| {
                 !self.isr.contains(broker)
                     && progress.offset.is_some_and(has_caught_up)
-                    && (ignores_lag || progress.is_caught_up(log_end, context.now, context.lag_time_max_ms))
+                    && (ignores_lag
+                        || progress.is_caught_up(log_end, context.now, context.lag_time_max_ms))
                     && context.is_eligible(**broker, progress)
             })
             .map(|(broker, _)| *broker)
@@ -263,11 +277,16 @@ impl PartitionLeaderState {
     }
 
     /// Members of the ISR that have not kept up for longer than `replica.lag.time.max.ms`.
-    pub(crate) fn out_of_sync_replicas(&self, log_end: i64, context: &IsrCheckContext) -> Vec<BrokerId> {
+    pub(crate) fn out_of_sync_replicas(
+        &self,
+        log_end: i64,
+        context: &IsrCheckContext,
+    ) -> Vec<BrokerId> {
         self.followers
             .iter()
             .filter(|(broker, progress)| {
-                self.isr.contains(broker) && !progress.is_caught_up(log_end, context.now, context.lag_time_max_ms)
+                self.isr.contains(broker)
+                    && !progress.is_caught_up(log_end, context.now, context.lag_time_max_ms)
             })
             .map(|(broker, _)| *broker)
             .collect()
@@ -275,7 +294,11 @@ impl PartitionLeaderState {
 
     /// When the next follower's lag time runs out; `None` while every follower has all records or has lagged for longer
     /// already.
-    pub(crate) fn next_lag_check(&self, log_end: i64, context: &IsrCheckContext) -> Option<Instant> {
+    pub(crate) fn next_lag_check(
+        &self,
+        log_end: i64,
+        context: &IsrCheckContext,
+    ) -> Option<Instant> {
         self.followers
             .values()
             .filter(|progress| progress.offset.is_none_or(|offset| offset < log_end))
@@ -312,9 +335,11 @@ impl IsrCheckContext<'_> {
     /// Whether a follower may be in the ISR: unfenced, not stopping, and fetching with the broker epoch that the
     /// controller knows (KIP-903).
     fn is_eligible(&self, broker: BrokerId, progress: &FollowerProgress) -> bool {
-        let is_active = self.image.is_broker_active(broker) || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);
+        let is_active = self.image.is_broker_active(broker)
+            || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);
         let is_stale_allowed = self.mutant == Some(Mutant::StaleBrokerEpochJoinsIsr);
-        let registered_epoch = || self.image.brokers.get(&broker).map(|registered| registered.broker_epoch);
+        let registered_epoch =
+            || self.image.brokers.get(&broker).map(|registered| registered.broker_epoch);
         is_active && (is_stale_allowed || registered_epoch() == progress.broker_epoch)
     }
 }

@@ -28,8 +28,9 @@ impl LogDirAllocator {
     pub(crate) fn recover(read: &dyn LogReader) -> LogDirAllocator {
         let mut dirs = LogDirAllocator::default();
         for dir in LogDirNumber::first_n(LogDirNumber::MAX) {
-            let stored =
-                read.meta_value(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == size_of::<u64>());
+            let stored = read
+                .meta_value(&dir_meta_key(dir, LAST_LOG_KEY))
+                .filter(|value| value.len() == size_of::<u64>());
             dirs.stored_last_log[dir.index()] = stored.map_or(0, |mut value| value.get_u64());
         }
         dirs.last_log = dirs.stored_last_log.iter().copied().max().unwrap_or(0);
@@ -56,7 +57,9 @@ impl LogDirAllocator {
 
     /// Of the first directories the one with the fewest logs (`LogManager.nextLogDirs`).
     pub(crate) fn dir_with_fewest_logs(&self, count: u8) -> LogDirNumber {
-        LogDirNumber::first_n(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
+        LogDirNumber::first_n(count)
+            .min_by_key(|dir| self.log_counts[dir.index()])
+            .unwrap_or(LogDirNumber::FIRST)
     }
 
     /// The number of the last log.

@@ -96,8 +96,12 @@ impl Replica {
         let log = is_compacted.then_some(&self.log);
         LogCleanupDeadlines {
             is_touched: false,
-            retention: self.log.retention_due_ms(&self.config).map(|due_ms| RetentionDeadline { is_own, due_ms }),
-            cleaning: log.and_then(|log| log.cleaning_priority(wall, self.high_watermark, &self.config)),
+            retention: self
+                .log
+                .retention_due_ms(&self.config)
+                .map(|due_ms| RetentionDeadline { is_own, due_ms }),
+            cleaning: log
+                .and_then(|log| log.cleaning_priority(wall, self.high_watermark, &self.config)),
             cleaning_check_ms: log.and_then(|log| log.next_cleaning_check_ms(wall, &self.config)),
         }
     }
@@ -138,7 +142,11 @@ impl ReplicaManager {
 
             let has_producer_state = replica.log.has_producers() || !replica.guards.is_empty();
             set_membership(&mut self.maintenance.with_producers, id, has_producer_state);
-            set_membership(&mut self.maintenance.needs_checkpoint, id, replica.log.needs_checkpoint());
+            set_membership(
+                &mut self.maintenance.needs_checkpoint,
+                id,
+                replica.log.needs_checkpoint(),
+            );
         }
     }
 
@@ -150,12 +158,18 @@ impl ReplicaManager {
         timer: ReplicaManagerTimer,
         is_done: bool,
     ) {
-        self.timers.set(if is_done { now.plus_millis(interval_ms) } else { now.just_after() }, timer);
+        self.timers
+            .set(if is_done { now.plus_millis(interval_ms) } else { now.just_after() }, timer);
     }
 
     /// Deletes old records (`LogManager.cleanupLogs`) on leaders and followers, each by itself. One round is for topics with a retention of their own, another
     /// for the rest.
-    pub(super) fn run_retention(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, is_own: bool) {
+    pub(super) fn run_retention(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        is_own: bool,
+    ) {
         let (interval_ms, timer) = match is_own {
             true => (env.config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
             false => (env.config.retention_check_interval_ms, ReplicaManagerTimer::Retention),
@@ -163,8 +177,10 @@ impl ReplicaManager {
 
         self.reschedule_log_maintenance(cx);
         let wall_ms = cx.wall.0;
-        let due = self.maintenance.retention_queue(is_own).iter().take_while(|(at, _)| *at <= wall_ms);
-        let mut due: Vec<PartitionId> = due.map(|(_, id)| *id).take(env.config.partitions_per_step).collect();
+        let due =
+            self.maintenance.retention_queue(is_own).iter().take_while(|(at, _)| *at <= wall_ms);
+        let mut due: Vec<PartitionId> =
+            due.map(|(_, id)| *id).take(env.config.partitions_per_step).collect();
         due.sort_unstable();
 
         let mut moved = Vec::new();
@@ -206,7 +222,8 @@ impl ReplicaManager {
 
         let bytes_to_delete = u128::from(excess + total / EXTRA_DELETION_DIVISOR);
         let mut moved = Vec::new();
-        for (id, replica) in self.partitions.iter_mut().filter(|(_, replica)| is_deletable(replica)) {
+        for (id, replica) in self.partitions.iter_mut().filter(|(_, replica)| is_deletable(replica))
+        {
             let share = bytes_to_delete * u128::from(replica.log.size_bytes()) / u128::from(total);
             // The next fetch reports what cannot be read.
             let Ok(start_offset) = replica.offset_after_oldest_bytes(cx, share) else { continue };
@@ -223,7 +240,8 @@ impl ReplicaManager {
 
     /// Removes producers that were inactive for `producer.id.expiration.ms`.
     pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
-        self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
+        self.timers
+            .set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
         self.reschedule_log_maintenance(cx);
 
         for id in self.maintenance.with_producers.clone() {
@@ -237,7 +255,8 @@ impl ReplicaManager {
     /// Up to `max_logs` changed logs write their checkpoints. The others follow in the next steps.
     pub(super) fn write_log_checkpoints(&mut self, cx: &mut Ctx, max_logs: usize) {
         self.reschedule_log_maintenance(cx);
-        let portion: Vec<PartitionId> = self.maintenance.needs_checkpoint.iter().copied().take(max_logs).collect();
+        let portion: Vec<PartitionId> =
+            self.maintenance.needs_checkpoint.iter().copied().take(max_logs).collect();
         for id in portion {
             self.maintenance.needs_checkpoint.remove(&id);
             if let Some(replica) = self.partitions.get_mut(&id) {
@@ -273,7 +292,9 @@ impl ReplicaManager {
 
     /// A log is skipped until it is touched again.
     pub(super) fn skip_cleaning(&mut self, id: PartitionId) {
-        if let Some(priority) = self.partitions.get_mut(&id).and_then(|replica| replica.deadlines.cleaning.take()) {
+        if let Some(priority) =
+            self.partitions.get_mut(&id).and_then(|replica| replica.deadlines.cleaning.take())
+        {
             self.maintenance.cleaning.remove(&(priority, id));
         }
     }

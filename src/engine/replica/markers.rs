@@ -1,7 +1,9 @@
 //! Transaction markers that a partition leader writes: they are appended like a coordinator's records, and acknowledged
 //! when the high watermark has passed them.
 
-use super::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex};
+use super::purgatory::{
+    DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex,
+};
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::replica::append::BelowMinIsr;
@@ -62,7 +64,8 @@ impl ReplicaManager {
         id: PartitionId,
         marker: &TxnMarker,
     ) -> Result<i64, ErrorCode> {
-        let replica = self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)?;
+        let replica =
+            self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)?;
         let leader_epoch = replica.leader_epoch;
 
         // Version 2 bumps the epoch before the marker: one in the epoch of an open transaction is late, and must not
@@ -72,12 +75,22 @@ impl ReplicaManager {
         let is_known = |known: DescribedProducerState| {
             known.producer_id == marker.producer_id && known.producer_epoch >= marker.producer_epoch
         };
-        if is_late || (cx.has_mutant(Mutant::MarkerRepetitionRefused) && replica.log.producers().any(is_known)) {
+        if is_late
+            || (cx.has_mutant(Mutant::MarkerRepetitionRefused)
+                && replica.log.producers().any(is_known))
+        {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
 
         let batch = marker_batch(marker, cx.wall.0);
-        let end = self.append_as_coordinator(cx, env, id, leader_epoch, vec![batch], BelowMinIsr::Refuse)?;
+        let end = self.append_as_coordinator(
+            cx,
+            env,
+            id,
+            leader_epoch,
+            vec![batch],
+            BelowMinIsr::Refuse,
+        )?;
         self.replica_mut(id).expect("just written to").end_verification(marker.producer_id);
         Ok(end)
     }

@@ -119,7 +119,12 @@ impl ReplicaManager {
     }
 
     /// The response to this broker's registration may have made the metadata current.
-    pub(crate) fn refresh_metadata_status(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(crate) fn refresh_metadata_status(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+    ) {
         self.begin_step(cx, env);
         self.finish_step(cx, rpc, env);
     }
@@ -155,14 +160,18 @@ impl ReplicaManager {
         for resource in &delta.configs {
             match resource {
                 ConfigResource::Cluster => self.add_all_to_backlog(),
-                ConfigResource::Broker(broker) if *broker == env.broker => self.add_all_to_backlog(),
+                ConfigResource::Broker(broker) if *broker == env.broker => {
+                    self.add_all_to_backlog()
+                }
                 ConfigResource::Topic(name) => {
                     let Some(topic) = env.image.topic_by_name(name) else { continue };
                     for partition in topic.partitions.keys() {
                         self.backlog.add(PartitionId::new(topic.id, *partition), true);
                     }
                 }
-                ConfigResource::Broker(_) | ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {}
+                ConfigResource::Broker(_)
+                | ConfigResource::Group(_)
+                | ConfigResource::ClientMetrics(_) => {}
             }
         }
 
@@ -202,7 +211,9 @@ impl ReplicaManager {
             self.backlog.advance_queue_if_empty();
         }
 
-        if !self.backlog.queue.is_empty() && !std::mem::replace(&mut self.backlog.is_scheduled, true) {
+        if !self.backlog.queue.is_empty()
+            && !std::mem::replace(&mut self.backlog.is_scheduled, true)
+        {
             self.timers.set(cx.now.just_after(), ReplicaManagerTimer::Metadata);
         }
     }
@@ -255,7 +266,9 @@ impl ReplicaManager {
             } else {
                 self.become_follower(cx, env, id, state);
             }
-        } else if state.leader_epoch == replica.leader_epoch && state.partition_epoch >= replica.partition_epoch {
+        } else if state.leader_epoch == replica.leader_epoch
+            && state.partition_epoch >= replica.partition_epoch
+        {
             let is_newer = state.partition_epoch > replica.partition_epoch;
             if let ReplicaRoleState::Leader(leader) = &mut replica.role {
                 // The ISR may be known already from the controller's response, which does not have the replicas.
@@ -289,7 +302,12 @@ impl ReplicaManager {
     }
 
     /// Applies the current settings of its topic to a replica.
-    fn configure_replica(&mut self, env: &ReplicaManagerContext, id: PartitionId, configs: &mut TopicConfigCache) {
+    fn configure_replica(
+        &mut self,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+        configs: &mut TopicConfigCache,
+    ) {
         let ResolvedTopic { name, config } = resolve_topic_config(env, id.topic, configs);
         if let Some(replica) = self.partitions.get_mut(&id) {
             replica.log.configure_segments(&config);
@@ -302,7 +320,13 @@ impl ReplicaManager {
 
     /// This broker leads a partition in a new epoch. If it led before, waiting requests continue to wait: their records
     /// stay.
-    fn become_leader(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId, state: &PartitionState) {
+    fn become_leader(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+        state: &PartitionState,
+    ) {
         self.stop_fetching(id);
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = Some(env.broker);
@@ -313,11 +337,13 @@ impl ReplicaManager {
         }
 
         let log_end = replica.log.end_offset();
-        let mut leader = PartitionLeaderState::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
+        let mut leader =
+            PartitionLeaderState::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
         leader.stalled_since = (replica.high_watermark < log_end).then_some(cx.now);
         let high_watermark = replica.high_watermark;
 
-        let old_role = std::mem::replace(&mut replica.role, ReplicaRoleState::Leader(Box::new(leader)));
+        let old_role =
+            std::mem::replace(&mut replica.role, ReplicaRoleState::Leader(Box::new(leader)));
         if let ReplicaRoleState::Leader(mut old) = old_role {
             let leader = replica.as_leader_mut().expect("just made");
             leader.waits_replicated.append(&mut old.waits_replicated);
@@ -329,7 +355,12 @@ impl ReplicaManager {
 
         self.track_unpersisted_write(cx, id);
         self.record_coordinator_change(id);
-        cx.emit(EventKind::BecameLeader { partition: id, leader_epoch: state.leader_epoch, log_end, high_watermark });
+        cx.emit(EventKind::BecameLeader {
+            partition: id,
+            leader_epoch: state.leader_epoch,
+            log_end,
+            high_watermark,
+        });
         self.notify_watchers(id);
         // A leader without other in-sync replicas commits its records at once.
         self.raise_high_watermark(cx, env, id);
@@ -337,13 +368,21 @@ impl ReplicaManager {
     }
 
     /// This broker follows a leader, or none while no replica can lead.
-    fn become_follower(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId, state: &PartitionState) {
+    fn become_follower(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+        state: &PartitionState,
+    ) {
         self.stop_fetching(id);
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = state.leader;
         replica.leader_epoch = state.leader_epoch;
 
-        if let ReplicaRoleState::Leader(old) = std::mem::replace(&mut replica.role, ReplicaRoleState::Follower) {
+        if let ReplicaRoleState::Leader(old) =
+            std::mem::replace(&mut replica.role, ReplicaRoleState::Follower)
+        {
             self.deactivate_for_followers(id, old.followers.keys());
             self.fail_partition_waits(cx, env, id, *old);
         }
@@ -391,9 +430,14 @@ impl ReplicaManager {
 }
 
 /// A topic's name and configuration.
-fn resolve_topic_config(env: &ReplicaManagerContext, topic: TopicId, configs: &mut TopicConfigCache) -> ResolvedTopic {
+fn resolve_topic_config(
+    env: &ReplicaManagerContext,
+    topic: TopicId,
+    configs: &mut TopicConfigCache,
+) -> ResolvedTopic {
     let resolved = configs.entry(topic).or_insert_with(|| {
-        let name = env.image.topics.get(&topic).map(|topic| topic.name.as_str()).unwrap_or_default();
+        let name =
+            env.image.topics.get(&topic).map(|topic| topic.name.as_str()).unwrap_or_default();
         let config = topic_config_for_broker(env.image, env.config, env.broker, name);
         ResolvedTopic { name: Arc::from(name), config: Arc::new(config) }
     });

@@ -48,7 +48,9 @@ use kafka_protocol::messages::TopicName;
 use kafkarium_base::config::{ClusterConfig, TopicConfig};
 use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, ConnectionId, CurrentLeaderHint, LogId, PartitionId, TopicId};
+use kafkarium_protocol::ids::{
+    BrokerId, ConnectionId, CurrentLeaderHint, LogId, PartitionId, TopicId,
+};
 use leader::IsrCheckContext;
 use partition::Replica;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -147,7 +149,8 @@ impl ReplicaManager {
         let dirs = log_dirs::LogDirAllocator::recover(cx.log_reader());
         let damages = damaged::DamagedReplicaTracker::from_losses(cx, losses);
         let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log_reader());
-        let mut replicas = ReplicaManager { dirs, damages, checkpoint, ..ReplicaManager::default() };
+        let mut replicas =
+            ReplicaManager { dirs, damages, checkpoint, ..ReplicaManager::default() };
         replicas.migrate_legacy_checkpoint(cx);
 
         // Future and replaced logs also occupy an id and a directory.
@@ -165,7 +168,9 @@ impl ReplicaManager {
             let id = info.partition;
             let topic = Arc::from(info.topic.as_str());
             let log = replicas.damages.recover_log(cx, &info, &config)?;
-            replicas.partitions.insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
+            replicas
+                .partitions
+                .insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
         }
 
         Ok(replicas)
@@ -198,7 +203,13 @@ impl ReplicaManager {
     }
 
     /// Everything written up to a step is safe now.
-    pub(crate) fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, seq: u64) {
+    pub(crate) fn on_persisted(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+        seq: u64,
+    ) {
         self.begin_step(cx, env);
 
         while let Some(&write) = self.unpersisted_writes.front()
@@ -223,14 +234,24 @@ impl ReplicaManager {
     }
 
     /// The store takes writes again: the fetchers, which paused while it was full, continue.
-    pub(crate) fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(crate) fn on_store_writable(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+    ) {
         self.begin_step(cx, env);
         self.touched_fetchers.extend(self.fetchers.keys().copied());
         self.finish_step(cx, rpc, env);
     }
 
     /// Runs the timers that are due.
-    pub(crate) fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(crate) fn on_wake(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+    ) {
         self.begin_step(cx, env);
         while let Some(timer) = self.timers.pop_due(cx.now) {
             self.on_timer(cx, env, timer);
@@ -304,7 +325,9 @@ impl ReplicaManager {
             ReplicaManagerTimer::AlterPartition => self.isr_changes.end_backoff(),
             ReplicaManagerTimer::Metadata => self.resume_backlog(cx, env),
             ReplicaManagerTimer::Checkpoint => self.checkpoint_high_watermarks(cx),
-            ReplicaManagerTimer::LogCheckpoints => self.write_log_checkpoints(cx, env.config.partitions_per_step),
+            ReplicaManagerTimer::LogCheckpoints => {
+                self.write_log_checkpoints(cx, env.config.partitions_per_step)
+            }
             ReplicaManagerTimer::Retention => self.run_retention(cx, env, false),
             ReplicaManagerTimer::OwnRetention => self.run_retention(cx, env, true),
             ReplicaManagerTimer::Producers => self.expire_producers(cx, env),
@@ -321,7 +344,8 @@ impl ReplicaManager {
         }
 
         if !self.is_metadata_current && env.broker_epoch.is_some() {
-            let registered_epoch = env.image.brokers.get(&env.broker).map(|registered| registered.broker_epoch);
+            let registered_epoch =
+                env.image.brokers.get(&env.broker).map(|registered| registered.broker_epoch);
             if registered_epoch == env.broker_epoch {
                 self.is_metadata_current = true;
                 self.start_maintenance_timers(cx.now, env.config);
@@ -395,10 +419,15 @@ impl ReplicaManager {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
 
-        let replica =
-            self.partitions.get(&id).filter(|_| self.is_metadata_current).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let replica = self
+            .partitions
+            .get(&id)
+            .filter(|_| self.is_metadata_current)
+            .ok_or(ErrorCode::NotLeaderOrFollower)?;
         replica.check_leader_epoch(current_leader_epoch)?;
-        if replica.leader_epoch < 0 || (required_role == RequiredReplicaRole::Leader && !replica.is_leader()) {
+        if replica.leader_epoch < 0
+            || (required_role == RequiredReplicaRole::Leader && !replica.is_leader())
+        {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
 
@@ -451,7 +480,11 @@ impl ReplicaManager {
     }
 
     /// The context for the ISR checks of one partition.
-    fn isr_context<'a>(env: &ReplicaManagerContext<'a>, config: &'a TopicConfig, now: Instant) -> IsrCheckContext<'a> {
+    fn isr_context<'a>(
+        env: &ReplicaManagerContext<'a>,
+        config: &'a TopicConfig,
+        now: Instant,
+    ) -> IsrCheckContext<'a> {
         IsrCheckContext {
             image: env.image,
             config,
@@ -466,10 +499,18 @@ impl ReplicaManager {
 ///
 /// # Errors
 /// `UNKNOWN_TOPIC_ID` or `UNKNOWN_TOPIC_OR_PARTITION`.
-pub(crate) fn resolve_topic_id(image: &MetadataImage, name: &TopicName, id: uuid::Uuid) -> Result<TopicId, ErrorCode> {
+pub(crate) fn resolve_topic_id(
+    image: &MetadataImage,
+    name: &TopicName,
+    id: uuid::Uuid,
+) -> Result<TopicId, ErrorCode> {
     let id = TopicId(id);
     if id.is_none() {
-        return image.topic_ids.get(name.as_str()).copied().ok_or(ErrorCode::UnknownTopicOrPartition);
+        return image
+            .topic_ids
+            .get(name.as_str())
+            .copied()
+            .ok_or(ErrorCode::UnknownTopicOrPartition);
     }
     if image.topics.contains_key(&id) { Ok(id) } else { Err(ErrorCode::UnknownTopicId) }
 }
@@ -477,5 +518,7 @@ pub(crate) fn resolve_topic_id(image: &MetadataImage, name: &TopicName, id: uuid
 /// The leader of a partition, for an error after which a client would ask for it (KIP-951); `None` if the metadata does
 /// not have the partition.
 pub(crate) fn leader_hint(image: &MetadataImage, id: PartitionId) -> Option<CurrentLeaderHint> {
-    image.partition(id).map(|state| CurrentLeaderHint { broker: state.leader, epoch: state.leader_epoch })
+    image
+        .partition(id)
+        .map(|state| CurrentLeaderHint { broker: state.leader, epoch: state.leader_epoch })
 }

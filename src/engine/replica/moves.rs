@@ -69,18 +69,30 @@ impl FutureLog {
     fn from_stored(info: &StoreLogSummary) -> FutureLog {
         let start = info.start_offset;
         let end = info.end_offset;
-        FutureLog { range: Some(CopiedOffsets { start, end }), compared: Some(start), ..FutureLog::new(info.log) }
+        FutureLog {
+            range: Some(CopiedOffsets { start, end }),
+            compared: Some(start),
+            ..FutureLog::new(info.log)
+        }
     }
 
     /// Removes what the current log has lost from `changed_from` on. The copy starts again if that is before its start, or if
     /// the current log now starts after its end.
-    fn truncate(&mut self, cx: &mut Ctx, log: &PartitionLog, changed_from: Option<i64>) -> Result<(), LogReadError> {
+    fn truncate(
+        &mut self,
+        cx: &mut Ctx,
+        log: &PartitionLog,
+        changed_from: Option<i64>,
+    ) -> Result<(), LogReadError> {
         let is_usable = |range: &CopiedOffsets| {
-            changed_from.is_none_or(|changed_from| changed_from >= range.start) && log.start_offset() <= range.end
+            changed_from.is_none_or(|changed_from| changed_from >= range.start)
+                && log.start_offset() <= range.end
         };
         self.range = self.range.filter(is_usable);
 
-        let (Some(range), Some(changed_from)) = (&mut self.range, changed_from) else { return Ok(()) };
+        let (Some(range), Some(changed_from)) = (&mut self.range, changed_from) else {
+            return Ok(());
+        };
         if changed_from >= range.end {
             return Ok(());
         }
@@ -98,13 +110,21 @@ impl FutureLog {
 
     /// Compares the next batches with those of the current log, by their headers and up to a size. The first difference ends the future log. Returns whether
     /// there is more to compare.
-    fn verify_next_batches(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, LogReadError> {
-        let (Some(CopiedOffsets { start, end }), Some(from)) = (self.range, self.compared) else { return Ok(false) };
+    fn verify_next_batches(
+        &mut self,
+        cx: &mut Ctx,
+        log: &PartitionLog,
+        max_bytes: u64,
+    ) -> Result<bool, LogReadError> {
+        let (Some(CopiedOffsets { start, end }), Some(from)) = (self.range, self.compared) else {
+            return Ok(false);
+        };
         let from = from.max(log.start_offset()).min(end);
 
         let current = read_headers(cx.log_reader(), log.id(), from, max_bytes)?;
         let copied = read_headers(cx.log_reader(), self.log, from, max_bytes)?;
-        let equal_count = current.iter().zip(&copied).take_while(|(current, copied)| current == copied).count();
+        let equal_count =
+            current.iter().zip(&copied).take_while(|(current, copied)| current == copied).count();
         let equal = &copied[..equal_count];
         let bytes: u64 = equal.iter().map(batch_size).sum();
         self.size_bytes += bytes;
@@ -136,7 +156,12 @@ impl FutureLog {
 }
 
 /// The headers of a log's batches from an offset on, until they have at least `max_bytes`.
-fn read_headers(read: &dyn LogReader, log: LogId, from: i64, max_bytes: u64) -> Result<Vec<BatchHeader>, LogReadError> {
+fn read_headers(
+    read: &dyn LogReader,
+    log: LogId,
+    from: i64,
+    max_bytes: u64,
+) -> Result<Vec<BatchHeader>, LogReadError> {
     let mut headers = Vec::new();
     let mut bytes = 0;
     read.scan_headers(log, from, &mut |header| {
@@ -236,7 +261,8 @@ impl ReplicaManager {
             return;
         }
 
-        let current: BTreeMap<PartitionId, LogId> = current.iter().map(|info| (info.partition, info.log)).collect();
+        let current: BTreeMap<PartitionId, LogId> =
+            current.iter().map(|info| (info.partition, info.log)).collect();
         let existing: BTreeSet<LogId> = logs.iter().map(|info| info.log).collect();
         for log in future_ids {
             self.dirs.reserve_id(log);
@@ -256,8 +282,13 @@ impl ReplicaManager {
             let is_future = cx.log_reader().meta_value(&future_marker_key(log)).is_some();
             match latest {
                 // The current log may have been replaced just before the crash, and not be synced.
-                Some(latest) if !is_future => self.defer_replaced_log_deletion(cx, partition, log, latest),
-                Some(latest) if latest.number() < log.number() && !self.moves.futures.contains_key(&partition) => {
+                Some(latest) if !is_future => {
+                    self.defer_replaced_log_deletion(cx, partition, log, latest)
+                }
+                Some(latest)
+                    if latest.number() < log.number()
+                        && !self.moves.futures.contains_key(&partition) =>
+                {
                     self.moves.futures.insert(partition, FutureLog::from_stored(&info));
                 }
                 _ => self.delete_future_log(cx, log),
@@ -289,14 +320,23 @@ impl ReplicaManager {
     }
 
     /// The directory for a new log.
-    pub(super) fn choose_log_dir(&mut self, env: &ReplicaManagerContext, id: PartitionId) -> LogDirNumber {
-        self.moves.preferred.remove(&id).unwrap_or_else(|| self.dirs.dir_with_fewest_logs(env.config.log_dirs))
+    pub(super) fn choose_log_dir(
+        &mut self,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) -> LogDirNumber {
+        self.moves
+            .preferred
+            .remove(&id)
+            .unwrap_or_else(|| self.dirs.dir_with_fewest_logs(env.config.log_dirs))
     }
 
     /// The replica is removed, with all of its logs but the current one.
     pub(super) fn remove_non_current_logs(&mut self, cx: &mut Ctx, id: PartitionId) {
         self.cancel_move(cx, id);
-        let (removed, left) = std::mem::take(&mut self.moves.replaced).into_iter().partition(|old| old.partition == id);
+        let (removed, left) = std::mem::take(&mut self.moves.replaced)
+            .into_iter()
+            .partition(|old| old.partition == id);
         self.moves.replaced = left;
         self.delete_replaced_logs(cx, removed);
     }
@@ -324,7 +364,12 @@ impl ReplicaManager {
 
         // The moves take turns.
         let after = self.moves.last.map_or(Bound::Unbounded, Bound::Excluded);
-        let next = self.moves.futures.range((after, Bound::Unbounded)).next().or(self.moves.futures.first_key_value());
+        let next = self
+            .moves
+            .futures
+            .range((after, Bound::Unbounded))
+            .next()
+            .or(self.moves.futures.first_key_value());
         let Some((id, mut future)) = next.map(|(id, future)| (*id, *future)) else { return };
         self.moves.last = Some(id);
 
@@ -333,7 +378,9 @@ impl ReplicaManager {
         if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
             match self.copy_next_batches(cx, env, id, &mut future) {
                 Ok(LogDirCopyOutcome::Everything) => self.promote_future_log(cx, id, future),
-                Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => self.promote_future_log(cx, id, future),
+                Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => {
+                    self.promote_future_log(cx, id, future)
+                }
                 Ok(LogDirCopyOutcome::Nothing) => {}
                 Ok(LogDirCopyOutcome::Some) => pause_ms = PAUSE_MS,
                 Err(error) => {
@@ -355,7 +402,10 @@ impl ReplicaManager {
     /// How long the rate limit delays the next step; `None` if it does not. A long delay is split, so that a new limit
     /// is noticed.
     fn log_move_delay_ms(&self, cx: &Ctx, env: &ReplicaManagerContext) -> Option<u64> {
-        let rate: u64 = broker_config_value(env.image, env.config, env.broker, RATE_CONFIG)?.trim().parse().ok()?;
+        let rate: u64 = broker_config_value(env.image, env.config, env.broker, RATE_CONFIG)?
+            .trim()
+            .parse()
+            .ok()?;
         let copy_duration_ms = self.moves.copied_bytes.saturating_mul(1_000) / rate.max(1);
         let due = self.moves.copied_at.plus_millis(copy_duration_ms);
         (due > cx.now).then(|| RATE_CHECK_MS.min(due.as_millis() - cx.now.as_millis()).max(1))
@@ -369,7 +419,9 @@ impl ReplicaManager {
         id: PartitionId,
         future: &mut FutureLog,
     ) -> Result<LogDirCopyOutcome, LogReadError> {
-        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogDirCopyOutcome::Nothing) };
+        let Some(replica) = self.partitions.get_mut(&id) else {
+            return Ok(LogDirCopyOutcome::Nothing);
+        };
         let changed_from = replica.log.take_first_changed_offset();
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
@@ -386,7 +438,8 @@ impl ReplicaManager {
             Some(range) => range,
             none => {
                 // The log may start within a batch.
-                let offset = batches.first().map_or(from, |first| first.header.base_offset.min(from));
+                let offset =
+                    batches.first().map_or(from, |first| first.header.base_offset.min(from));
                 cx.write(StorageOp::Reset { log: future.log, offset });
                 future.size_bytes = 0;
                 none.insert(CopiedOffsets { start: offset, end: offset })
@@ -418,13 +471,27 @@ impl ReplicaManager {
         self.moves.futures.remove(&id);
         self.defer_replaced_log_deletion(cx, id, old, future.log);
         self.track_unpersisted_write(cx, id);
-        cx.emit(EventKind::LogDirChanged { partition: id, from: old.dir().0, to: future.log.dir().0 });
+        cx.emit(EventKind::LogDirChanged {
+            partition: id,
+            from: old.dir().0,
+            to: future.log.dir().0,
+        });
     }
 
     /// One log has replaced another, which is deleted when that is synced.
-    fn defer_replaced_log_deletion(&mut self, cx: &mut Ctx, id: PartitionId, old: LogId, new: LogId) {
+    fn defer_replaced_log_deletion(
+        &mut self,
+        cx: &mut Ctx,
+        id: PartitionId,
+        old: LogId,
+        new: LogId,
+    ) {
         cx.write_synced(StorageOp::DeleteMeta { key: future_marker_key(new) });
-        self.moves.replaced.push_back(ReplacedLog { seq: cx.persist_seq(), partition: id, log: old });
+        self.moves.replaced.push_back(ReplacedLog {
+            seq: cx.persist_seq(),
+            partition: id,
+            log: old,
+        });
     }
 
     /// Deletes replaced logs, with their high watermarks.
@@ -459,7 +526,8 @@ impl ReplicaManager {
 
     /// Sets the timer for the next step, unless nothing moves or it is set already.
     fn schedule_moves(&mut self, cx: &Ctx, pause_ms: u64) {
-        if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_scheduled, true) {
+        if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_scheduled, true)
+        {
             self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Moves);
         }
     }

@@ -116,7 +116,12 @@ pub(crate) struct Replica {
 impl Replica {
     /// A replica without a role. The high watermark is moved into the log's range, because its checkpoint is written
     /// apart from the log.
-    pub(crate) fn new(log: PartitionLog, topic: Arc<str>, config: Arc<TopicConfig>, high_watermark: i64) -> Replica {
+    pub(crate) fn new(
+        log: PartitionLog,
+        topic: Arc<str>,
+        config: Arc<TopicConfig>,
+        high_watermark: i64,
+    ) -> Replica {
         let high_watermark = high_watermark.max(log.start_offset()).min(log.end_offset());
         Replica {
             log,
@@ -170,6 +175,10 @@ impl Replica {
 
     /// Where consumers stop: at the high watermark, or at the last stable offset for readers of committed transactions.
     pub(crate) fn readable_end(&self, read_committed: bool) -> i64 {
-        if read_committed { self.log.last_stable_offset(self.high_watermark) } else { self.high_watermark }
+        if read_committed {
+            self.log.last_stable_offset(self.high_watermark)
+        } else {
+            self.high_watermark
+        }
     }
 }

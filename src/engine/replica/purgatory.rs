@@ -100,11 +100,18 @@ impl Purgatory {
 
     /// The ids of the requests of a connection.
     pub(crate) fn request_ids_for(&self, connection: ConnectionId) -> Vec<u64> {
-        self.by_connection.range((connection, 0)..=(connection, u64::MAX)).map(|(_, parked)| *parked).collect()
+        self.by_connection
+            .range((connection, 0)..=(connection, u64::MAX))
+            .map(|(_, parked)| *parked)
+            .collect()
     }
 
     /// Sets the low watermark in a DeleteRecords response.
-    pub(crate) fn set_response_low_watermark(&mut self, wait: PartitionOffsetWaiter, low_watermark: i64) {
+    pub(crate) fn set_response_low_watermark(
+        &mut self,
+        wait: PartitionOffsetWaiter,
+        low_watermark: i64,
+    ) {
         if let Some(parked) = self.parked.get_mut(&wait.parked)
             && let DelayedOperationResponse::DeleteRecords(response) = &mut parked.pending
         {
@@ -124,7 +131,10 @@ impl Purgatory {
 
 impl PartitionLeaderState {
     /// The requests that wait for a condition, in the order of their offsets.
-    fn waiters_mut(&mut self, wait_for: PurgatoryCondition) -> &mut BTreeSet<PartitionOffsetWaiter> {
+    fn waiters_mut(
+        &mut self,
+        wait_for: PurgatoryCondition,
+    ) -> &mut BTreeSet<PartitionOffsetWaiter> {
         match wait_for {
             PurgatoryCondition::Replicated => &mut self.waits_replicated,
             PurgatoryCondition::Persisted => &mut self.waits_persisted,
@@ -145,7 +155,13 @@ impl ReplicaManager {
         pending: DelayedOperationResponse,
         partitions: Vec<ParkedRequestPartition>,
     ) -> Option<u64> {
-        self.park_request(cx, Some(WaitingClient { token, connection }), deadline, pending, partitions)
+        self.park_request(
+            cx,
+            Some(WaitingClient { token, connection }),
+            deadline,
+            pending,
+            partitions,
+        )
     }
 
     /// Parks a client's request, or a marker without a client, as [`ReplicaManager::park_client_request`] does. This
@@ -166,9 +182,16 @@ impl ReplicaManager {
         self.purgatory.last += 1;
         let parked = self.purgatory.last;
         for (index, entry) in partitions.iter().enumerate() {
-            let replica = self.partitions.get_mut(&entry.partition).expect("a request waits for replicas that exist");
+            let replica = self
+                .partitions
+                .get_mut(&entry.partition)
+                .expect("a request waits for replicas that exist");
             let leader = replica.as_leader_mut().expect("a request waits for leaders");
-            leader.waiters_mut(entry.wait_for).insert(PartitionOffsetWaiter { offset: entry.offset, parked, index });
+            leader.waiters_mut(entry.wait_for).insert(PartitionOffsetWaiter {
+                offset: entry.offset,
+                parked,
+                index,
+            });
         }
 
         if let Some(at) = deadline {
@@ -179,7 +202,9 @@ impl ReplicaManager {
         if let Some(WaitingClient { connection, .. }) = client {
             self.purgatory.by_connection.insert((connection, parked));
         }
-        self.purgatory.parked.insert(parked, PurgatoryRequest { client, deadline, pending, partitions, waiting });
+        self.purgatory
+            .parked
+            .insert(parked, PurgatoryRequest { client, deadline, pending, partitions, waiting });
         Some(parked)
     }
 
@@ -195,7 +220,10 @@ impl ReplicaManager {
     ) {
         let Some(parked) = self.purgatory.parked.get_mut(&wait.parked) else { return };
         let entry = &mut parked.partitions[wait.index];
-        assert!(entry.partition == id && !entry.is_done, "a place is finished once, by its own partition");
+        assert!(
+            entry.partition == id && !entry.is_done,
+            "a place is finished once, by its own partition"
+        );
 
         entry.is_done = true;
         let at = entry.at;
@@ -209,12 +237,23 @@ impl ReplicaManager {
     }
 
     /// A parked request has timed out, with the partitions that are not done.
-    pub(super) fn expire_parked_request(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, parked: u64) {
+    pub(super) fn expire_parked_request(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        parked: u64,
+    ) {
         let Some(mut expired) = self.purgatory.remove(parked) else { return };
         self.remove_request_waits(parked, &expired);
 
         for entry in expired.partitions.iter().filter(|entry| !entry.is_done) {
-            set_partition_error(&mut expired.pending, entry.at, ErrorCode::RequestTimedOut, env.image, entry.partition);
+            set_partition_error(
+                &mut expired.pending,
+                entry.at,
+                ErrorCode::RequestTimedOut,
+                env.image,
+                entry.partition,
+            );
         }
         self.complete_parked_request(cx, parked, expired);
     }
@@ -236,7 +275,11 @@ impl ReplicaManager {
         id: PartitionId,
         mut old: PartitionLeaderState,
     ) {
-        for wait_for in [PurgatoryCondition::Replicated, PurgatoryCondition::Persisted, PurgatoryCondition::Deleted] {
+        for wait_for in [
+            PurgatoryCondition::Replicated,
+            PurgatoryCondition::Persisted,
+            PurgatoryCondition::Deleted,
+        ] {
             for wait in std::mem::take(old.waiters_mut(wait_for)) {
                 self.complete_partition_wait(cx, env, id, wait, ErrorCode::NotLeaderOrFollower);
             }
@@ -245,8 +288,13 @@ impl ReplicaManager {
 
     /// Removes a request from the waiters of its partitions that are not done.
     fn remove_request_waits(&mut self, parked: u64, request: &PurgatoryRequest) {
-        for (index, entry) in request.partitions.iter().enumerate().filter(|(_, entry)| !entry.is_done) {
-            let leader = self.partitions.get_mut(&entry.partition).and_then(|replica| replica.as_leader_mut());
+        for (index, entry) in
+            request.partitions.iter().enumerate().filter(|(_, entry)| !entry.is_done)
+        {
+            let leader = self
+                .partitions
+                .get_mut(&entry.partition)
+                .and_then(|replica| replica.as_leader_mut());
             if let Some(leader) = leader {
                 let wait = PartitionOffsetWaiter { offset: entry.offset, parked, index };
                 leader.waiters_mut(entry.wait_for).remove(&wait);
@@ -325,7 +373,11 @@ fn leader_hint_to_wire(hint: CurrentLeaderHint) -> LeaderIdAndEpoch {
 }
 
 /// Adds a leader's address to a response, once (KIP-951).
-fn add_node_endpoint(response: &mut ProduceResponse, image: &MetadataImage, hint: CurrentLeaderHint) {
+fn add_node_endpoint(
+    response: &mut ProduceResponse,
+    image: &MetadataImage,
+    hint: CurrentLeaderHint,
+) {
     let Some(leader) = hint.broker else { return };
     let Some(broker) = image.brokers.get(&leader) else { return };
     if response.node_endpoints.iter().any(|endpoint| endpoint.node_id.0 == leader.0) {

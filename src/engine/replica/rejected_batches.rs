@@ -44,14 +44,26 @@ fn is_later_sequence(sequence: i32, other: i32) -> bool {
 
 impl RetriableBatchRejections {
     /// The error of an earlier refused batch that has to come before this one.
-    pub(crate) fn earlier_error(&self, now: Instant, id: PartitionId, header: &BatchHeader) -> Option<ErrorCode> {
+    pub(crate) fn earlier_error(
+        &self,
+        now: Instant,
+        id: PartitionId,
+        header: &BatchHeader,
+    ) -> Option<ErrorCode> {
         let entry = self.batches.get(&(id, header.producer_id))?;
-        let follows = entry.epoch == header.producer_epoch && is_later_sequence(header.base_sequence, entry.sequence);
+        let follows = entry.epoch == header.producer_epoch
+            && is_later_sequence(header.base_sequence, entry.sequence);
         (follows && now < entry.until).then_some(entry.code)
     }
 
     /// Remembers a batch that was refused with a retriable error, unless an earlier one of its producer is remembered.
-    pub(crate) fn record(&mut self, now: Instant, id: PartitionId, header: &BatchHeader, code: ErrorCode) {
+    pub(crate) fn record(
+        &mut self,
+        now: Instant,
+        id: PartitionId,
+        header: &BatchHeader,
+        code: ErrorCode,
+    ) {
         if !header.has_producer_id() || self.earlier_error(now, id, header).is_some() {
             return;
         }
@@ -62,7 +74,12 @@ impl RetriableBatchRejections {
         }
         if self.batches.len() < REMEMBERED_MAX {
             let until = now.plus_millis(REMEMBERED_MS);
-            let entry = RejectedBatch { epoch: header.producer_epoch, sequence: header.base_sequence, code, until };
+            let entry = RejectedBatch {
+                epoch: header.producer_epoch,
+                sequence: header.base_sequence,
+                code,
+                until,
+            };
             self.batches.insert((id, header.producer_id), entry);
         }
     }
@@ -108,7 +125,11 @@ mod tests {
         assert_eq!(reason(&rejected, 999, &header(0, 12)), Some(ErrorCode::NotEnoughReplicas));
         assert_eq!(reason(&rejected, 1_000, &header(0, 12)), None);
         rejected.record(start, id, &header(0, i32::MAX), ErrorCode::NotEnoughReplicas);
-        assert_eq!(reason(&rejected, 1, &header(0, 0)), Some(ErrorCode::NotEnoughReplicas), "numbers wrap around");
+        assert_eq!(
+            reason(&rejected, 1, &header(0, 0)),
+            Some(ErrorCode::NotEnoughReplicas),
+            "numbers wrap around"
+        );
         rejected.on_accepted(id, &header(0, i32::MAX));
         assert_eq!(reason(&rejected, 1, &header(0, 0)), None);
     }
@@ -117,7 +138,8 @@ mod tests {
     fn batches_without_sequence_numbers_are_not_recorded() {
         let mut rejected = RetriableBatchRejections::default();
         let id = PartitionId::new(TopicId::NONE, 0);
-        let plain = BatchBuilder::new().with_keyless_record(100, b"v").build().expect("a batch").header;
+        let plain =
+            BatchBuilder::new().with_keyless_record(100, b"v").build().expect("a batch").header;
         rejected.record(Instant::ZERO, id, &plain, ErrorCode::NotEnoughReplicas);
         assert!(rejected.batches.is_empty());
     }

@@ -145,7 +145,11 @@ impl FetchPartitionSet {
 
     /// The dirty slots, in order, starting with the next one in turn.
     pub(crate) fn dirty_slot_indexes(&self) -> Vec<u32> {
-        self.dirty.range(self.next_slot..).chain(self.dirty.range(..self.next_slot)).copied().collect()
+        self.dirty
+            .range(self.next_slot..)
+            .chain(self.dirty.range(..self.next_slot))
+            .copied()
+            .collect()
     }
 
     /// Adds a partition, marked as dirty. Returns the index of its slot.
@@ -154,7 +158,8 @@ impl FetchPartitionSet {
             self.slots.push(None);
             u32::try_from(self.slots.len() - 1).expect("fewer slots than a request has bytes")
         });
-        *self.slots.get_mut(usize::try_from(index).expect("an index")).expect("just made") = Some(slot);
+        *self.slots.get_mut(usize::try_from(index).expect("an index")).expect("just made") =
+            Some(slot);
         self.dirty.insert(index);
         index
     }
@@ -175,8 +180,13 @@ impl FetchPartitionSet {
         for topic in &request.topics {
             for requested in &topic.partitions {
                 let key = (topic.topic.as_str(), topic.topic_id, requested.partition);
-                let add_slot =
-                    || set.add(CachedFetchPartition::new(topic.topic.clone(), topic.topic_id, requested.partition));
+                let add_slot = || {
+                    set.add(CachedFetchPartition::new(
+                        topic.topic.clone(),
+                        topic.topic_id,
+                        requested.partition,
+                    ))
+                };
                 let index = *indexes.entry(key).or_insert_with(add_slot);
                 set.slot_mut(index).expect("just made").update(requested);
             }
@@ -214,7 +224,9 @@ pub(crate) struct FetchSession {
 impl FetchSession {
     /// Whether a client may use it. Its responses contain names of topics that the request does not contain.
     fn is_usable_by(&self, client: Option<&Arc<ClientPrincipalAndHost>>) -> bool {
-        client.is_none_or(|client| self.owner.as_ref().is_some_and(|owner| owner.principal == client.principal))
+        client.is_none_or(|client| {
+            self.owner.as_ref().is_some_and(|owner| owner.principal == client.principal)
+        })
     }
 
     /// Marks all partitions after a change of ACLs, so that those without new records are authorized again too.
@@ -229,7 +241,8 @@ impl FetchSession {
     fn update(&mut self, request: &FetchRequest) -> Vec<(u32, CachedFetchPartition)> {
         for topic in &request.topics {
             // The name is copied: a slice of the request would keep all of it in memory as long as the session lives.
-            let name = TopicName(kafka_protocol::protocol::StrBytes::from_string(topic.topic.to_string()));
+            let name =
+                TopicName(kafka_protocol::protocol::StrBytes::from_string(topic.topic.to_string()));
             for requested in &topic.partitions {
                 let key = FetchPartitionKey {
                     topic_name: name.clone(),
@@ -237,7 +250,11 @@ impl FetchSession {
                     partition: requested.partition,
                 };
                 let index = *self.by_key.entry(key).or_insert_with(|| {
-                    self.set.add(CachedFetchPartition::new(name.clone(), topic.topic_id, requested.partition))
+                    self.set.add(CachedFetchPartition::new(
+                        name.clone(),
+                        topic.topic_id,
+                        requested.partition,
+                    ))
                 });
                 self.set.slot_mut(index).expect("a key's slot exists").update(requested);
                 self.set.dirty.insert(index);
@@ -369,7 +386,8 @@ impl BrokerFetchSessionManager {
 
     /// The slots of a session, as replicas have them among their readers.
     fn session_watchers(&self, id: i32) -> Vec<PartitionChangeSubscriber> {
-        let slots = self.sessions.get(&id).map(|session| session.set.slot_indexes()).unwrap_or_default();
+        let slots =
+            self.sessions.get(&id).map(|session| session.set.slot_indexes()).unwrap_or_default();
         slots.into_iter().map(|slot| PartitionChangeSubscriber::Session(id, slot)).collect()
     }
 
@@ -426,7 +444,12 @@ impl ReplicaManager {
         };
         session.update(request);
 
-        match self.client_fetches.try_add_session(cx.rng, cx.now, env.config.fetch_session_slots, session) {
+        match self.client_fetches.try_add_session(
+            cx.rng,
+            cx.now,
+            env.config.fetch_session_slots,
+            session,
+        ) {
             Some(AddedSession { id, evicted_watchers }) => {
                 self.remove_watchers(&evicted_watchers);
                 Ok(FetchContext::Session { id, is_full: true })
@@ -446,7 +469,8 @@ impl ReplicaManager {
         request: &FetchRequest,
     ) -> Result<FetchContext, ErrorCode> {
         let id = request.session_id;
-        let session = self.client_fetches.session_mut(id).filter(|session| session.is_usable_by(client));
+        let session =
+            self.client_fetches.session_mut(id).filter(|session| session.is_usable_by(client));
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.next_epoch != request.session_epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
@@ -460,14 +484,17 @@ impl ReplicaManager {
             self.finish_client_fetch(cx, env, earlier);
         }
 
-        let session = self.client_fetches.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session =
+            self.client_fetches.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         session.next_epoch = next_session_epoch(session.next_epoch);
         if client.is_some() {
             session.mark_dirty_if_acls_changed(&env.image.access);
         }
 
         for (slot, removed) in session.update(request) {
-            if let Some(replica) = removed.watched.and_then(|watched| self.partitions.get_mut(&watched)) {
+            if let Some(replica) =
+                removed.watched.and_then(|watched| self.partitions.get_mut(&watched))
+            {
                 replica.readers.remove(&PartitionChangeSubscriber::Session(id, slot));
             }
         }
@@ -482,9 +509,15 @@ impl ReplicaManager {
     }
 
     /// Whether a fetch reads a topic that matches by name and id: one that it names, or one that stays in its session.
-    pub(crate) fn fetch_reads_topic(&self, request: &FetchRequest, matches: impl Fn(&str, Uuid) -> bool) -> bool {
-        let names_topic =
-            request.topics.iter().any(|topic| !topic.partitions.is_empty() && matches(&topic.topic, topic.topic_id));
+    pub(crate) fn fetch_reads_topic(
+        &self,
+        request: &FetchRequest,
+        matches: impl Fn(&str, Uuid) -> bool,
+    ) -> bool {
+        let names_topic = request
+            .topics
+            .iter()
+            .any(|topic| !topic.partitions.is_empty() && matches(&topic.topic, topic.topic_id));
         if is_full_fetch(request) {
             return names_topic;
         }
@@ -496,11 +529,15 @@ impl ReplicaManager {
                     && topic.partitions.contains(&key.partition)
             })
         };
-        let stays_and_matches = |key: &FetchPartitionKey| matches(&key.topic_name, key.topic_id) && !is_forgotten(key);
+        let stays_and_matches =
+            |key: &FetchPartitionKey| matches(&key.topic_name, key.topic_id) && !is_forgotten(key);
 
         // A request for an unknown session, or with a wrong epoch, reads nothing.
-        let Some(session) = self.client_fetches.sessions.get(&request.session_id) else { return false };
-        session.next_epoch == request.session_epoch && (names_topic || session.by_key.keys().any(stays_and_matches))
+        let Some(session) = self.client_fetches.sessions.get(&request.session_id) else {
+            return false;
+        };
+        session.next_epoch == request.session_epoch
+            && (names_topic || session.by_key.keys().any(stays_and_matches))
     }
 
     /// Responds to the waiting fetches that read a topic which matches by name and id.
@@ -510,14 +547,18 @@ impl ReplicaManager {
         env: &ReplicaManagerContext,
         matches: impl Fn(&str, Uuid) -> bool,
     ) {
-        let has_topic =
-            |set: &FetchPartitionSet| set.slots.iter().flatten().any(|slot| matches(&slot.topic_name, slot.topic_id));
+        let has_topic = |set: &FetchPartitionSet| {
+            set.slots.iter().flatten().any(|slot| matches(&slot.topic_name, slot.topic_id))
+        };
         let BrokerFetchSessionManager { parked, sessions, .. } = &self.client_fetches;
         let reads_topic = |fetch: &ParkedClientFetch| match &fetch.source {
             FetchContext::Request(set) => has_topic(set),
-            FetchContext::Session { id, .. } => sessions.get(id).is_some_and(|session| has_topic(&session.set)),
+            FetchContext::Session { id, .. } => {
+                sessions.get(id).is_some_and(|session| has_topic(&session.set))
+            }
         };
-        let expired: Vec<u64> = parked.iter().filter(|(_, fetch)| reads_topic(fetch)).map(|(id, _)| *id).collect();
+        let expired: Vec<u64> =
+            parked.iter().filter(|(_, fetch)| reads_topic(fetch)).map(|(id, _)| *id).collect();
 
         for parked in expired {
             self.finish_client_fetch(cx, env, parked);
@@ -525,8 +566,13 @@ impl ReplicaManager {
     }
 
     /// Closes a session, if it exists and the client may use it.
-    pub(crate) fn close_own_session(&mut self, id: i32, client: Option<&Arc<ClientPrincipalAndHost>>) {
-        if self.client_fetches.sessions.get(&id).is_some_and(|session| session.is_usable_by(client)) {
+    pub(crate) fn close_own_session(
+        &mut self,
+        id: i32,
+        client: Option<&Arc<ClientPrincipalAndHost>>,
+    ) {
+        if self.client_fetches.sessions.get(&id).is_some_and(|session| session.is_usable_by(client))
+        {
             self.close_client_session(id);
         }
     }
@@ -573,7 +619,9 @@ impl ReplicaManager {
                     self.share_changes.insert(id);
                 }
                 PartitionChangeSubscriber::Session(session, slot) => {
-                    let Some(session) = self.client_fetches.sessions.get_mut(&session) else { continue };
+                    let Some(session) = self.client_fetches.sessions.get_mut(&session) else {
+                        continue;
+                    };
                     session.set.dirty.insert(slot);
                     self.client_fetches.touched.extend(session.parked);
                 }
@@ -590,7 +638,8 @@ impl ReplicaManager {
 
         match &fetch.source {
             FetchContext::Session { id, .. } => {
-                let session = self.client_fetches.session_mut(*id).expect("the session was just checked");
+                let session =
+                    self.client_fetches.session_mut(*id).expect("the session was just checked");
                 session.parked = Some(parked);
             }
             FetchContext::Request(set) => {
@@ -598,7 +647,9 @@ impl ReplicaManager {
                 // waits.
                 for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
-                    if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
+                    if let Some(replica) =
+                        watched.and_then(|watched| self.partitions.get_mut(&watched))
+                    {
                         replica.readers.insert(PartitionChangeSubscriber::Parked(parked));
                     }
                 }
@@ -623,7 +674,9 @@ impl ReplicaManager {
             FetchContext::Request(set) => {
                 for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
-                    if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
+                    if let Some(replica) =
+                        watched.and_then(|watched| self.partitions.get_mut(&watched))
+                    {
                         replica.readers.remove(&PartitionChangeSubscriber::Parked(parked));
                     }
                 }
@@ -633,7 +686,11 @@ impl ReplicaManager {
     }
 
     /// Answers the touched fetches that are now complete.
-    pub(super) fn complete_ready_client_fetches(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
+    pub(super) fn complete_ready_client_fetches(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+    ) {
         while let Some(parked) = self.client_fetches.touched.pop_first() {
             if let Some(fetch) = self.take_parked_fetch(parked) {
                 let is_expired = false;
@@ -643,7 +700,12 @@ impl ReplicaManager {
     }
 
     /// A fetch has waited long enough: responds with what there is.
-    pub(super) fn expire_client_fetch(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, parked: u64) {
+    pub(super) fn expire_client_fetch(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        parked: u64,
+    ) {
         self.finish_client_fetch(cx, env, parked);
     }
 
@@ -658,7 +720,8 @@ impl ReplicaManager {
     /// Drops the waiting fetches of a client that has disconnected.
     pub(super) fn cancel_connection_fetches(&mut self, connection: ConnectionId) {
         let range = (connection, 0)..=(connection, u64::MAX);
-        let parked: Vec<u64> = self.client_fetches.by_connection.range(range).map(|(_, parked)| *parked).collect();
+        let parked: Vec<u64> =
+            self.client_fetches.by_connection.range(range).map(|(_, parked)| *parked).collect();
         for parked in parked {
             self.take_parked_fetch(parked);
         }

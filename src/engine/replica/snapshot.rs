@@ -5,8 +5,8 @@ use super::partition::ReplicaRoleState;
 use crate::io::{Ctx, LogReader};
 use crate::log::PartitionLog;
 use crate::observe::{
-    BrokerSnapshotScope, LeaderLogCleanupProgress, PartitionOffsetRange, ReplicaLogOutline, ReplicaRole,
-    ReplicaStateReport,
+    BrokerSnapshotScope, LeaderLogCleanupProgress, PartitionOffsetRange, ReplicaLogOutline,
+    ReplicaRole, ReplicaStateReport,
 };
 use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
 use kafkarium_protocol::ids::PartitionId;
@@ -32,12 +32,18 @@ impl ReplicaManager {
     pub fn snapshot(&self, scope: &BrokerSnapshotScope) -> Vec<ReplicaStateReport> {
         match &scope.partitions {
             None => self.partitions.keys().filter_map(|id| self.replica_snapshot(*id)).collect(),
-            Some(requested) => requested.iter().filter_map(|id| self.replica_snapshot(*id)).collect(),
+            Some(requested) => {
+                requested.iter().filter_map(|id| self.replica_snapshot(*id)).collect()
+            }
         }
     }
 
     /// The content of one log. Only headers are read; a log that cannot be read shows no batches.
-    pub(crate) fn log_outline(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
+    pub(crate) fn log_outline(
+        &self,
+        range: PartitionOffsetRange,
+        read: &dyn LogReader,
+    ) -> Option<ReplicaLogOutline> {
         let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
 
@@ -80,12 +86,23 @@ impl ReplicaManager {
     }
 
     /// The offset below which retention or compaction may have removed records of a partition, if this broker leads it.
-    pub(crate) fn leader_cleanup_progress(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
+    pub(crate) fn leader_cleanup_progress(
+        &self,
+        id: PartitionId,
+    ) -> Option<LeaderLogCleanupProgress> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let log = &replica.log;
-        let clean_end = if replica.config.cleanup_compact { log.end_offset() } else { log.first_dirty_offset() };
-        Some(LeaderLogCleanupProgress { log: log.id(), leader_epoch: replica.leader_epoch, clean_end })
+        let clean_end = if replica.config.cleanup_compact {
+            log.end_offset()
+        } else {
+            log.first_dirty_offset()
+        };
+        Some(LeaderLogCleanupProgress {
+            log: log.id(),
+            leader_epoch: replica.leader_epoch,
+            clean_end,
+        })
     }
 
     /// The state of one replica. A follower without a leader is reported as idle.

@@ -30,7 +30,8 @@ impl ReplicaManager {
     pub(super) fn throttle_rate_limit(&self, id: PartitionId, follower: BrokerId) -> Option<u64> {
         let replica = self.partitions.get(&id)?;
         let throttle = replica.config.leader_throttle.as_ref()?;
-        let is_throttled = throttle.partitions.as_ref().is_none_or(|throttled| throttled.contains(&id.partition));
+        let is_throttled =
+            throttle.partitions.as_ref().is_none_or(|throttled| throttled.contains(&id.partition));
         let is_in_sync = replica.as_leader()?.isr.contains(&follower);
         (is_throttled && !is_in_sync).then_some(throttle.rate)
     }

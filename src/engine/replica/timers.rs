@@ -62,7 +62,9 @@ impl ReplicaManagerTimer {
             ReplicaManagerTimer::Metadata => "more metadata is applied",
             ReplicaManagerTimer::Checkpoint => "high watermarks are written down",
             ReplicaManagerTimer::LogCheckpoints => "what logs know is written down",
-            ReplicaManagerTimer::Retention | ReplicaManagerTimer::OwnRetention => "old records are looked for",
+            ReplicaManagerTimer::Retention | ReplicaManagerTimer::OwnRetention => {
+                "old records are looked for"
+            }
             ReplicaManagerTimer::Cleaner => "a log is compacted",
             ReplicaManagerTimer::Moves => "a log moves to another directory",
             ReplicaManagerTimer::Producers => "forgotten producers are looked for",

@@ -7,7 +7,9 @@
 //! Guards are not stored: a leader that dies has sent no response yet.
 
 use super::partition::{Replica, VerificationStateEntry};
-use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
+use super::{
+    NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id,
+};
 use crate::controller::record::ConfigResource;
 use crate::txn::metadata::TopicPartition;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -34,11 +36,13 @@ pub(crate) struct VerificationGuard {
 }
 
 /// The coordinators' results for partitions, with the guards from before the requests.
-pub(crate) type TxnVerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
+pub(crate) type TxnVerificationResults =
+    BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
 pub(crate) fn is_enabled(env: &ReplicaManagerContext) -> bool {
-    let dynamic = env.image.config_override(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
+    let dynamic =
+        env.image.config_override(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
     let setting = dynamic.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
     setting.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
 }
@@ -55,14 +59,21 @@ impl Replica {
         if open.is_some_and(|open| open.epoch > epoch) {
             // A fenced producer does not replace the guard of the current one (`VerificationStateEntry`): its own is invalid.
             self.guards.last += 1;
-            return VerificationGuard { number: self.guards.last, leader_epoch: self.leader_epoch, adds_partitions };
+            return VerificationGuard {
+                number: self.guards.last,
+                leader_epoch: self.leader_epoch,
+                adds_partitions,
+            };
         }
 
         // Concurrent requests of one producer share a guard, so the second does not invalidate the first.
         let known = open.filter(|open| open.epoch == epoch);
         let number = known.map_or(self.guards.last + 1, |open| open.number);
         self.guards.last = self.guards.last.max(number);
-        self.guards.open.insert(producer_id, VerificationStateEntry { epoch, number, round: self.guards.round });
+        self.guards.open.insert(
+            producer_id,
+            VerificationStateEntry { epoch, number, round: self.guards.round },
+        );
         VerificationGuard { number, leader_epoch: self.leader_epoch, adds_partitions }
     }
 
@@ -78,7 +89,8 @@ impl Replica {
     ) -> Result<(), ErrorCode> {
         let producer_id = header.producer_id;
         let epoch = header.producer_epoch;
-        if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate_batch(header) {
+        if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate_batch(header)
+        {
             return Ok(());
         }
 
@@ -90,7 +102,8 @@ impl Replica {
             return Err(ErrorCode::InvalidTxnState);
         }
 
-        if guard.adds_partitions && header.base_sequence > 0 && !self.log.has_producer(producer_id) {
+        if guard.adds_partitions && header.base_sequence > 0 && !self.log.has_producer(producer_id)
+        {
             return Err(ErrorCode::OutOfOrderSequenceNumber);
         }
         Ok(())
@@ -149,14 +162,20 @@ impl ReplicaManager {
         for topic in &request.topic_data {
             let topic_id = resolve_topic_id(env.image, &topic.name, topic.topic_id);
             for data in &topic.partition_data {
-                let partition = PartitionId::new(topic_id.unwrap_or(TopicId(topic.topic_id)), data.index);
+                let partition =
+                    PartitionId::new(topic_id.unwrap_or(TopicId(topic.topic_id)), data.index);
                 let Some(header) = first_producer_header(data.records.as_ref()) else { continue };
                 if !header.is_transactional() {
                     continue;
                 }
 
                 let found = topic_id.and_then(|_| {
-                    self.find_serving_replica(env, partition, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)
+                    self.find_serving_replica(
+                        env,
+                        partition,
+                        NO_LEADER_EPOCH,
+                        RequiredReplicaRole::Leader,
+                    )
                 });
                 if let Err(error) = found {
                     // This broker may become the leader before the response, but has not verified this partition.
@@ -174,7 +193,11 @@ impl ReplicaManager {
                     continue;
                 }
 
-                let guard = replica.begin_verification(header.producer_id, header.producer_epoch, adds_partitions);
+                let guard = replica.begin_verification(
+                    header.producer_id,
+                    header.producer_epoch,
+                    adds_partitions,
+                );
                 partitions.push(((Arc::clone(&replica.topic), data.index), partition, guard));
                 self.mark_for_maintenance(partition);
             }
@@ -212,7 +235,9 @@ impl ReplicaManager {
         adds_partitions: bool,
     ) -> Option<TxnVerificationRequest> {
         if (!adds_partitions && !is_enabled(env))
-            || self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader).is_err()
+            || self
+                .find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)
+                .is_err()
         {
             return None;
         }
@@ -238,14 +263,19 @@ impl ReplicaManager {
 
 /// The header of a partition's batch, if it is valid and has a producer id.
 fn first_producer_header(records: Option<&bytes::Bytes>) -> Option<BatchHeader> {
-    Batch::parse_single(records?).ok().map(|batch| batch.header).filter(BatchHeader::has_producer_id)
+    Batch::parse_single(records?)
+        .ok()
+        .map(|batch| batch.header)
+        .filter(BatchHeader::has_producer_id)
 }
 
 /// The error for a producer that was not verified (`ReplicaManager.handleProduceAppend`).
 pub(super) fn to_produce_error(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        ErrorCode::TransactionAbortable if version < TRANSACTION_ABORTABLE_MIN_VERSION => ErrorCode::InvalidTxnState,
+        ErrorCode::TransactionAbortable if version < TRANSACTION_ABORTABLE_MIN_VERSION => {
+            ErrorCode::InvalidTxnState
+        }
         ErrorCode::ConcurrentTransactions if version >= PRODUCE_TXN_V2_VERSION => error,
         // These are temporary, and the producer gets an error of Produce that it retries.
         ErrorCode::ConcurrentTransactions

@@ -15,7 +15,12 @@ use kafkarium_protocol::ids::PartitionId;
 impl ReplicaManager {
     /// Computes a leader's high watermark again: after a follower's position, a persisted write, a change of the ISR,
     /// or time.
-    pub(crate) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(crate) fn raise_high_watermark(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
 
@@ -23,7 +28,9 @@ impl ReplicaManager {
         let persisted = replica.log.persisted_end();
         let end = replica.log.end_offset();
         let target = leader.compute_high_watermark(persisted, end, &context);
-        let Some(high_watermark) = target.filter(|high_watermark| *high_watermark > replica.high_watermark) else {
+        let Some(high_watermark) =
+            target.filter(|high_watermark| *high_watermark > replica.high_watermark)
+        else {
             return;
         };
 
@@ -52,32 +59,48 @@ impl ReplicaManager {
 
     /// Answers the requests whose write is now on every in-sync replica, and checks that enough of these are left
     /// (`acks=all`).
-    pub(crate) fn complete_replicated_waits(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(crate) fn complete_replicated_waits(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         // Completing a request needs all of the manager, so each round looks the replica up again.
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let high_watermark = replica.high_watermark;
             let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
 
-            let due = leader.waits_replicated.first().copied().filter(|wait| wait.offset <= high_watermark);
+            let due = leader
+                .waits_replicated
+                .first()
+                .copied()
+                .filter(|wait| wait.offset <= high_watermark);
             let Some(wait) = due else { return };
             leader.waits_replicated.pop_first();
 
             // The ISR may have shrunk since the append.
             let is_enough = leader.maximal_isr().len() >= leader.min_isr(&replica.config);
-            let error = if is_enough { ErrorCode::None } else { ErrorCode::NotEnoughReplicasAfterAppend };
+            let error =
+                if is_enough { ErrorCode::None } else { ErrorCode::NotEnoughReplicasAfterAppend };
             self.complete_partition_wait(cx, env, id, wait, error);
         }
     }
 
     /// Answers the requests that wait only for the leader's own disk (`acks=1`).
-    pub(crate) fn complete_persisted_waits(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(crate) fn complete_persisted_waits(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let persisted = replica.log.persisted_end();
             let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
 
-            let due = leader.waits_persisted.first().copied().filter(|wait| wait.offset <= persisted);
+            let due =
+                leader.waits_persisted.first().copied().filter(|wait| wait.offset <= persisted);
             let Some(wait) = due else { return };
             leader.waits_persisted.pop_first();
             self.complete_partition_wait(cx, env, id, wait, ErrorCode::None);
@@ -85,7 +108,12 @@ impl ReplicaManager {
     }
 
     /// Answers the requests that wait for deletions on all in-sync replicas (DeleteRecords).
-    pub(crate) fn complete_deletion_waits(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(crate) fn complete_deletion_waits(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let own_start = replica.log.start_offset();
@@ -95,7 +123,8 @@ impl ReplicaManager {
             }
 
             let low_watermark = leader.low_watermark(own_start);
-            let due = leader.waits_deleted.first().copied().filter(|wait| wait.offset <= low_watermark);
+            let due =
+                leader.waits_deleted.first().copied().filter(|wait| wait.offset <= low_watermark);
             let Some(wait) = due else { return };
             leader.waits_deleted.pop_first();
 
@@ -105,7 +134,13 @@ impl ReplicaManager {
     }
 
     /// A leader's log has grown from `old_end`: waiting followers get the records.
-    pub(super) fn on_leader_appended(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId, old_end: i64) {
+    pub(super) fn on_leader_appended(
+        &mut self,
+        cx: &Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+        old_end: i64,
+    ) {
         self.track_unpersisted_write(cx, id);
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
@@ -113,7 +148,10 @@ impl ReplicaManager {
         leader.stalled_since.get_or_insert(cx.now);
         for (follower, progress) in &mut leader.followers {
             let session = self.follower_sessions.get_mut(follower);
-            progress.update_caught_up_time(old_end, session.as_ref().map(|session| session.last_fetch_at));
+            progress.update_caught_up_time(
+                old_end,
+                session.as_ref().map(|session| session.last_fetch_at),
+            );
             let Some(session) = session else { continue };
             let should_respond = match cx.has_mutant(Mutant::FetchSessionLostUpdate) {
                 true => session.mark_ready_if_parked(id),
@@ -128,7 +166,12 @@ impl ReplicaManager {
     }
 
     /// Sets the timer for the next check of a partition's followers, unless it is set early enough.
-    pub(crate) fn schedule_lag_check(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+    pub(crate) fn schedule_lag_check(
+        &mut self,
+        cx: &Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+    ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };

@@ -8,7 +8,9 @@ use crate::io::Ctx;
 use crate::log::AbortedTransaction;
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::SharePartitionKey;
-use crate::share::in_flight::{AcquiredRecords, AcquisitionLock, ShareAcquireParams, ShareLogBatchOffsets};
+use crate::share::in_flight::{
+    AcquiredRecords, AcquisitionLock, ShareAcquireParams, ShareLogBatchOffsets,
+};
 use crate::share::leader::{ShareMemberKey, SharePartitionManager, served_leader_epoch};
 use crate::share::partition::SharePartitionPhase;
 use crate::share::request::{ShareFetchLimits, ShareFetchResult};
@@ -42,7 +44,11 @@ impl SharePartitionManager {
         is_last: bool,
     ) -> Option<Vec<ShareFetchResult>> {
         let settings = share_group_config(context.env.image, context.env.config, &member.0);
-        let order = self.sessions.get_mut(member).map(|session| session.rotated_partitions()).unwrap_or_default();
+        let order = self
+            .sessions
+            .get_mut(member)
+            .map(|session| session.rotated_partitions())
+            .unwrap_or_default();
         let mut results = Vec::new();
         let mut batches = Vec::new();
         let mut bytes = 0;
@@ -60,7 +66,12 @@ impl SharePartitionManager {
             };
             match outcome {
                 ShareLogReadOutcome::Error(error) => {
-                    results.push(ShareFetchResult { id: *id, error, records: Bytes::new(), acquired: Vec::new() });
+                    results.push(ShareFetchResult {
+                        id: *id,
+                        error,
+                        records: Bytes::new(),
+                        acquired: Vec::new(),
+                    });
                 }
                 ShareLogReadOutcome::Empty => {}
                 ShareLogReadOutcome::Batches(found, ranges) => {
@@ -76,7 +87,9 @@ impl SharePartitionManager {
         let is_enough = results.iter().any(is_urgent) || (bytes > 0 && bytes >= limits.min_bytes);
         if !is_enough && !is_last {
             for id in order {
-                if let Some(partition) = self.partitions.get_mut(&SharePartitionKey::new(&member.0, id)) {
+                if let Some(partition) =
+                    self.partitions.get_mut(&SharePartitionKey::new(&member.0, id))
+                {
                     partition.waiting.insert(number);
                 }
             }
@@ -87,7 +100,10 @@ impl SharePartitionManager {
             if left <= 0 {
                 break;
             }
-            let lock = AcquisitionLock { member: Arc::clone(&member.1), until: cx.now.plus_millis(settings.lock_ms) };
+            let lock = AcquisitionLock {
+                member: Arc::clone(&member.1),
+                until: cx.now.plus_millis(settings.lock_ms),
+            };
             let request = ShareAcquireParams {
                 lock,
                 max_records: left,
@@ -102,7 +118,12 @@ impl SharePartitionManager {
             self.schedule_lock_timer(&key);
             let records = acquired_batches(&found, &acquired);
             context.replicas.count_bytes_out(records.len());
-            results.push(ShareFetchResult { id: key.partition, error: ErrorCode::None, records, acquired });
+            results.push(ShareFetchResult {
+                id: key.partition,
+                error: ErrorCode::None,
+                records,
+                acquired,
+            });
         }
         Some(results)
     }
@@ -123,16 +144,21 @@ impl SharePartitionManager {
         let partition = self.get_or_load(context.replicas, key, leader_epoch);
         partition.members.insert(Arc::clone(member));
         match partition.phase {
-            SharePartitionPhase::Loading | SharePartitionPhase::Initializing => return ShareLogReadOutcome::Empty,
+            SharePartitionPhase::Loading | SharePartitionPhase::Initializing => {
+                return ShareLogReadOutcome::Empty;
+            }
             SharePartitionPhase::Failed(error) => {
                 self.partitions.remove(key);
                 return ShareLogReadOutcome::Error(error);
             }
             SharePartitionPhase::Active => {}
         }
-        let Ok(replica) =
-            context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)
-        else {
+        let Ok(replica) = context.replicas.find_serving_replica(
+            context.env,
+            key.partition,
+            -1,
+            RequiredReplicaRole::Leader,
+        ) else {
             return ShareLogReadOutcome::Empty;
         };
         if cx.has_mutant(Mutant::ShareLocksIgnored) {
@@ -144,12 +170,16 @@ impl SharePartitionManager {
         let outcome = loop {
             let from = partition.in_flight.next_available_offset();
             let is_new = from == partition.in_flight.end_offset();
-            if from >= limit || (is_new && partition.in_flight.in_flight_count() >= settings.max_locks) {
+            if from >= limit
+                || (is_new && partition.in_flight.in_flight_count() >= settings.max_locks)
+            {
                 break ShareLogReadOutcome::Empty;
             }
             let results = match replica.log.read(cx.log_reader(), from, max_bytes, limit) {
                 Ok(results) => results,
-                Err(error) => break ShareLogReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
+                Err(error) => {
+                    break ShareLogReadOutcome::Error(ReplicaManager::on_read_error(cx, &error));
+                }
             };
             let Some(last) = results.last() else {
                 partition.in_flight.archive_available_until(limit);
@@ -180,9 +210,11 @@ impl SharePartitionManager {
 fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> ShareLogBatchOffsets {
     let header = &batch.header;
     let is_aborted = |of: &AbortedTransaction| {
-        of.producer_id == header.producer_id && (of.first_offset..=of.last_offset).contains(&header.base_offset)
+        of.producer_id == header.producer_id
+            && (of.first_offset..=of.last_offset).contains(&header.base_offset)
     };
-    let is_hidden = header.is_control() || (header.is_transactional() && aborted.iter().any(is_aborted));
+    let is_hidden =
+        header.is_control() || (header.is_transactional() && aborted.iter().any(is_aborted));
     ShareLogBatchOffsets { first: header.base_offset, last: header.last_offset(), is_hidden }
 }
 
@@ -193,6 +225,9 @@ fn acquired_batches(batches: &[Batch], acquired: &[AcquiredRecords]) -> Bytes {
         acquired.get(next).is_some_and(|acquired| acquired.first <= batch.header.last_offset())
     };
     let mut records = BytesMut::new();
-    batches.iter().filter(is_acquired).for_each(|batch| records.extend_from_slice(&batch.to_bytes()));
+    batches
+        .iter()
+        .filter(is_acquired)
+        .for_each(|batch| records.extend_from_slice(&batch.to_bytes()));
     records.freeze()
 }

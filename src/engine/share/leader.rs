@@ -10,8 +10,12 @@ use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::Ctx;
 use crate::observe::{EventKind, FailoverDifference};
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
-use crate::share::in_flight::{AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords, parse_acks};
-use crate::share::partition::{ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error};
+use crate::share::in_flight::{
+    AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords, parse_acks,
+};
+use crate::share::partition::{
+    ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error,
+};
 use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
 use crate::share::settings::{ShareGroupConfig, share_group_config};
@@ -20,7 +24,9 @@ use kafkarium_base::share_offset_reset::ShareOffsetReset;
 use kafkarium_base::time::Wake;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId};
-use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse};
+use kafkarium_protocol::share_state::{
+    NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -87,7 +93,8 @@ impl SharePartitionManager {
         connection: ConnectionId,
     ) -> Result<&mut ShareSession, ErrorCode> {
         // An earlier fetch of this member that still waits gets the records that are available.
-        if let Some(earlier) = self.sessions.get_mut(key).and_then(|session| session.parked.take()) {
+        if let Some(earlier) = self.sessions.get_mut(key).and_then(|session| session.parked.take())
+        {
             self.try_complete(cx, context, earlier, true);
         }
         if epoch == INITIAL_EPOCH {
@@ -118,25 +125,31 @@ impl SharePartitionManager {
         let group = Arc::clone(&request.group);
         let member = Arc::clone(&request.member);
         let ids: Vec<PartitionId> = request.acks.iter().map(|(id, _)| *id).collect();
-        let waits = matches!(request.kind, ShareRequestKind::Fetch(Some(_))).then_some(request.deadline);
+        let waits =
+            matches!(request.kind, ShareRequestKind::Fetch(Some(_))).then_some(request.deadline);
         self.timers.set(&ShareTimer::Request(number), waits);
         self.requests.insert(number, request);
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
             let key = SharePartitionKey::new(&group, id);
             let origin = ShareAckOrigin { request: number, index };
             let request = &self.requests[&number];
-            let result = match (request.is_read_authorized(context, id), request.injected.acknowledge) {
-                // The error reports that the member has lost the records.
-                (true, Some(ErrorCode::InvalidRecordState)) => {
-                    let release =
-                        |batch: &AcknowledgementBatch| AcknowledgementBatch { types: vec![RELEASE], ..*batch };
-                    let releases: Vec<_> = acks.iter().map(release).collect();
-                    self.acknowledge(cx, context, &key, &member, &releases, origin, &settings)
-                }
-                (true, Some(error)) => Some(error),
-                (true, None) => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
-                (false, _) => Some(ErrorCode::TopicAuthorizationFailed),
-            };
+            let result =
+                match (request.is_read_authorized(context, id), request.injected.acknowledge) {
+                    // The error reports that the member has lost the records.
+                    (true, Some(ErrorCode::InvalidRecordState)) => {
+                        let release = |batch: &AcknowledgementBatch| AcknowledgementBatch {
+                            types: vec![RELEASE],
+                            ..*batch
+                        };
+                        let releases: Vec<_> = acks.iter().map(release).collect();
+                        self.acknowledge(cx, context, &key, &member, &releases, origin, &settings)
+                    }
+                    (true, Some(error)) => Some(error),
+                    (true, None) => {
+                        self.acknowledge(cx, context, &key, &member, acks, origin, &settings)
+                    }
+                    (false, _) => Some(ErrorCode::TopicAuthorizationFailed),
+                };
             if let Some(request) = self.requests.get_mut(&number) {
                 request.acks[index].1 = result;
             }
@@ -158,13 +171,20 @@ impl SharePartitionManager {
     ) -> Option<ErrorCode> {
         let is_renew_ack = self.requests[&origin.request].is_renew_ack;
         let leader = served_leader_epoch(context, key.partition);
-        let active = self.partitions.get_mut(key).filter(|partition| partition.phase == SharePartitionPhase::Active);
+        let active = self
+            .partitions
+            .get_mut(key)
+            .filter(|partition| partition.phase == SharePartitionPhase::Active);
         let (Ok(_), Some(partition)) = (leader, active) else {
             let error = parse_acks(acks, is_renew_ack).err().or(leader.err());
             return Some(error.unwrap_or(ErrorCode::InvalidRecordState));
         };
         let renewed_until = settings.allows_renewal.then(|| cx.now.plus_millis(settings.lock_ms));
-        let params = ShareGroupDeliveryConfig { delivery_limit: settings.delivery_limit, renewed_until, is_renew_ack };
+        let params = ShareGroupDeliveryConfig {
+            delivery_limit: settings.delivery_limit,
+            renewed_until,
+            is_renew_ack,
+        };
         let write = partition.next_write;
         let result = match partition.in_flight.acknowledge(member, acks, write, params) {
             Err(error) => Some(error),
@@ -193,7 +213,9 @@ impl SharePartitionManager {
 
     /// Stores the state of a share partition, unless another write is in progress.
     pub(super) fn queue_state_write(&mut self, key: &SharePartitionKey) {
-        if let Some(operation) = self.partitions.get_mut(key).and_then(SharePartition::begin_next_write) {
+        if let Some(operation) =
+            self.partitions.get_mut(key).and_then(SharePartition::begin_next_write)
+        {
             self.state_requests.push(ShareStateRequest {
                 group: Arc::clone(&key.group),
                 partition: key.partition,
@@ -214,20 +236,34 @@ impl SharePartitionManager {
             replicas.set_share_group_watch(key.partition, true);
             let group = Arc::clone(&key.group);
             let partition = key.partition;
-            state_requests.push(ShareStateRequest { group, partition, op: ShareStateOperation::Read { leader_epoch } });
+            state_requests.push(ShareStateRequest {
+                group,
+                partition,
+                op: ShareStateOperation::Read { leader_epoch },
+            });
             SharePartition::new(leader_epoch)
         })
     }
 
     /// Checks the requests again that a change may have completed.
-    pub(super) fn recheck_waiting_requests(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    pub(super) fn recheck_waiting_requests(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+    ) {
         while let Some(number) = self.touched.pop_first() {
             self.try_complete(cx, context, number, false);
         }
     }
 
     /// Answers a request if it has nothing left to wait for.
-    fn try_complete(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, number: u64, is_forced: bool) {
+    fn try_complete(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        number: u64,
+        is_forced: bool,
+    ) {
         let Some(request) = self.requests.get(&number) else { return };
         if request.acks.iter().any(|(_, result)| result.is_none()) {
             return;
@@ -254,10 +290,13 @@ impl SharePartitionManager {
         };
         let request = self.requests.remove(&number).expect("just seen");
         self.timers.set(&ShareTimer::Request(number), None);
-        if let Some(session) = self.sessions.get_mut(&member).filter(|session| session.parked == Some(number)) {
+        if let Some(session) =
+            self.sessions.get_mut(&member).filter(|session| session.parked == Some(number))
+        {
             session.parked = None;
         }
-        let lock_ms = share_group_config(context.env.image, context.env.config, &request.group).lock_ms;
+        let lock_ms =
+            share_group_config(context.env.image, context.env.config, &request.group).lock_ms;
         super::request::respond(cx, context, &request, found, lock_ms);
     }
 
@@ -271,7 +310,12 @@ impl SharePartitionManager {
     }
 
     /// Ends a session that its member has not closed, and offers its records to the other members.
-    pub(crate) fn evict_session(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, member: &ShareMemberKey) {
+    pub(crate) fn evict_session(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        member: &ShareMemberKey,
+    ) {
         self.end_session(context, member);
         self.recheck_waiting_requests(cx, context);
     }
@@ -298,7 +342,12 @@ impl SharePartitionManager {
     }
 
     /// Ends the sessions and requests of a closed connection.
-    pub fn on_connection_closed(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, connection: ConnectionId) {
+    pub fn on_connection_closed(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        connection: ConnectionId,
+    ) {
         let closed = self.requests.iter().filter(|(_, request)| request.connection == connection);
         for number in closed.map(|(number, _)| *number).collect::<Vec<_>>() {
             self.requests.remove(&number);
@@ -319,9 +368,11 @@ impl SharePartitionManager {
         changed: &BTreeSet<PartitionId>,
     ) {
         for id in changed {
-            let leader_epoch = context.replicas.leader_replica(*id).map(|replica| replica.leader_epoch);
+            let leader_epoch =
+                context.replicas.leader_replica(*id).map(|replica| replica.leader_epoch);
             let first = SharePartitionKey { partition: *id, group: Arc::from("") };
-            let known = self.partitions.range_mut(first..).take_while(|(key, _)| key.partition == *id);
+            let known =
+                self.partitions.range_mut(first..).take_while(|(key, _)| key.partition == *id);
             let mut lost = Vec::new();
             let mut is_read = false;
             for (key, partition) in known {
@@ -368,7 +419,9 @@ impl SharePartitionManager {
     ) {
         let key = SharePartitionKey::new(&request.group, request.partition);
         match request.op {
-            ShareStateOperation::Read { leader_epoch } => self.on_state_read(cx, context, &key, leader_epoch, response),
+            ShareStateOperation::Read { leader_epoch } => {
+                self.on_state_read(cx, context, &key, leader_epoch, response)
+            }
             ShareStateOperation::Write { leader_epoch, .. } => {
                 self.on_state_written(&key, leader_epoch, response.error)
             }
@@ -385,8 +438,9 @@ impl SharePartitionManager {
         leader_epoch: i32,
         response: &ShareStateResponse,
     ) {
-        let is_expected =
-            |of: &SharePartition| of.phase == SharePartitionPhase::Loading && of.leader_epoch == leader_epoch;
+        let is_expected = |of: &SharePartition| {
+            of.phase == SharePartitionPhase::Loading && of.leader_epoch == leader_epoch
+        };
         if !self.partitions.get(key).is_some_and(is_expected) {
             return;
         }
@@ -403,14 +457,20 @@ impl SharePartitionManager {
     }
 
     fn on_state_written(&mut self, key: &SharePartitionKey, leader_epoch: i32, error: ErrorCode) {
-        let Some(partition) = self.partitions.get_mut(key).filter(|of| of.leader_epoch == leader_epoch) else { return };
+        let Some(partition) =
+            self.partitions.get_mut(key).filter(|of| of.leader_epoch == leader_epoch)
+        else {
+            return;
+        };
         let Some(write) = partition.writing.take() else { return };
         partition.in_flight.on_write_done(write, error.is_none());
         let origins = partition.take_written_acks(write);
         let may_be_written = is_retriable(error);
         let mut is_over = false;
         match (partition.phase, error) {
-            (SharePartitionPhase::Initializing, ErrorCode::None) => partition.phase = SharePartitionPhase::Active,
+            (SharePartitionPhase::Initializing, ErrorCode::None) => {
+                partition.phase = SharePartitionPhase::Active
+            }
             (SharePartitionPhase::Initializing, error) => {
                 partition.phase = SharePartitionPhase::Failed(to_client_error(error))
             }
@@ -429,7 +489,8 @@ impl SharePartitionManager {
 
     /// Sets the timer of a share partition's locks.
     pub(super) fn schedule_lock_timer(&mut self, key: &SharePartitionKey) {
-        let next = self.partitions.get(key).and_then(|partition| partition.in_flight.next_lock_expiry());
+        let next =
+            self.partitions.get(key).and_then(|partition| partition.in_flight.next_lock_expiry());
         self.timers.set(&ShareTimer::Locks(key.clone()), next);
     }
 
@@ -440,7 +501,9 @@ impl SharePartitionManager {
             match timer {
                 ShareTimer::Request(number) => self.try_complete(cx, context, number, false),
                 ShareTimer::Locks(key) => {
-                    let limit = share_group_config(context.env.image, context.env.config, &key.group).delivery_limit;
+                    let limit =
+                        share_group_config(context.env.image, context.env.config, &key.group)
+                            .delivery_limit;
                     let Some(partition) = self.partitions.get_mut(&key) else { continue };
                     partition.is_dirty |= partition.in_flight.expire_locks(cx.now, limit);
                     self.on_share_state_changed(&key);
@@ -455,11 +518,15 @@ impl SharePartitionManager {
 ///
 /// # Errors
 /// `UNKNOWN_TOPIC_ID`, or why this broker does not serve the partition.
-pub(super) fn served_leader_epoch(context: &CoordinatorContext, id: PartitionId) -> Result<i32, ErrorCode> {
+pub(super) fn served_leader_epoch(
+    context: &CoordinatorContext,
+    id: PartitionId,
+) -> Result<i32, ErrorCode> {
     if !context.env.image.topics.contains_key(&id.topic) {
         return Err(ErrorCode::UnknownTopicId);
     }
-    let replica = context.replicas.find_serving_replica(context.env, id, -1, RequiredReplicaRole::Leader)?;
+    let replica =
+        context.replicas.find_serving_replica(context.env, id, -1, RequiredReplicaRole::Leader)?;
     Ok(replica.leader_epoch)
 }
 
@@ -470,13 +537,22 @@ fn load_in_flight_records(
     key: &SharePartitionKey,
     stored: &ShareStateResponse,
 ) -> Result<ShareInFlightRecords, ErrorCode> {
-    let replica = context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)?;
+    let replica = context.replicas.find_serving_replica(
+        context.env,
+        key.partition,
+        -1,
+        RequiredReplicaRole::Leader,
+    )?;
     if stored.start_offset > replica.log.end_offset() {
         let difference = FailoverDifference::ShareStartOffsetLowered;
         cx.emit(EventKind::KafkaDiffers { partition: key.partition, difference });
     }
     if stored.start_offset != NO_START_OFFSET {
-        return Ok(ShareInFlightRecords::load(stored.start_offset, &stored.batches, replica.log.end_offset()));
+        return Ok(ShareInFlightRecords::load(
+            stored.start_offset,
+            &stored.batches,
+            replica.log.end_offset(),
+        ));
     }
     let settings = share_group_config(context.env.image, context.env.config, &key.group);
     let start = match settings.reset {
@@ -484,7 +560,8 @@ fn load_in_flight_records(
         ShareOffsetReset::Latest => replica.high_watermark,
         ShareOffsetReset::ByDuration(ago_ms) => {
             let since_ms = cx.wall.0.saturating_sub(i64::try_from(ago_ms).unwrap_or(i64::MAX));
-            let found = replica.log.offset_for_time(cx.log_reader(), since_ms, replica.high_watermark);
+            let found =
+                replica.log.offset_for_time(cx.log_reader(), since_ms, replica.high_watermark);
             let found = found.map_err(|error| ReplicaManager::on_read_error(cx, &error))?;
             found.map_or(replica.high_watermark, |found| found.offset)
         }

@@ -77,7 +77,10 @@ impl SharePartitionKey {
         let (group, topic) = rest.rsplit_once(':')?;
         let topic = Uuid::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(topic).ok()?).ok()?;
         let partition = partition.parse().ok().filter(|number: &i32| *number >= 0)?;
-        let key = SharePartitionKey { partition: PartitionId::new(TopicId(topic), partition), group: Arc::from(group) };
+        let key = SharePartitionKey {
+            partition: PartitionId::new(TopicId(topic), partition),
+            group: Arc::from(group),
+        };
         Some(key).filter(|key| !key.group.is_empty())
     }
 }

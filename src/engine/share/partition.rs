@@ -80,7 +80,10 @@ impl SharePartition {
     pub(crate) fn begin_next_write(&mut self) -> Option<ShareStateOperation> {
         if !self.is_dirty
             || self.writing.is_some()
-            || !matches!(self.phase, SharePartitionPhase::Initializing | SharePartitionPhase::Active)
+            || !matches!(
+                self.phase,
+                SharePartitionPhase::Initializing | SharePartitionPhase::Active
+            )
         {
             return None;
         }
@@ -93,7 +96,14 @@ impl SharePartition {
         let (start_offset, complete_count, batches) = self.in_flight.to_stored();
         let state_epoch = self.state_epoch;
         let leader_epoch = self.leader_epoch;
-        Some(ShareStateOperation::Write { number, state_epoch, leader_epoch, start_offset, complete_count, batches })
+        Some(ShareStateOperation::Write {
+            number,
+            state_epoch,
+            leader_epoch,
+            start_offset,
+            complete_count,
+            batches,
+        })
     }
 
     /// Removes and returns the acknowledgements that a write contained.
@@ -103,11 +113,18 @@ impl SharePartition {
 
     /// Whether no member reads it and nothing is pending: then its stored state is complete.
     pub(crate) fn is_idle(&self) -> bool {
-        self.members.is_empty() && self.writing.is_none() && !self.is_dirty && !self.in_flight.has_locks()
+        self.members.is_empty()
+            && self.writing.is_none()
+            && !self.is_dirty
+            && !self.in_flight.has_locks()
     }
 
     /// Takes over the stored state. Without a start offset in it, the group's start has to be stored first.
-    pub(crate) fn initialize(&mut self, stored: &ShareStateResponse, in_flight: ShareInFlightRecords) {
+    pub(crate) fn initialize(
+        &mut self,
+        stored: &ShareStateResponse,
+        in_flight: ShareInFlightRecords,
+    ) {
         self.state_epoch = stored.state_epoch;
         self.last_write_number = stored.number;
         self.in_flight = in_flight;
@@ -122,12 +139,16 @@ impl SharePartition {
 /// The error for clients when the coordinator returns an error (`SharePartition.fetchPersisterError`).
 pub(crate) fn to_client_error(error: ErrorCode) -> ErrorCode {
     match error {
-        ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => ErrorCode::NotLeaderOrFollower,
-        // The group does not exist, or no longer.
-        ErrorCode::GroupIdNotFound | ErrorCode::InvalidRequest => ErrorCode::UnknownTopicOrPartition,
-        ErrorCode::NotCoordinator | ErrorCode::CoordinatorLoadInProgress | ErrorCode::NetworkException => {
-            ErrorCode::CoordinatorNotAvailable
+        ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => {
+            ErrorCode::NotLeaderOrFollower
         }
+        // The group does not exist, or no longer.
+        ErrorCode::GroupIdNotFound | ErrorCode::InvalidRequest => {
+            ErrorCode::UnknownTopicOrPartition
+        }
+        ErrorCode::NotCoordinator
+        | ErrorCode::CoordinatorLoadInProgress
+        | ErrorCode::NetworkException => ErrorCode::CoordinatorNotAvailable,
         error => error,
     }
 }

@@ -5,7 +5,8 @@
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_legacy_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_legacy_string,
+    put_varint,
 };
 use crate::share::SharePartitionKey;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -91,13 +92,17 @@ impl ShareStateRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub(crate) fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, CoordinatorDecodeError> {
+    pub(crate) fn decode(
+        key: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<Option<ShareStateRecord>, CoordinatorDecodeError> {
         let mut key = CoordinatorRecordFieldReader::for_key(key);
         if key.read_i16()? != SNAPSHOT_KEY {
             return Ok(None);
         }
         let group = key.read_string()?;
-        let topic = TopicId(Uuid::from_slice(key.take_slice(16)?).map_err(|_| CoordinatorDecodeError)?);
+        let topic =
+            TopicId(Uuid::from_slice(key.take_slice(16)?).map_err(|_| CoordinatorDecodeError)?);
         let key = SharePartitionKey { partition: PartitionId::new(topic, key.read_i32()?), group };
         let value = value.map(decode_state).transpose()?;
         Ok(Some(ShareStateRecord { key, value }))
@@ -120,12 +125,18 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError
         let first = from.read_i64()?;
         let last = from.read_i64()?;
         let state_of = DeliveryState::from_code(from.read_i8()?);
-        state.batches.push(ShareStateBatch { first, last, state: state_of, count: from.read_i16()? });
+        state.batches.push(ShareStateBatch {
+            first,
+            last,
+            state: state_of,
+            count: from.read_i16()?,
+        });
         from.skip_tagged_fields()?;
     }
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == COMPLETE_COUNT {
-            state.complete_count = CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?;
+            state.complete_count =
+                CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?;
         }
     }
     Ok(state)
@@ -139,7 +150,9 @@ pub(crate) fn merge_state_batches(
 ) -> Vec<ShareStateBatch> {
     let is_in_order = new.windows(2).all(|pair| pair[0].last < pair[1].first);
     if !is_in_order {
-        return new.iter().fold(old.to_vec(), |state, one| merge_state_batches(&state, &[*one], start));
+        return new
+            .iter()
+            .fold(old.to_vec(), |state, one| merge_state_batches(&state, &[*one], start));
     }
     let mut all: Vec<ShareStateBatch> = Vec::with_capacity(old.len() + new.len());
     for batch in old {
@@ -162,7 +175,8 @@ pub(crate) fn merge_state_batches(
         let batch = ShareStateBatch { first: batch.first.max(start), ..batch };
         match merged.last_mut() {
             Some(before)
-                if before.last + 1 == batch.first && (before.state, before.count) == (batch.state, batch.count) =>
+                if before.last + 1 == batch.first
+                    && (before.state, before.count) == (batch.state, batch.count) =>
             {
                 before.last = batch.last;
             }
@@ -183,7 +197,10 @@ mod tests {
 
     #[test]
     fn a_snapshots_bytes_are_kafkas() {
-        let key = SharePartitionKey::new(&Arc::from("g"), PartitionId::new(TopicId(Uuid::from_u128(7)), 3));
+        let key = SharePartitionKey::new(
+            &Arc::from("g"),
+            PartitionId::new(TopicId(Uuid::from_u128(7)), 3),
+        );
         let value = StoredShareState {
             snapshot_epoch: 1,
             state_epoch: 2,
@@ -205,7 +222,10 @@ mod tests {
         bytes.extend([11_i64, 14].into_iter().flat_map(i64::to_be_bytes));
         bytes.extend([2, 0, 1, 0, 1, 0, 4, 0, 0, 0, 4]);
         assert_eq!(record.encode_value().expect("a value")[..], bytes);
-        assert_eq!(ShareStateRecord::decode(&record.encode_key(), Some(&bytes)), Ok(Some(record.clone())));
+        assert_eq!(
+            ShareStateRecord::decode(&record.encode_key(), Some(&bytes)),
+            Ok(Some(record.clone()))
+        );
         for cut in 0..bytes.len() {
             assert_eq!(
                 ShareStateRecord::decode(&record.encode_key(), Some(&bytes[..cut])),
@@ -225,7 +245,10 @@ mod tests {
         let merged = merge_state_batches(&old, &[batch(5, 9, Acknowledged, 1)], 2);
         assert_eq!(merged, [batch(2, 4, Available, 1), batch(5, 19, Acknowledged, 1)]);
         let merged = merge_state_batches(&old, &[batch(3, 12, Available, 2)], 0);
-        assert_eq!(merged, [batch(0, 2, Available, 1), batch(3, 12, Available, 2), batch(13, 19, Acknowledged, 1)]);
+        assert_eq!(
+            merged,
+            [batch(0, 2, Available, 1), batch(3, 12, Available, 2), batch(13, 19, Acknowledged, 1)]
+        );
         // The same offsets twice in one request.
         let twice = [batch(0, 19, Available, 2), batch(4, 5, Acknowledged, 2)];
         let merged = merge_state_batches(&old, &twice, 4);
@@ -238,7 +261,9 @@ mod tests {
         let key = SharePartitionKey::new(&Arc::from("a:b"), PartitionId::new(topic, 12));
         assert_eq!(key.coordinator_key(), "a:b:AQIDBAUGBwgJCgsMDQ4PEA:12");
         assert_eq!(SharePartitionKey::parse(&key.coordinator_key()), Some(key));
-        for wrong in ["g", "g:1", "g:AQID:1", ":AQIDBAUGBwgJCgsMDQ4PEA:1", "g:AQIDBAUGBwgJCgsMDQ4PEA:-1"] {
+        for wrong in
+            ["g", "g:1", "g:AQID:1", ":AQIDBAUGBwgJCgsMDQ4PEA:1", "g:AQIDBAUGBwgJCgsMDQ4PEA:-1"]
+        {
             assert_eq!(SharePartitionKey::parse(wrong), None, "{wrong}");
         }
     }

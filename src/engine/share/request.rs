@@ -9,8 +9,8 @@ use crate::replica::leader_hint;
 use crate::share::in_flight::AcquiredRecords;
 use bytes::Bytes;
 use kafka_protocol::messages::{
-    BrokerId as WireBroker, ShareAcknowledgeResponse, ShareFetchResponse, share_acknowledge_response as acknowledged,
-    share_fetch_response as fetched,
+    BrokerId as WireBroker, ShareAcknowledgeResponse, ShareFetchResponse,
+    share_acknowledge_response as acknowledged, share_fetch_response as fetched,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::time::Instant;
@@ -86,7 +86,8 @@ pub struct PendingShareRequest {
 impl PendingShareRequest {
     /// Whether its client may read a partition now.
     pub(super) fn is_read_authorized(&self, context: &CoordinatorContext, id: PartitionId) -> bool {
-        let rights = Authorizer::for_client(context.env.image, context.env.config, self.client.as_deref());
+        let rights =
+            Authorizer::for_client(context.env.image, context.env.config, self.client.as_deref());
         rights.is_none_or(|rights| rights.allows_topic_read("", id.topic.0))
     }
 }
@@ -113,11 +114,13 @@ fn moved_partition_leaders(
     context: &CoordinatorContext,
     errors: impl Iterator<Item = (PartitionId, ErrorCode)>,
 ) -> PartitionLeaders {
-    let moved =
-        errors.filter(|(_, error)| matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch));
+    let moved = errors.filter(|(_, error)| {
+        matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch)
+    });
     moved
         .filter_map(|(id, _)| {
-            leader_hint(context.env.image, id).and_then(|hint| Some((id, (hint.broker?, hint.epoch))))
+            leader_hint(context.env.image, id)
+                .and_then(|hint| Some((id, (hint.broker?, hint.epoch))))
         })
         .collect()
 }
@@ -127,7 +130,10 @@ fn leader_endpoints<'a>(
     context: &CoordinatorContext<'a>,
     moved: &PartitionLeaders,
 ) -> BTreeMap<BrokerId, &'a BrokerImage> {
-    moved.values().filter_map(|(broker, _)| Some((*broker, context.env.image.brokers.get(broker)?))).collect()
+    moved
+        .values()
+        .filter_map(|(broker, _)| Some((*broker, context.env.image.brokers.get(broker)?)))
+        .collect()
 }
 
 /// Sends the response to a request.
@@ -143,22 +149,29 @@ pub(super) fn respond(
         ShareRequestKind::Acknowledge => {
             let mut response = build_acknowledge_response(context, request);
             if request.version >= 2 {
-                LOCK_TIMEOUT.set_tagged_value(&mut response.unknown_tagged_fields, i64::from(lock_ms));
+                LOCK_TIMEOUT
+                    .set_tagged_value(&mut response.unknown_tagged_fields, i64::from(lock_ms));
             }
             cx.respond(request.token, response);
         }
         ShareRequestKind::Fetch(_) => {
-            let response = build_fetch_response(context, request, results).with_acquisition_lock_timeout_ms(lock_ms);
+            let response = build_fetch_response(context, request, results)
+                .with_acquisition_lock_timeout_ms(lock_ms);
             cx.respond(request.token, response);
         }
     }
 }
 
 fn ack_results(request: &PendingShareRequest) -> impl Iterator<Item = (PartitionId, ErrorCode)> {
-    request.acks.iter().map(|(id, error)| (*id, request.injected.acknowledge.or(*error).unwrap_or(ErrorCode::None)))
+    request.acks.iter().map(|(id, error)| {
+        (*id, request.injected.acknowledge.or(*error).unwrap_or(ErrorCode::None))
+    })
 }
 
-fn build_acknowledge_response(context: &CoordinatorContext, request: &PendingShareRequest) -> ShareAcknowledgeResponse {
+fn build_acknowledge_response(
+    context: &CoordinatorContext,
+    request: &PendingShareRequest,
+) -> ShareAcknowledgeResponse {
     let moved = moved_partition_leaders(context, ack_results(request));
     let mut topics: BTreeMap<TopicId, Vec<acknowledged::PartitionData>> = BTreeMap::new();
     for (id, error) in ack_results(request) {
@@ -173,7 +186,9 @@ fn build_acknowledge_response(context: &CoordinatorContext, request: &PendingSha
         topics.entry(id.topic).or_default().push(partition);
     }
     let topic = |(id, partitions): (TopicId, Vec<_>)| {
-        acknowledged::ShareAcknowledgeTopicResponse::default().with_topic_id(id.0).with_partitions(partitions)
+        acknowledged::ShareAcknowledgeTopicResponse::default()
+            .with_topic_id(id.0)
+            .with_partitions(partitions)
     };
     let endpoint = |(id, broker): (BrokerId, &BrokerImage)| {
         acknowledged::NodeEndpoint::default()
@@ -198,7 +213,9 @@ fn build_fetch_response(
     );
     let mut partitions: BTreeMap<PartitionId, fetched::PartitionData> = BTreeMap::new();
     let blank = |id: PartitionId| {
-        fetched::PartitionData::default().with_partition_index(id.partition).with_records(Some(Bytes::new()))
+        fetched::PartitionData::default()
+            .with_partition_index(id.partition)
+            .with_records(Some(Bytes::new()))
     };
     for (id, error) in ack_results(request) {
         let partition = partitions.entry(id).or_insert_with(|| blank(id));
@@ -227,7 +244,9 @@ fn build_fetch_response(
         topics.entry(id.topic).or_default().push(partition);
     }
     let topic = |(id, partitions): (TopicId, Vec<_>)| {
-        fetched::ShareFetchableTopicResponse::default().with_topic_id(id.0).with_partitions(partitions)
+        fetched::ShareFetchableTopicResponse::default()
+            .with_topic_id(id.0)
+            .with_partitions(partitions)
     };
     let endpoint = |(id, broker): (BrokerId, &BrokerImage)| {
         fetched::NodeEndpoint::default()

@@ -25,7 +25,13 @@ pub(crate) struct ShareSession {
 impl ShareSession {
     /// A session that has just started.
     pub(crate) fn new(connection: ConnectionId) -> ShareSession {
-        ShareSession { connection, next_epoch: 1, partitions: BTreeSet::new(), rotation: 0, parked: None }
+        ShareSession {
+            connection,
+            next_epoch: 1,
+            partitions: BTreeSet::new(),
+            rotation: 0,
+            parked: None,
+        }
     }
 
     /// Continues the session with its next request.

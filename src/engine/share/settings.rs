@@ -45,10 +45,20 @@ pub(crate) struct ShareGroupConfig {
 }
 
 /// The settings of a group, whether or not it exists.
-pub(crate) fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ShareGroupConfig {
-    let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
+pub(crate) fn share_group_config(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    group: &str,
+) -> ShareGroupConfig {
+    let own = if image.configs.is_empty() {
+        None
+    } else {
+        image.configs.get(&ConfigResource::Group(group.to_owned()))
+    };
     let text = |name: &str| own.and_then(|own| own.get(name)).map(|value| value.trim());
-    let number = |name: &str, default: u64| text(name).and_then(|value| value.parse().ok()).unwrap_or(default);
+    let number = |name: &str, default: u64| {
+        text(name).and_then(|value| value.parse().ok()).unwrap_or(default)
+    };
     let own_ms = |name: &str| text(name)?.parse().ok();
     let timeouts = GroupHeartbeatTimeouts::share_defaults(cluster)
         .with_overrides(own_ms(HEARTBEAT_INTERVAL_CONFIG), own_ms(SESSION_TIMEOUT_CONFIG));
@@ -56,11 +66,18 @@ pub(crate) fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig,
         heartbeat_interval_ms: timeouts.heartbeat_interval_ms,
         session_timeout_ms: timeouts.session_timeout_ms,
         lock_ms: number(LOCK_DURATION_CONFIG, cluster.share.record_lock_ms),
-        delivery_limit: i16::try_from(number(DELIVERY_LIMIT_CONFIG, cluster.share.delivery_count_limit))
-            .unwrap_or(i16::MAX),
-        max_locks: i64::try_from(number(MAX_LOCKS_CONFIG, cluster.share.max_record_locks)).unwrap_or(i64::MAX),
-        reset: text(OFFSET_RESET_CONFIG).and_then(ShareOffsetReset::parse).unwrap_or(ShareOffsetReset::Latest),
+        delivery_limit: i16::try_from(number(
+            DELIVERY_LIMIT_CONFIG,
+            cluster.share.delivery_count_limit,
+        ))
+        .unwrap_or(i16::MAX),
+        max_locks: i64::try_from(number(MAX_LOCKS_CONFIG, cluster.share.max_record_locks))
+            .unwrap_or(i64::MAX),
+        reset: text(OFFSET_RESET_CONFIG)
+            .and_then(ShareOffsetReset::parse)
+            .unwrap_or(ShareOffsetReset::Latest),
         read_committed: text(ISOLATION_LEVEL_CONFIG) == Some("read_committed"),
-        allows_renewal: text(RENEW_ENABLE_CONFIG).is_none_or(|value| !value.eq_ignore_ascii_case("false")),
+        allows_renewal: text(RENEW_ENABLE_CONFIG)
+            .is_none_or(|value| !value.eq_ignore_ascii_case("false")),
     }
 }

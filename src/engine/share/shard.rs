@@ -18,7 +18,9 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::records::{self, BatchBuilder};
-use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse};
+use kafkarium_protocol::share_state::{
+    NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse,
+};
 use std::collections::BTreeMap;
 
 /// The source of a request to a coordinator.
@@ -57,12 +59,17 @@ pub struct ShareCoordinatorShard {
 impl ShareCoordinators {
     /// The progress in each share partition that is coordinated here and was read.
     pub(crate) fn stored_progress(&self) -> Vec<SharePartitionProgressSnapshot> {
-        let states = self.shards().flat_map(|shard| &shard.states).filter(|(_, state)| state.start_offset >= 0);
-        let to_progress = |(key, state): (&SharePartitionKey, &StoredShareState)| SharePartitionProgressSnapshot {
-            group: key.group.clone(),
-            partition: key.partition,
-            start: state.start_offset,
-            finished: state.complete_count.max(0).into(),
+        let states = self
+            .shards()
+            .flat_map(|shard| &shard.states)
+            .filter(|(_, state)| state.start_offset >= 0);
+        let to_progress = |(key, state): (&SharePartitionKey, &StoredShareState)| {
+            SharePartitionProgressSnapshot {
+                group: key.group.clone(),
+                partition: key.partition,
+                start: state.start_offset,
+                finished: state.complete_count.max(0).into(),
+            }
         };
         states.map(to_progress).collect()
     }
@@ -76,9 +83,10 @@ impl ShareCoordinators {
         request: &ShareStateRequest,
     ) {
         let key = SharePartitionKey::new(&request.group, request.partition);
-        let handled = self.with_shard(cx, context, &key.coordinator_key(), |shard, cx, context, _| {
-            shard.handle_request(cx, context, requester, &key, request);
-        });
+        let handled =
+            self.with_shard(cx, context, &key.coordinator_key(), |shard, cx, context, _| {
+                shard.handle_request(cx, context, requester, &key, request);
+            });
         if let Err(error) = handled {
             self.shared.ready.push(OutgoingShareResponse {
                 requester,
@@ -107,8 +115,10 @@ impl ShareCoordinatorShard {
         request: &ShareStateRequest,
     ) {
         let api_name = request.api_name();
-        let error_response =
-            |error| OutgoingShareResponse { requester, response: ShareStateResponse::from_error(api_name, error) };
+        let error_response = |error| OutgoingShareResponse {
+            requester,
+            response: ShareStateResponse::from_error(api_name, error),
+        };
         // The sender may know a new topic before this broker, which would remove its state as that of a deleted topic.
         let begins = matches!(request.op, ShareStateOperation::Initialize { .. });
         if begins && context.env.image.partition(key.partition).is_none() {
@@ -119,7 +129,8 @@ impl ShareCoordinatorShard {
             Err(error) => return self.ready.push(error_response(error)),
         };
         if let Some(value) = decided
-            && let Err(error) = self.write(cx, context, vec![ShareStateRecord { key: key.clone(), value }])
+            && let Err(error) =
+                self.write(cx, context, vec![ShareStateRecord { key: key.clone(), value }])
         {
             return self.ready.push(error_response(map_write_error(error)));
         }
@@ -135,7 +146,10 @@ impl ShareCoordinatorShard {
             }
         }
         let addressed = OutgoingShareResponse { requester, response };
-        let high_watermark = context.replicas.leader_log_info(self.partition_id()).map_or(0, |log| log.high_watermark);
+        let high_watermark = context
+            .replicas
+            .leader_log_info(self.partition_id())
+            .map_or(0, |log| log.high_watermark);
         if high_watermark >= self.end || cx.has_mutant(Mutant::ShareStateAnsweredAtOnce) {
             self.ready.push(addressed);
         } else {
@@ -153,7 +167,12 @@ impl ShareCoordinatorShard {
     ) -> Result<(), ErrorCode> {
         let mut builder = BatchBuilder::new();
         for record in &written {
-            builder.push(cx.wall.0, Some(&record.encode_key()), record.encode_value().as_deref(), &[]);
+            builder.push(
+                cx.wall.0,
+                Some(&record.encode_key()),
+                record.encode_value().as_deref(),
+                &[],
+            );
         }
         let batch = builder.build().map_err(|_| ErrorCode::UnknownServerError)?;
         self.end = self.partition.append(cx, context, vec![batch], BelowMinIsr::Append)?;
@@ -171,7 +190,8 @@ impl ShareCoordinatorShard {
 
     /// Removes the states of deleted topics.
     pub(crate) fn remove_deleted_topics(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
-        let is_deleted = |key: &&SharePartitionKey| !context.env.image.topics.contains_key(&key.partition.topic);
+        let is_deleted =
+            |key: &&SharePartitionKey| !context.env.image.topics.contains_key(&key.partition.topic);
         let tombstones: Vec<ShareStateRecord> = self
             .states
             .keys()
@@ -221,7 +241,14 @@ fn state_change_for_request(
             let is_new = leader_epoch > before.leader_epoch;
             Ok(is_new.then(|| Some(StoredShareState { leader_epoch, ..next(before) })))
         }
-        ShareStateOperation::Write { number, state_epoch, leader_epoch, start_offset, complete_count, ref batches } => {
+        ShareStateOperation::Write {
+            number,
+            state_epoch,
+            leader_epoch,
+            start_offset,
+            complete_count,
+            ref batches,
+        } => {
             let before = before.ok_or(ErrorCode::InvalidRequest)?;
             if leader_epoch >= 0 && leader_epoch < before.leader_epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
@@ -237,7 +264,8 @@ fn state_change_for_request(
             if number.wrapping_sub(before.snapshot_epoch) <= 0 {
                 return Ok(None);
             }
-            let start_offset = if start_offset == NO_START_OFFSET { before.start_offset } else { start_offset };
+            let start_offset =
+                if start_offset == NO_START_OFFSET { before.start_offset } else { start_offset };
             Ok(Some(Some(StoredShareState {
                 snapshot_epoch: number,
                 leader_epoch: leader_epoch.max(before.leader_epoch),
@@ -306,7 +334,10 @@ impl CoordinatorShard for ShareCoordinatorShard {
         self.ready.push(match result {
             Ok(()) => after,
             Err(error) => OutgoingShareResponse {
-                response: ShareStateResponse::from_error(after.response.api_name, map_write_error(error)),
+                response: ShareStateResponse::from_error(
+                    after.response.api_name,
+                    map_write_error(error),
+                ),
                 requester: after.requester,
             },
         });
@@ -318,14 +349,20 @@ impl CoordinatorShard for ShareCoordinatorShard {
 
     fn on_due(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext) {}
 
-    fn flush(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut ShareCoordinatorResponseQueue) {
+    fn flush(
+        &mut self,
+        _cx: &mut Ctx,
+        _context: &mut CoordinatorContext,
+        shared: &mut ShareCoordinatorResponseQueue,
+    ) {
         shared.ready.append(&mut self.ready);
     }
 
     fn unload(mut self, _cx: &mut Ctx, shared: &mut ShareCoordinatorResponseQueue) {
         shared.ready.append(&mut self.ready);
         for OutgoingShareResponse { requester, response } in self.partition.take_all_follow_ups() {
-            let response = ShareStateResponse::from_error(response.api_name, ErrorCode::NotCoordinator);
+            let response =
+                ShareStateResponse::from_error(response.api_name, ErrorCode::NotCoordinator);
             shared.ready.push(OutgoingShareResponse { requester, response });
         }
     }

@@ -50,8 +50,15 @@ pub struct SharePartitionProgressSnapshot {
 
 impl SharePartitionManager {
     /// The share partitions that this broker leads and that members read.
-    pub fn snapshot(&self, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<SharePartitionSnapshot> {
-        let open = self.partitions.iter().filter(|(_, partition)| partition.phase == SharePartitionPhase::Active);
+    pub fn snapshot(
+        &self,
+        image: &MetadataImage,
+        cluster: &ClusterConfig,
+    ) -> Vec<SharePartitionSnapshot> {
+        let open = self
+            .partitions
+            .iter()
+            .filter(|(_, partition)| partition.phase == SharePartitionPhase::Active);
         open.map(|(key, partition)| {
             let to_range = |(first, of): (i64, &crate::share::in_flight::ShareInFlightRange)| {
                 let (state, lock) = match &of.state {

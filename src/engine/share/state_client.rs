@@ -31,7 +31,9 @@ pub(crate) struct ShareStateClient {
 impl ShareStateClient {
     /// When the next request is repeated.
     pub(crate) fn next_wake(&self) -> Option<Wake> {
-        self.retries.first().map(|(at, _)| Wake { at: *at, reason: "a share coordinator is asked again" })
+        self.retries
+            .first()
+            .map(|(at, _)| Wake { at: *at, reason: "a share coordinator is asked again" })
     }
 }
 

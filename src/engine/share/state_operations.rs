@@ -49,7 +49,11 @@ impl Broker {
         let number = operations.last;
         operations.operations.insert(
             number,
-            PendingShareStateOperation { kind, responses: vec![None; requests.len()], left: requests.len() },
+            PendingShareStateOperation {
+                kind,
+                responses: vec![None; requests.len()],
+                left: requests.len(),
+            },
         );
         for (index, request) in requests.into_iter().enumerate() {
             self.submit_share_state_request(cx, ShareStateCaller::Work(number, index), request);
@@ -57,12 +61,21 @@ impl Broker {
     }
 
     /// Ends an operation that has not begun, as if each request had got this error.
-    pub(crate) fn fail_share_operation(&mut self, cx: &mut Ctx, operation: ShareStateRequestBatch, error: ErrorCode) {
+    pub(crate) fn fail_share_operation(
+        &mut self,
+        cx: &mut Ctx,
+        operation: ShareStateRequestBatch,
+        error: ErrorCode,
+    ) {
         let fail = |request: ShareStateRequest| {
             let response = ShareStateResponse::from_error(request.api_name(), error);
             (request, response)
         };
-        self.end_share_operation(cx, operation.kind, operation.requests.into_iter().map(fail).collect());
+        self.end_share_operation(
+            cx,
+            operation.kind,
+            operation.requests.into_iter().map(fail).collect(),
+        );
     }
 
     /// Handles the response to one of these requests.
@@ -74,7 +87,9 @@ impl Broker {
         request: ShareStateRequest,
         response: ShareStateResponse,
     ) {
-        let Some(operation) = self.share_state_client.operations.operations.get_mut(&number) else { return };
+        let Some(operation) = self.share_state_client.operations.operations.get_mut(&number) else {
+            return;
+        };
         operation.responses[index] = Some((request, response));
         operation.left -= 1;
         if operation.left == 0
@@ -112,7 +127,8 @@ impl Broker {
                 cx.respond(token, share_group_state::build_response(api, &responses))
             }
             ShareStateOperationPurpose::Describe { token, version, groups } => {
-                let response = share_group_offsets::build_describe_response(version, &groups, &responses);
+                let response =
+                    share_group_offsets::build_describe_response(version, &groups, &responses);
                 cx.respond(token, response);
             }
             ShareStateOperationPurpose::Alter { token, group, response } => {
@@ -125,9 +141,9 @@ impl Broker {
             }
             ShareStateOperationPurpose::Delete { token, group, response } => {
                 let is_left = |topic: &TopicId| {
-                    responses
-                        .iter()
-                        .any(|(request, result)| request.partition.topic == *topic && !result.error.is_none())
+                    responses.iter().any(|(request, result)| {
+                        request.partition.topic == *topic && !result.error.is_none()
+                    })
                 };
                 let topics = responses.iter().map(|(request, _)| request.partition.topic);
                 let ended: BTreeSet<TopicId> = topics.filter(|topic| !is_left(topic)).collect();
@@ -135,7 +151,10 @@ impl Broker {
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_share_states_deleted(cx, context, id, &ended)
                 });
-                cx.respond(token, share_group_offsets::finish_delete_response(response, &responses));
+                cx.respond(
+                    token,
+                    share_group_offsets::finish_delete_response(response, &responses),
+                );
             }
         }
     }
@@ -152,7 +171,9 @@ impl Broker {
             &Arc<str>,
         ) -> R,
     ) -> Result<R, ErrorCode> {
-        self.with_group_coordinators(cx, |groups, cx, context| groups.with_shard(cx, context, group, action))
+        self.with_group_coordinators(cx, |groups, cx, context| {
+            groups.with_shard(cx, context, group, action)
+        })
     }
 
     /// Calls the leader of share partitions.
@@ -162,7 +183,8 @@ impl Broker {
         action: impl FnOnce(&mut SharePartitionManager, &mut Ctx, &mut CoordinatorContext) -> R,
     ) -> R {
         let mut shares = std::mem::take(&mut self.shares);
-        let result = self.with_coordinator_context(cx, |cx, context| action(&mut shares, cx, context));
+        let result =
+            self.with_coordinator_context(cx, |cx, context| action(&mut shares, cx, context));
         self.shares = shares;
         result
     }
@@ -174,7 +196,8 @@ impl Broker {
         action: impl FnOnce(&mut ShareCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
     ) -> R {
         let mut states = std::mem::take(&mut self.share_coordinators);
-        let result = self.with_coordinator_context(cx, |cx, context| action(&mut states, cx, context));
+        let result =
+            self.with_coordinator_context(cx, |cx, context| action(&mut states, cx, context));
         self.share_coordinators = states;
         result
     }
@@ -187,24 +210,38 @@ impl Broker {
         request: &ShareStateRequest,
     ) {
         if request.op != ShareStateOperation::HighWatermark {
-            return self
-                .with_share_coordinators(cx, |states, cx, context| states.operation(cx, context, requester, request));
+            return self.with_share_coordinators(cx, |states, cx, context| {
+                states.operation(cx, context, requester, request)
+            });
         }
         let found = self.with_coordinator_context(cx, |_, context| {
             let role = RequiredReplicaRole::Leader;
-            context.replicas.find_serving_replica(context.env, request.partition, -1, role).map(|of| of.high_watermark)
+            context
+                .replicas
+                .find_serving_replica(context.env, request.partition, -1, role)
+                .map(|of| of.high_watermark)
         });
-        let empty = ShareStateResponse::from_error(request.api_name(), found.err().unwrap_or(ErrorCode::None));
+        let empty = ShareStateResponse::from_error(
+            request.api_name(),
+            found.err().unwrap_or(ErrorCode::None),
+        );
         let response = ShareStateResponse { high_watermark: found.ok(), ..empty };
         self.share_coordinators.shared.ready.push(OutgoingShareResponse { requester, response });
     }
 
     /// Sends a request to the coordinator of a share partition.
-    fn submit_share_state_request(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
+    fn submit_share_state_request(
+        &mut self,
+        cx: &mut Ctx,
+        caller: ShareStateCaller,
+        request: ShareStateRequest,
+    ) {
         self.share_state_client.last += 1;
         let number = self.share_state_client.last;
         let deadline = cx.now.plus_millis(RETRY_TIMEOUT_MS);
-        self.share_state_client.pending.insert(number, PendingShareStateRequest { caller, request, deadline });
+        self.share_state_client
+            .pending
+            .insert(number, PendingShareStateRequest { caller, request, deadline });
         self.send_pending_state_request(cx, number);
     }
 
@@ -214,9 +251,11 @@ impl Broker {
         let key = SharePartitionKey::new(&request.group, request.partition);
         let target = match request.op {
             // Without a leader this broker answers, with an error.
-            ShareStateOperation::HighWatermark => {
-                self.image.partition(request.partition).and_then(|state| state.leader).or(Some(self.config.broker))
-            }
+            ShareStateOperation::HighWatermark => self
+                .image
+                .partition(request.partition)
+                .and_then(|state| state.leader)
+                .or(Some(self.config.broker)),
             _ => ShareCoordinators::coordinator_of(&self.image, &key.coordinator_key()),
         };
         match target {
@@ -248,7 +287,12 @@ impl Broker {
     }
 
     /// Handles another broker's response; `None` if there was none.
-    pub(crate) fn on_share_state_peer_response(&mut self, cx: &mut Ctx, number: u64, response: Option<PeerResponse>) {
+    pub(crate) fn on_share_state_peer_response(
+        &mut self,
+        cx: &mut Ctx,
+        number: u64,
+        response: Option<PeerResponse>,
+    ) {
         let response = match response {
             Some(PeerResponse::ShareState(response)) => Some(response),
             _ => None,
@@ -256,9 +300,15 @@ impl Broker {
         self.on_share_state_response(cx, number, response);
     }
 
-    fn on_share_state_response(&mut self, cx: &mut Ctx, number: u64, response: Option<ShareStateResponse>) {
+    fn on_share_state_response(
+        &mut self,
+        cx: &mut Ctx,
+        number: u64,
+        response: Option<ShareStateResponse>,
+    ) {
         let Some(call) = self.share_state_client.pending.get(&number) else { return };
-        let error = response.as_ref().map_or(ErrorCode::NetworkException, |response| response.error);
+        let error =
+            response.as_ref().map_or(ErrorCode::NetworkException, |response| response.error);
         // A partition without a leader has an unknown lag, and does not delay the offsets of the others.
         let may_retry = call.request.op != ShareStateOperation::HighWatermark;
         if may_retry && is_retriable(error) && cx.now < call.deadline {
@@ -267,12 +317,16 @@ impl Broker {
         }
         let PendingShareStateRequest { caller, request, .. } =
             self.share_state_client.pending.remove(&number).expect("just seen");
-        let response = response.unwrap_or_else(|| ShareStateResponse::from_error(request.api_name(), error));
+        let response =
+            response.unwrap_or_else(|| ShareStateResponse::from_error(request.api_name(), error));
         match caller {
-            ShareStateCaller::Leader => self.with_share_partition_manager(cx, |shares, cx, context| {
-                shares.on_state_response(cx, context, &request, &response)
-            }),
-            ShareStateCaller::Work(work, index) => self.on_share_operation_response(cx, work, index, request, response),
+            ShareStateCaller::Leader => self
+                .with_share_partition_manager(cx, |shares, cx, context| {
+                    shares.on_state_response(cx, context, &request, &response)
+                }),
+            ShareStateCaller::Work(work, index) => {
+                self.on_share_operation_response(cx, work, index, request, response)
+            }
         }
     }
 
@@ -288,13 +342,18 @@ impl Broker {
         let responses = std::mem::take(&mut self.share_coordinators.shared.ready);
         let requests = self.shares.take_state_requests();
         let operations = std::mem::take(&mut self.groups.shared.share_operations);
-        let is_any = !(changed.is_empty() && responses.is_empty() && requests.is_empty() && operations.is_empty());
+        let is_any = !(changed.is_empty()
+            && responses.is_empty()
+            && requests.is_empty()
+            && operations.is_empty());
         for OutgoingShareResponse { requester, response } in responses {
             match requester {
                 ShareStateRequestOrigin::Peer(broker, id) => {
                     RpcTracker::send_response(cx, broker, id, PeerResponse::ShareState(response))
                 }
-                ShareStateRequestOrigin::Local(number) => self.on_share_state_response(cx, number, Some(response)),
+                ShareStateRequestOrigin::Local(number) => {
+                    self.on_share_state_response(cx, number, Some(response))
+                }
             }
         }
         for request in requests {
@@ -312,7 +371,9 @@ impl Broker {
     /// Handles expired timers.
     pub(crate) fn run_share_timers(&mut self, cx: &mut Ctx) {
         if self.shares.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            self.with_share_partition_manager(cx, |shares, cx, context| shares.on_wake(cx, context));
+            self.with_share_partition_manager(cx, |shares, cx, context| {
+                shares.on_wake(cx, context)
+            });
         }
         while let Some(&(at, number)) = self.share_state_client.retries.first() {
             if at > cx.now {
@@ -326,5 +387,9 @@ impl Broker {
 
 /// The partitions that have a state now.
 fn initialized_partitions(responses: &[ShareStateExchange]) -> Vec<PartitionId> {
-    responses.iter().filter(|(_, response)| response.error.is_none()).map(|(request, _)| request.partition).collect()
+    responses
+        .iter()
+        .filter(|(_, response)| response.error.is_none())
+        .map(|(request, _)| request.partition)
+        .collect()
 }

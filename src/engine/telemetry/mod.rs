@@ -15,7 +15,8 @@ use crate::io::Ctx;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::{
-    ApiVersionsRequest, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse, PushTelemetryRequest,
+    ApiVersionsRequest, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse,
+    PushTelemetryRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::time::Instant;
@@ -30,7 +31,8 @@ use uuid::Uuid;
 /// The maximum number of known clients (`CACHE_MAX_SIZE`). The least recently active ones are dropped first.
 const INSTANCES_MAX: usize = 16_384;
 /// The codecs that clients may use, in order of preference.
-const CODECS: [Compression; 4] = [Compression::Zstd, Compression::Lz4, Compression::Gzip, Compression::Snappy];
+const CODECS: [Compression; 4] =
+    [Compression::Zstd, Compression::Lz4, Compression::Gzip, Compression::Snappy];
 
 /// The maximum length of a client's software name or version, in bytes, because a client can send them before its login.
 const SOFTWARE_MAX: usize = 128;
@@ -77,7 +79,11 @@ pub(crate) struct ClientMetricsManager {
 
 impl ClientMetricsManager {
     /// Records the software of a client from its ApiVersions request.
-    pub(crate) fn on_api_versions(&mut self, connection: ConnectionId, request: &ApiVersionsRequest) {
+    pub(crate) fn on_api_versions(
+        &mut self,
+        connection: ConnectionId,
+        request: &ApiVersionsRequest,
+    ) {
         if let Some((name, version)) = client_software(request) {
             self.software.insert(connection, (name.to_owned(), version.to_owned()));
         }
@@ -99,14 +105,23 @@ impl ClientMetricsManager {
         let metrics = RequestedMetrics::for_client(image, |attribute| match attribute {
             "client_id" => caller.header.client_id.clone(),
             "client_instance_id" => Some(BASE64_URL_SAFE_NO_PAD.encode(id)),
-            "client_software_name" => self.software.get(&caller.connection).map(|(name, _)| name.clone()),
-            "client_software_version" => self.software.get(&caller.connection).map(|(_, version)| version.clone()),
-            "client_source_address" => caller.header.client_host.map(|host| host.to_canonical().to_string()),
+            "client_software_name" => {
+                self.software.get(&caller.connection).map(|(name, _)| name.clone())
+            }
+            "client_software_version" => {
+                self.software.get(&caller.connection).map(|(_, version)| version.clone())
+            }
+            "client_source_address" => {
+                caller.header.client_host.map(|host| host.to_canonical().to_string())
+            }
             _ => None,
         });
         if self.instances.len() >= INSTANCES_MAX && !self.instances.contains_key(&id) {
-            let oldest =
-                self.instances.iter().min_by_key(|(_, instance)| instance.last_request_at()).map(|(id, _)| *id);
+            let oldest = self
+                .instances
+                .iter()
+                .min_by_key(|(_, instance)| instance.last_request_at())
+                .map(|(id, _)| *id);
             if let Some(oldest) = oldest {
                 self.instances.remove(&oldest);
             }
@@ -139,7 +154,9 @@ impl ClientMetricsManager {
         let id = if requested_id.is_nil() { cx.rng.uuid() } else { requested_id };
         let instance = self.get_or_create_instance(image, id, caller);
         let response = GetTelemetrySubscriptionsResponse::default();
-        if !instance.may_resubscribe && !instance.has_interval_elapsed(cx.now, instance.last_request_at()) {
+        if !instance.may_resubscribe
+            && !instance.has_interval_elapsed(cx.now, instance.last_request_at())
+        {
             return response.with_error_code(ErrorCode::ThrottlingQuotaExceeded.code());
         }
         instance.subscribed_at = Some(cx.now);
@@ -174,22 +191,31 @@ impl ClientMetricsManager {
         }
         // The first push after a subscription can come at any time.
         let is_first = instance.subscribed_at > instance.pushed_at;
-        if !is_first && !instance.has_interval_elapsed(now, instance.pushed_at) && !request.terminating {
+        if !is_first
+            && !instance.has_interval_elapsed(now, instance.pushed_at)
+            && !request.terminating
+        {
             return ErrorCode::ThrottlingQuotaExceeded;
         }
         instance.pushed_at = Some(now);
         let codec = Compression::from_number(request.compression_type.into());
         let error = match codec {
-            _ if request.subscription_id != instance.subscription_id => ErrorCode::UnknownSubscriptionId,
+            _ if request.subscription_id != instance.subscription_id => {
+                ErrorCode::UnknownSubscriptionId
+            }
             None => ErrorCode::UnsupportedCompressionType,
-            Some(_) if request.metrics.len() > usize::try_from(max_bytes).unwrap_or(0) => ErrorCode::TelemetryTooLarge,
+            Some(_) if request.metrics.len() > usize::try_from(max_bytes).unwrap_or(0) => {
+                ErrorCode::TelemetryTooLarge
+            }
             Some(codec) => match ClientMetrics::decode(codec, &request.metrics) {
                 Ok(_) => ErrorCode::None,
                 Err(_) => ErrorCode::InvalidRecord,
             },
         };
-        instance.may_resubscribe =
-            matches!(error, ErrorCode::UnknownSubscriptionId | ErrorCode::UnsupportedCompressionType);
+        instance.may_resubscribe = matches!(
+            error,
+            ErrorCode::UnknownSubscriptionId | ErrorCode::UnsupportedCompressionType
+        );
         error
     }
 }

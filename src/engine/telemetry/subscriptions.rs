@@ -91,10 +91,14 @@ pub(super) struct RequestedMetrics {
 
 impl RequestedMetrics {
     /// Combines all subscriptions that match a client. `attribute` returns the client's attributes.
-    pub(crate) fn for_client(image: &MetadataImage, attribute: impl Fn(&str) -> Option<String>) -> RequestedMetrics {
+    pub(crate) fn for_client(
+        image: &MetadataImage,
+        attribute: impl Fn(&str) -> Option<String>,
+    ) -> RequestedMetrics {
         let default = config_table::find_config_def(ConfigScope::ClientMetrics, "interval.ms")
             .and_then(|def| def.default?.parse().ok());
-        let mut requested = RequestedMetrics { metrics: BTreeSet::new(), interval_ms: default.unwrap_or(300_000) };
+        let mut requested =
+            RequestedMetrics { metrics: BTreeSet::new(), interval_ms: default.unwrap_or(300_000) };
         for name in subscription_names(image) {
             let matches = config_value(image, &name, "match");
             let is_match = split_list(&matches).all(|part| {
@@ -104,8 +108,10 @@ impl RequestedMetrics {
             let metrics = config_value(image, &name, "metrics");
             if is_match && split_list(&metrics).next().is_some() {
                 requested.metrics.extend(split_list(&metrics).map(str::to_owned));
-                let interval_ms =
-                    config_value(image, &name, "interval.ms").trim().parse().unwrap_or(requested.interval_ms);
+                let interval_ms = config_value(image, &name, "interval.ms")
+                    .trim()
+                    .parse()
+                    .unwrap_or(requested.interval_ms);
                 requested.interval_ms = requested.interval_ms.min(interval_ms);
             }
         }

@@ -4,7 +4,9 @@ use crate::group::tests::Cluster;
 use crate::telemetry::subscriptions::BUILT_IN_SUBSCRIPTION;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
 use uuid::Uuid;
@@ -28,7 +30,9 @@ impl Cluster {
                 .with_config_operation(operation)
                 .with_value(value.map(to_str_bytes))
         };
-        let resource = AlterConfigsResource::default().with_resource_type(16).with_resource_name(to_str_bytes(name));
+        let resource = AlterConfigsResource::default()
+            .with_resource_type(16)
+            .with_resource_name(to_str_bytes(name));
         let resource = resource.with_configs(settings.iter().map(config).collect());
         let alter = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         ErrorCode::from_code(call!(self, IncrementalAlterConfigs, 1, alter).responses[0].error_code)
@@ -51,8 +55,9 @@ fn a_client_gets_its_subscription_and_pushes_at_its_interval() {
     let id = response.client_instance_id;
     assert!(!id.is_nil());
     assert_eq!(cluster.subscriptions(id).error_code, ErrorCode::ThrottlingQuotaExceeded.code());
-    let push =
-        m::PushTelemetryRequest::default().with_client_instance_id(id).with_subscription_id(response.subscription_id);
+    let push = m::PushTelemetryRequest::default()
+        .with_client_instance_id(id)
+        .with_subscription_id(response.subscription_id);
     assert_eq!(cluster.push(&push), ErrorCode::None, "the first comes when it likes");
     assert_eq!(cluster.push(&push), ErrorCode::ThrottlingQuotaExceeded);
     cluster.advance(10_000);
@@ -71,11 +76,17 @@ fn an_invalid_push_is_rejected_with_its_error_code() {
         .with_subscription_id(response.subscription_id);
     let wrong = [
         (good.clone().with_client_instance_id(Uuid::nil()), ErrorCode::InvalidRequest),
-        (good.clone().with_subscription_id(response.subscription_id ^ 1), ErrorCode::UnknownSubscriptionId),
+        (
+            good.clone().with_subscription_id(response.subscription_id ^ 1),
+            ErrorCode::UnknownSubscriptionId,
+        ),
         (good.clone().with_compression_type(9), ErrorCode::UnsupportedCompressionType),
         (good.clone().with_metrics(Bytes::from_static(&[0; 65])), ErrorCode::TelemetryTooLarge),
         (good.clone().with_metrics(Bytes::from_static(&[0xFF; 20])), ErrorCode::InvalidRecord),
-        (good.clone().with_metrics(Bytes::from_static(b"zip")).with_compression_type(1), ErrorCode::InvalidRecord),
+        (
+            good.clone().with_metrics(Bytes::from_static(b"zip")).with_compression_type(1),
+            ErrorCode::InvalidRecord,
+        ),
     ];
     for (push, error) in wrong {
         assert_eq!(cluster.push(&push), error, "{push:?}");
@@ -100,10 +111,16 @@ fn a_changed_subscription_can_be_requested_at_once() {
         cluster.subscribe("others", &[("metrics", Some("*")), ("match", Some("client_id=web"))]),
         ErrorCode::None
     );
-    assert_eq!(cluster.push(&push.with_subscription_id(before.subscription_id)), ErrorCode::UnknownSubscriptionId);
+    assert_eq!(
+        cluster.push(&push.with_subscription_id(before.subscription_id)),
+        ErrorCode::UnknownSubscriptionId
+    );
     let response = cluster.subscriptions(id);
     assert_eq!((response.error_code, response.push_interval_ms), (0, 500));
-    assert!(names(&response).contains(&"org.apache.kafka.consumer.") && !names(&response).contains(&"*"));
+    assert!(
+        names(&response).contains(&"org.apache.kafka.consumer.")
+            && !names(&response).contains(&"*")
+    );
     // The default subscription can be set to request no metrics.
     assert_eq!(cluster.subscribe(BUILT_IN_SUBSCRIPTION, &[("metrics", Some(""))]), ErrorCode::None);
     assert_eq!(names(&cluster.subscriptions(id)), ["org.apache.kafka.consumer."]);
@@ -122,7 +139,10 @@ fn settings_are_checked() {
         ("speed", "1"),
     ] {
         let error = cluster.subscribe("mine", &[(wrong.0, Some(wrong.1))]);
-        assert!(matches!(error, ErrorCode::InvalidConfig | ErrorCode::InvalidRequest), "{wrong:?}: {error:?}");
+        assert!(
+            matches!(error, ErrorCode::InvalidConfig | ErrorCode::InvalidRequest),
+            "{wrong:?}: {error:?}"
+        );
     }
     assert_eq!(cluster.subscribe("", &[("interval.ms", Some("1000"))]), ErrorCode::InvalidRequest);
 }

@@ -54,7 +54,8 @@ pub(crate) fn marker_batch(marker: &TxnMarker, wall_ms: i64) -> Batch {
     let kind: [u8; 4] = [0, 0, 0, u8::from(marker.commits)];
     let mut value = vec![0, 0];
     value.extend(marker.coordinator_epoch.to_be_bytes());
-    let mut builder = BatchBuilder::new().with_producer(marker.producer_id, marker.producer_epoch, -1);
+    let mut builder =
+        BatchBuilder::new().with_producer(marker.producer_id, marker.producer_epoch, -1);
     builder.push(wall_ms, Some(&kind), Some(&value), &[]);
     builder.mark_transactional().mark_control().build().expect("a batch that is not compressed")
 }

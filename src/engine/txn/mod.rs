@@ -26,7 +26,9 @@ use crate::coordinator::{CoordinatorContext, CoordinatorShards, DeferredResponse
 use crate::io::{Ctx, RequestToken};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-pub(crate) use requests::{AddPartitionsRequestOrigin, AddPartitionsResult, OutgoingTxnCoordinatorMessage};
+pub(crate) use requests::{
+    AddPartitionsRequestOrigin, AddPartitionsResult, OutgoingTxnCoordinatorMessage,
+};
 use shard::TxnCoordinatorShard;
 
 /// The topic with the state of transactional ids.
@@ -71,7 +73,8 @@ impl TransactionCoordinators {
         let Some(sent) = self.shared.take_sent_markers(number) else { return };
         self.with_partition_shard(cx, context, sent.shard, |shard, cx, _| {
             for (at, (id, marker)) in sent.markers.iter().enumerate() {
-                let results = results.and_then(|results| results.get(at)).map_or(&[][..], Vec::as_slice);
+                let results =
+                    results.and_then(|results| results.get(at)).map_or(&[][..], Vec::as_slice);
                 shard.on_marker_results(cx, id, marker, results);
             }
         });

@@ -6,7 +6,9 @@ use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::txn::markers::TxnMarkerRequester;
 use crate::txn::{AddPartitionsRequestOrigin, AddPartitionsResult, OutgoingTxnCoordinatorMessage};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::peer::{AddPartitionsToTxnResponse, PeerRequest, PeerResponse, WriteTxnMarkersRequest};
+use kafkarium_protocol::peer::{
+    AddPartitionsToTxnResponse, PeerRequest, PeerResponse, WriteTxnMarkersRequest,
+};
 
 impl Broker {
     /// Sends the requests of coordinators, and passes on the results of markers. False if there were none.
@@ -26,7 +28,9 @@ impl Broker {
 
     fn send_transaction_message(&mut self, cx: &mut Ctx, message: OutgoingTxnCoordinatorMessage) {
         match message {
-            OutgoingTxnCoordinatorMessage::Markers { to, number, markers } if to == self.config.broker => {
+            OutgoingTxnCoordinatorMessage::Markers { to, number, markers }
+                if to == self.config.broker =>
+            {
                 self.write_markers(cx, TxnMarkerRequester::Local(number), markers);
             }
             OutgoingTxnCoordinatorMessage::Markers { to, number, markers } => {
@@ -56,14 +60,26 @@ impl Broker {
             }
             AddPartitionsRequestOrigin::Peer(broker, correlation_id) => {
                 let response = AddPartitionsToTxnResponse { results: flat(results) };
-                RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
+                RpcTracker::send_response(
+                    cx,
+                    broker,
+                    correlation_id,
+                    PeerResponse::AddPartitionsToTxn(response),
+                );
             }
-            AddPartitionsRequestOrigin::Local(number) => self.on_verification_result(cx, number, Some(flat(results))),
+            AddPartitionsRequestOrigin::Local(number) => {
+                self.on_verification_result(cx, number, Some(flat(results)))
+            }
         }
     }
 
     /// Handles another broker's response to a coordinator's markers; `None` if there was none.
-    pub(crate) fn on_markers_response(&mut self, cx: &mut Ctx, number: u64, reply: Option<PeerResponse>) {
+    pub(crate) fn on_markers_response(
+        &mut self,
+        cx: &mut Ctx,
+        number: u64,
+        reply: Option<PeerResponse>,
+    ) {
         let results = match reply {
             Some(PeerResponse::WriteTxnMarkers(response)) => Some(response.results),
             _ => None,
@@ -74,7 +90,12 @@ impl Broker {
     }
 
     /// Handles a coordinator's response to a leader's verification request; `None` if there was none.
-    pub(crate) fn on_verification_response(&mut self, cx: &mut Ctx, number: u64, reply: Option<PeerResponse>) {
+    pub(crate) fn on_verification_response(
+        &mut self,
+        cx: &mut Ctx,
+        number: u64,
+        reply: Option<PeerResponse>,
+    ) {
         let results = match reply {
             Some(PeerResponse::AddPartitionsToTxn(response)) => Some(response.results),
             _ => None,

@@ -5,9 +5,12 @@
 //! read. An unknown type of key is no error, because a later broker may have written it.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_compact_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_compact_string,
+    put_varint,
 };
-use crate::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
+use crate::txn::metadata::{
+    NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus,
+};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,7 +49,10 @@ impl TransactionLogRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionLogRecord>, CoordinatorDecodeError> {
+    pub fn decode(
+        key: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<Option<TransactionLogRecord>, CoordinatorDecodeError> {
         let mut key = CoordinatorRecordFieldReader::for_key(key);
         if key.read_i16()? != KEY_VERSION {
             return Ok(None);
@@ -55,7 +61,9 @@ impl TransactionLogRecord {
         let Some(bytes) = value else { return Ok(Some(TransactionLogRecord { id, value: None })) };
         let (version, mut from) = CoordinatorRecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
         let is_known = version <= VALUE_VERSION;
-        is_known.then(|| Ok(TransactionLogRecord { id, value: Some(decode_value(&mut from)?) })).transpose()
+        is_known
+            .then(|| Ok(TransactionLogRecord { id, value: Some(decode_value(&mut from)?) }))
+            .transpose()
     }
 }
 
@@ -90,7 +98,8 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     ];
     put_varint(
         &mut to,
-        u32::try_from(tagged.iter().filter(|(_, is_present)| *is_present).count()).expect("three at most"),
+        u32::try_from(tagged.iter().filter(|(_, is_present)| *is_present).count())
+            .expect("three at most"),
     );
     for (tag, _) in tagged.into_iter().filter(|(_, is_present)| *is_present) {
         put_varint(&mut to, tag);
@@ -102,14 +111,20 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
             _ => {
                 put_varint(&mut to, 8);
                 let is_previous = tag == PREVIOUS_PRODUCER_ID;
-                to.put_i64(if is_previous { value.previous_producer_id } else { value.next_producer_id });
+                to.put_i64(if is_previous {
+                    value.previous_producer_id
+                } else {
+                    value.next_producer_id
+                });
             }
         }
     }
     to.freeze()
 }
 
-fn decode_value(from: &mut CoordinatorRecordFieldReader) -> Result<TransactionMetadata, CoordinatorDecodeError> {
+fn decode_value(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<TransactionMetadata, CoordinatorDecodeError> {
     let producer_id = from.read_i64()?;
     let producer_epoch = from.read_i16()?;
     let timeout_ms = from.read_i32()?;
@@ -181,7 +196,8 @@ mod tests {
         bytes.extend([2, 1, 8, 0, 0, 0, 0, 0, 0, 0, 7, 2, 2, 0, 2]);
         assert_eq!(record.encode_value().expect("a value")[..], bytes);
         let read =
-            TransactionLogRecord::decode(&record.encode_key(), record.encode_value().as_deref()).expect("well formed");
+            TransactionLogRecord::decode(&record.encode_key(), record.encode_value().as_deref())
+                .expect("well formed");
         assert_eq!(read, Some(record));
     }
 
@@ -191,15 +207,19 @@ mod tests {
         bytes.extend(60_000_i32.to_be_bytes());
         bytes.extend([1, 0, 0, 0, 1, 0, 1, b'a', 0, 0, 0, 1, 0, 0, 0, 9]);
         bytes.extend([0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 5]);
-        let read =
-            TransactionLogRecord::decode(&record().encode_key(), Some(&bytes)).expect("well formed").expect("known");
+        let read = TransactionLogRecord::decode(&record().encode_key(), Some(&bytes))
+            .expect("well formed")
+            .expect("known");
         let value = read.value.expect("a value");
         assert_eq!((value.status, value.client_version), (TransactionStatus::Ongoing, 0));
         assert_eq!(value.partitions, BTreeSet::from([(Arc::from("a"), 9)]));
         assert_eq!(TransactionLogRecord::decode(&[0, 1, 0, 1, b't'], None), Ok(None));
         assert_eq!(TransactionLogRecord::decode(&record().encode_key(), Some(&[0, 2])), Ok(None));
         let tombstone = TransactionLogRecord { id: Arc::from("t"), value: None };
-        assert_eq!(TransactionLogRecord::decode(&tombstone.encode_key(), None), Ok(Some(tombstone)));
+        assert_eq!(
+            TransactionLogRecord::decode(&tombstone.encode_key(), None),
+            Ok(Some(tombstone))
+        );
     }
 
     #[test]

@@ -79,11 +79,20 @@ pub struct CrossShardTxnState {
 
 impl CrossShardTxnState {
     /// Adds a coordinator's markers for a broker.
-    pub(super) fn queue_markers(&mut self, to: BrokerId, shard: i32, markers: Vec<(Arc<str>, TxnMarker)>) {
+    pub(super) fn queue_markers(
+        &mut self,
+        to: BrokerId,
+        shard: i32,
+        markers: Vec<(Arc<str>, TxnMarker)>,
+    ) {
         self.last += 1;
         let to_send = markers.iter().map(|(_, marker)| marker.clone()).collect();
         self.sent.insert(self.last, InFlightTxnMarkers { shard, markers });
-        self.outgoing.push(OutgoingTxnCoordinatorMessage::Markers { to, number: self.last, markers: to_send });
+        self.outgoing.push(OutgoingTxnCoordinatorMessage::Markers {
+            to,
+            number: self.last,
+            markers: to_send,
+        });
     }
 
     /// Removes and returns sent markers after a response or a failure.
@@ -139,7 +148,10 @@ impl CrossShardTxnState {
 
     fn finish_add_partitions(&mut self, request: u64) {
         let add = self.adds.remove(&request).expect("a request that is in progress");
-        self.outgoing.push(OutgoingTxnCoordinatorMessage::Added { requester: add.requester, results: add.results });
+        self.outgoing.push(OutgoingTxnCoordinatorMessage::Added {
+            requester: add.requester,
+            results: add.results,
+        });
     }
 
     /// Removes and returns the coordinators' messages.

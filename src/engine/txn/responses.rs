@@ -3,7 +3,9 @@
 //! Clients that do not know PRODUCER_FENCED get INVALID_PRODUCER_EPOCH (KIP-588; `KafkaApis`).
 
 use crate::coordinator::FallibleResponse;
-use kafka_protocol::messages::{AddOffsetsToTxnResponse, EndTxnResponse, InitProducerIdResponse, ProducerId};
+use kafka_protocol::messages::{
+    AddOffsetsToTxnResponse, EndTxnResponse, InitProducerIdResponse, ProducerId,
+};
 use kafkarium_protocol::error::ErrorCode;
 
 /// The first versions whose clients know PRODUCER_FENCED.
@@ -14,7 +16,11 @@ const END_HAS_PRODUCER_FROM: i16 = 5;
 
 /// The error code for a client's version.
 pub(crate) fn error_for_version(error: ErrorCode, version: i16, fenced_from: i16) -> ErrorCode {
-    if error == ErrorCode::ProducerFenced && version < fenced_from { ErrorCode::InvalidProducerEpoch } else { error }
+    if error == ErrorCode::ProducerFenced && version < fenced_from {
+        ErrorCode::InvalidProducerEpoch
+    } else {
+        error
+    }
 }
 
 /// The error code for AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
@@ -23,7 +29,10 @@ pub(crate) fn txn_error_for_version(error: ErrorCode, version: i16) -> ErrorCode
 }
 
 /// The response to InitProducerId.
-pub(crate) fn init_producer_id_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> InitProducerIdResponse {
+pub(crate) fn init_producer_id_response(
+    version: i16,
+    result: Result<(i64, i16), ErrorCode>,
+) -> InitProducerIdResponse {
     let (error, (id, epoch)) = to_error_and_producer(result);
     let error = error_for_version(error, version, INIT_FENCED_MIN_VERSION);
     let response = InitProducerIdResponse::default().with_error_code(error.code());
@@ -37,9 +46,13 @@ pub(crate) fn add_offsets_response(version: i16, error: ErrorCode) -> AddOffsets
 }
 
 /// The response to EndTxn.
-pub(crate) fn end_txn_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> EndTxnResponse {
+pub(crate) fn end_txn_response(
+    version: i16,
+    result: Result<(i64, i16), ErrorCode>,
+) -> EndTxnResponse {
     let (error, (id, epoch)) = to_error_and_producer(result);
-    let response = EndTxnResponse::default().with_error_code(txn_error_for_version(error, version).code());
+    let response =
+        EndTxnResponse::default().with_error_code(txn_error_for_version(error, version).code());
     let producer = if version >= END_HAS_PRODUCER_FROM { (id, epoch) } else { (-1, -1) };
     response.with_producer_id(ProducerId(producer.0)).with_producer_epoch(producer.1)
 }

@@ -60,7 +60,8 @@ impl TransactionalIdEntry {
     fn has_timed_out(&mut self, now_ms: i64) -> bool {
         let Some(state) = &self.state else { return false };
         let started_at_ms = state.started_at_ms;
-        self.future_start = self.future_start.filter(|(future_start, _)| *future_start == started_at_ms);
+        self.future_start =
+            self.future_start.filter(|(future_start, _)| *future_start == started_at_ms);
         if started_at_ms > now_ms && self.future_start.is_none_or(|(_, since)| since > now_ms) {
             self.future_start = Some((started_at_ms, now_ms));
         }
@@ -97,7 +98,9 @@ impl TxnCoordinatorShard {
     }
 
     /// The committed state of each transactional id, by name.
-    pub(crate) fn committed_states(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
+    pub(crate) fn committed_states(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
         self.entries.iter().filter_map(|(id, entry)| {
             let visible = match &entry.pending {
                 Some((_, before)) => before.as_ref(),
@@ -125,7 +128,10 @@ impl TxnCoordinatorShard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS` while the last decision is not committed.
-    pub(crate) fn settled_state(&self, id: &str) -> Result<Option<&TransactionMetadata>, ErrorCode> {
+    pub(crate) fn settled_state(
+        &self,
+        id: &str,
+    ) -> Result<Option<&TransactionMetadata>, ErrorCode> {
         match self.entries.get(id) {
             Some(entry) if entry.pending.is_some() => Err(ErrorCode::ConcurrentTransactions),
             Some(entry) => Ok(entry.state.as_ref()),
@@ -137,7 +143,10 @@ impl TxnCoordinatorShard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS`, or `INVALID_PRODUCER_ID_MAPPING` if the id is unknown.
-    pub(crate) fn require_settled_state(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
+    pub(crate) fn require_settled_state(
+        &self,
+        id: &str,
+    ) -> Result<&TransactionMetadata, ErrorCode> {
         self.settled_state(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
@@ -147,7 +156,10 @@ impl TxnCoordinatorShard {
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING` if the id is unknown; `COORDINATOR_LOAD_IN_PROGRESS` while it is not certain that
     /// an earlier coordinator's write is committed.
-    pub(crate) fn state_for_verification(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
+    pub(crate) fn state_for_verification(
+        &self,
+        id: &str,
+    ) -> Result<&TransactionMetadata, ErrorCode> {
         let pending = self.entries.get(id).and_then(|entry| entry.pending.as_ref());
         if pending.is_some_and(|(end, _)| self.partition.is_in_loaded_range(*end)) {
             return Err(ErrorCode::CoordinatorLoadInProgress);
@@ -192,7 +204,10 @@ impl TxnCoordinatorShard {
                     Some(None) => {
                         if !std::mem::replace(&mut markers.has_reported_wait, true) {
                             let difference = FailoverDifference::MarkerAwaitsLeader;
-                            cx.emit(EventKind::KafkaDiffers { partition: partition_id, difference });
+                            cx.emit(EventKind::KafkaDiffers {
+                                partition: partition_id,
+                                difference,
+                            });
                         }
                         markers.unsent.insert(partition);
                     }
@@ -216,7 +231,10 @@ impl TxnCoordinatorShard {
     }
 
     fn retry_markers_later(&mut self, cx: &Ctx, id: &Arc<str>) {
-        let Some(markers) = self.entries.get_mut(id).and_then(|entry| entry.markers.as_mut()) else { return };
+        let Some(markers) = self.entries.get_mut(id).and_then(|entry| entry.markers.as_mut())
+        else {
+            return;
+        };
         if markers.retry_at.is_none() {
             let at = cx.now.plus_millis(MARKER_RETRY_MS);
             markers.retry_at = Some(at);
@@ -225,7 +243,12 @@ impl TxnCoordinatorShard {
     }
 
     /// Completes a transaction whose markers are all written.
-    fn complete_transaction(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
+    fn complete_transaction(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+    ) {
         let entry = &self.entries[id];
         let Some(state) = entry.state.as_ref().filter(|_| entry.pending.is_none()) else { return };
         let complete = state.complete(cx.wall.0);
@@ -239,21 +262,32 @@ impl TxnCoordinatorShard {
     }
 
     /// Handles the results of markers that were sent.
-    pub(super) fn on_marker_results(&mut self, cx: &Ctx, id: &Arc<str>, marker: &TxnMarker, results: &[ErrorCode]) {
+    pub(super) fn on_marker_results(
+        &mut self,
+        cx: &Ctx,
+        id: &Arc<str>,
+        marker: &TxnMarker,
+        results: &[ErrorCode],
+    ) {
         let Some(entry) = self.entries.get_mut(id) else { return };
         let (Some(state), Some(markers)) = (&entry.state, &mut entry.markers) else { return };
-        if (state.producer_id, state.producer_epoch) != (marker.producer_id, marker.producer_epoch) {
+        if (state.producer_id, state.producer_epoch) != (marker.producer_id, marker.producer_epoch)
+        {
             return;
         }
         let results = results.iter().copied().chain(std::iter::repeat(ErrorCode::NetworkException));
         for (partition, result) in marker.partitions.iter().zip(results) {
             match result {
                 // The partition has a later epoch of the producer, so the transaction has ended there.
-                ErrorCode::InvalidProducerEpoch if cx.has_mutant(Mutant::MarkerRepetitionRefused) => {
+                ErrorCode::InvalidProducerEpoch
+                    if cx.has_mutant(Mutant::MarkerRepetitionRefused) =>
+                {
                     markers.in_flight.remove(partition);
                     markers.unsent.insert(partition.clone());
                 }
-                ErrorCode::None | ErrorCode::UnsupportedForMessageFormat | ErrorCode::InvalidProducerEpoch => {
+                ErrorCode::None
+                | ErrorCode::UnsupportedForMessageFormat
+                | ErrorCode::InvalidProducerEpoch => {
                     markers.in_flight.remove(partition);
                 }
                 // Also if there is a newer coordinator: this broker soon learns that, or becomes it again.
@@ -273,13 +307,18 @@ impl TxnCoordinatorShard {
     /// Aborts transactions after their timeout, and removes expired transactional ids.
     fn enforce_timeouts(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let now_ms = cx.wall.0;
-        let expiration_ms = i64::try_from(context.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
+        let expiration_ms =
+            i64::try_from(context.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
         let mut overdue = Vec::new();
         let mut expired = Vec::new();
         for (id, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.pending.is_none()) {
             if entry.has_timed_out(now_ms) {
                 overdue.push(Arc::clone(id));
-            } else if entry.state.as_ref().is_some_and(|state| state.is_expired(now_ms, expiration_ms)) {
+            } else if entry
+                .state
+                .as_ref()
+                .is_some_and(|state| state.is_expired(now_ms, expiration_ms))
+            {
                 expired.push(Arc::clone(id));
             }
         }
@@ -296,10 +335,23 @@ impl TxnCoordinatorShard {
     }
 
     /// Aborts the open transaction of a transactional id, and fences its producer. Returns whether that has begun.
-    fn abort_if_ongoing(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) -> bool {
-        let state = self.entries.get(id).filter(|entry| entry.pending.is_none()).and_then(|entry| entry.state.as_ref());
-        let Some(state) = state.filter(|state| state.status == TransactionStatus::Ongoing) else { return false };
-        let Ok(fenced) = state.prepare_fencing_abort(cx.wall.0, &mut || context.producer_ids.next_id()) else {
+    fn abort_if_ongoing(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+    ) -> bool {
+        let state = self
+            .entries
+            .get(id)
+            .filter(|entry| entry.pending.is_none())
+            .and_then(|entry| entry.state.as_ref());
+        let Some(state) = state.filter(|state| state.status == TransactionStatus::Ongoing) else {
+            return false;
+        };
+        let Ok(fenced) =
+            state.prepare_fencing_abort(cx.wall.0, &mut || context.producer_ids.next_id())
+        else {
             context.producer_ids.request_block();
             return false;
         };
@@ -318,10 +370,13 @@ impl TxnCoordinatorShard {
     ) -> Result<(), ErrorCode> {
         let id = &request.transactional_id;
         let producer = (request.producer_id, request.producer_epoch);
-        let Some(state) = self.settled_state(id)?.filter(|state| state.next_id_and_epoch() == producer) else {
+        let Some(state) =
+            self.settled_state(id)?.filter(|state| state.next_id_and_epoch() == producer)
+        else {
             return Ok(());
         };
-        let fenced = state.fence(request.has_successor, cx.wall.0, &mut || context.producer_ids.next_id());
+        let fenced =
+            state.fence(request.has_successor, cx.wall.0, &mut || context.producer_ids.next_id());
         if fenced == Err(ErrorCode::CoordinatorLoadInProgress) {
             context.producer_ids.request_block();
         }
@@ -361,10 +416,17 @@ impl TxnCoordinatorShard {
     }
 
     /// Handles what depends on a write that is committed or has failed.
-    fn complete_write(&mut self, cx: &mut Ctx, after: TxnWriteFollowUp, result: Result<(), ErrorCode>) {
+    fn complete_write(
+        &mut self,
+        cx: &mut Ctx,
+        after: TxnWriteFollowUp,
+        result: Result<(), ErrorCode>,
+    ) {
         let result = result.map_err(map_write_error);
         match after {
-            TxnWriteFollowUp::Respond { token, response } => cx.respond(token, response.into_response(result)),
+            TxnWriteFollowUp::Respond { token, response } => {
+                cx.respond(token, response.into_response(result))
+            }
             TxnWriteFollowUp::CompleteAdd { request, index } => {
                 self.done.push(CompletedAddPartitions {
                     request,
@@ -452,9 +514,12 @@ impl CoordinatorShard for TxnCoordinatorShard {
                 }
                 Some(state) if state.status.is_prepared() => {
                     let commits = state.status == TransactionStatus::PrepareCommit;
-                    entry.markers =
-                        Some(PendingTxnMarkers { unsent: state.partitions.clone(), ..PendingTxnMarkers::default() });
-                    let event = TransactionEvent::Ending { transactional_id: id.to_string(), commits };
+                    entry.markers = Some(PendingTxnMarkers {
+                        unsent: state.partitions.clone(),
+                        ..PendingTxnMarkers::default()
+                    });
+                    let event =
+                        TransactionEvent::Ending { transactional_id: id.to_string(), commits };
                     cx.emit(EventKind::Transaction(event));
                     self.to_send.insert(id);
                 }
@@ -499,7 +564,12 @@ impl CoordinatorShard for TxnCoordinatorShard {
         }
     }
 
-    fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, shared: &mut CrossShardTxnState) {
+    fn flush(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        shared: &mut CrossShardTxnState,
+    ) {
         let number = self.partition_id().partition;
         for (to, markers) in self.take_markers(cx, context) {
             shared.queue_markers(to, number, markers);
@@ -529,11 +599,19 @@ mod tests {
             started_at_ms: 100_000,
             ..TransactionMetadata::new(7, 1_000, 0)
         };
-        let mut entry = TransactionalIdEntry { state: Some(ongoing.clone()), ..TransactionalIdEntry::default() };
-        assert!(!entry.has_timed_out(40_000) && !entry.has_timed_out(41_000) && entry.has_timed_out(41_001));
+        let mut entry = TransactionalIdEntry {
+            state: Some(ongoing.clone()),
+            ..TransactionalIdEntry::default()
+        };
+        assert!(
+            !entry.has_timed_out(40_000)
+                && !entry.has_timed_out(41_000)
+                && entry.has_timed_out(41_001)
+        );
         entry.state = Some(TransactionMetadata { started_at_ms: 41_500, ..ongoing.clone() });
         assert!(!entry.has_timed_out(42_500) && entry.has_timed_out(42_501));
-        let mut entry = TransactionalIdEntry { state: Some(ongoing), ..TransactionalIdEntry::default() };
+        let mut entry =
+            TransactionalIdEntry { state: Some(ongoing), ..TransactionalIdEntry::default() };
         assert!(!entry.has_timed_out(101_000) && entry.has_timed_out(101_001));
     }
 }

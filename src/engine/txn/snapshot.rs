@@ -24,15 +24,14 @@ impl TransactionalIdSnapshot {
 impl TransactionCoordinators {
     /// The transactional ids that are coordinated here, by partition and name.
     pub fn snapshot(&self) -> Vec<TransactionalIdSnapshot> {
-        let of = |shard: &super::shard::TxnCoordinatorShard| {
-            let partition = shard.partition_id().partition;
-            let one = |(id, state): (&Arc<str>, &TransactionMetadata)| TransactionalIdSnapshot {
-                id: Arc::clone(id),
-                partition,
-                state: state.clone(),
+        let of =
+            |shard: &super::shard::TxnCoordinatorShard| {
+                let partition = shard.partition_id().partition;
+                let one = |(id, state): (&Arc<str>, &TransactionMetadata)| {
+                    TransactionalIdSnapshot { id: Arc::clone(id), partition, state: state.clone() }
+                };
+                shard.committed_states().map(one).collect::<Vec<_>>()
             };
-            shard.committed_states().map(one).collect::<Vec<_>>()
-        };
         self.shards().flat_map(of).collect()
     }
 }

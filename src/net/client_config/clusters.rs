@@ -49,8 +49,10 @@ impl ClustersFile {
     /// # Errors
     /// Why it cannot be read.
     pub fn load_default() -> Result<ClustersFile, String> {
-        let named = std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
-        let default_path = || Some(etcetera::base_strategy::Xdg::new().ok()?.config_dir().join(DEFAULT_PATH));
+        let named =
+            std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
+        let default_path =
+            || Some(etcetera::base_strategy::Xdg::new().ok()?.config_dir().join(DEFAULT_PATH));
         let path = named
             .or_else(default_path)
             .ok_or_else(|| format!("no home folder is known: {PATH_VARIABLE} may name a file"))?;
@@ -68,7 +70,9 @@ impl ClustersFile {
         };
         let document: DocumentMut = text.parse().map_err(|error: toml_edit::TomlError| {
             // The full message shows the line, which may contain a password.
-            let at = error.span().map_or(0, |span| text[..span.start.min(text.len())].matches('\n').count() + 1);
+            let at = error
+                .span()
+                .map_or(0, |span| text[..span.start.min(text.len())].matches('\n').count() + 1);
             format!("{}, line {at}: {}", path.display(), error.message())
         })?;
         Ok(ClustersFile { path: path.to_owned(), document })
@@ -85,7 +89,9 @@ impl ClustersFile {
             let table = item.as_table_like()?;
             let mut pairs = Vec::new();
             flatten_table(table, "", &mut pairs).ok()?;
-            let text = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, text)| text.clone());
+            let text = |key: &str| {
+                pairs.iter().find(|(name, _)| name == key).map(|(_, text)| text.clone())
+            };
             Some(ClustersFileEntry {
                 name: name.to_owned(),
                 servers: text("bootstrap.servers"),
@@ -105,7 +111,10 @@ impl ClustersFile {
         let Some(item) = self.document.get(name) else {
             let known: Vec<&str> = self.document.iter().map(|(name, _)| name).collect();
             let known = match known.as_slice() {
-                [] => format!("{} has none: `kafkarium clusters add {name}` makes one", self.path.display()),
+                [] => format!(
+                    "{} has none: `kafkarium clusters add {name}` makes one",
+                    self.path.display()
+                ),
                 known => format!("there are {}", known.join(", ")),
             };
             return Err(format!("no cluster is named {name}: {known}"));
@@ -114,31 +123,37 @@ impl ClustersFile {
         let mut pairs = Vec::new();
         flatten_table(table, "", &mut pairs).map_err(|reason| format!("{location}: {reason}"))?;
         let folder = self.path.parent().map(Path::to_owned).unwrap_or_default();
-        let own = ClientProperties { name: location.clone(), folder, ..ClientProperties::default() };
+        let own =
+            ClientProperties { name: location.clone(), folder, ..ClientProperties::default() };
         let named = pairs.iter().find(|(key, _)| key == CONFIG).map(|(_, path)| path);
         let mut settings = match named {
             None => own,
             Some(path) => {
                 let mut finder = own;
                 finder.set(CONFIG, path);
-                let path = finder.resolve_path(CONFIG).ok_or_else(|| format!("{location}: config names no file"))?;
-                let read = ClientProperties::from_file(&path).map_err(|reason| format!("{location}: {reason}"))?;
+                let path = finder
+                    .resolve_path(CONFIG)
+                    .ok_or_else(|| format!("{location}: config names no file"))?;
+                let read = ClientProperties::from_file(&path)
+                    .map_err(|reason| format!("{location}: {reason}"))?;
                 ClientProperties { added_by: Some(location.clone()), ..read }
             }
         };
         let has_secret = pairs.iter().any(|(key, text)| is_secret_key(key) && !text.is_empty());
         if has_secret && self.is_readable_by_others() {
             let path = self.path.display();
-            settings.exposure_warning =
-                Some(format!("{location}: others can read the password in it: `chmod 600 {path}` ends that"));
+            settings.exposure_warning = Some(format!(
+                "{location}: others can read the password in it: `chmod 600 {path}` ends that"
+            ));
         }
         for (key, text) in pairs {
             match key.as_str() {
                 CONFIG => {}
                 NODE_COMMAND => settings.node_command = Some(text),
                 READ_ONLY => {
-                    let is_read_only =
-                        text.parse().map_err(|_| format!("{location}: read-only is neither true nor false"))?;
+                    let is_read_only = text
+                        .parse()
+                        .map_err(|_| format!("{location}: read-only is neither true nor false"))?;
                     settings.is_read_only = Some(is_read_only);
                 }
                 key => settings.set(key, &text),
@@ -156,10 +171,17 @@ impl ClustersFile {
     ///
     /// # Errors
     /// If a cluster has this name already, or the name is invalid.
-    pub fn add(&mut self, name: &str, pairs: &[(String, String)], is_read_only: Option<bool>) -> Result<(), String> {
+    pub fn add(
+        &mut self,
+        name: &str,
+        pairs: &[(String, String)],
+        is_read_only: Option<bool>,
+    ) -> Result<(), String> {
         let is_name = |sign: char| sign.is_alphanumeric() || matches!(sign, '-' | '_' | '.');
         if name.is_empty() || !name.chars().all(is_name) {
-            return Err(format!("`{name}` is not a valid name: letters, digits, `-`, `_` and `.` make one"));
+            return Err(format!(
+                "`{name}` is not a valid name: letters, digits, `-`, `_` and `.` make one"
+            ));
         }
         if self.document.contains_key(name) {
             return Err(format!("there is a cluster {name} already, in {}", self.path.display()));
@@ -200,11 +222,16 @@ impl ClustersFile {
 
 /// Whether a setting is or contains a password.
 fn is_secret_key(key: &str) -> bool {
-    keys::SECRET_KEYS.contains(&key) || matches!(key, "sasl.jaas.config" | "ssl.keystore.key" | "ssl.key.pem")
+    keys::SECRET_KEYS.contains(&key)
+        || matches!(key, "sasl.jaas.config" | "ssl.keystore.key" | "ssl.key.pem")
 }
 
 /// The values of a table, with the setting names of Kafka's clients: in TOML a dot makes a table.
-fn flatten_table(table: &dyn TableLike, prefix: &str, pairs: &mut Vec<(String, String)>) -> Result<(), String> {
+fn flatten_table(
+    table: &dyn TableLike,
+    prefix: &str,
+    pairs: &mut Vec<(String, String)>,
+) -> Result<(), String> {
     for (key, item) in table.iter() {
         let name = if prefix.is_empty() { key.to_owned() } else { format!("{prefix}.{key}") };
         if let Some(inner) = item.as_table_like() {
@@ -217,7 +244,9 @@ fn flatten_table(table: &dyn TableLike, prefix: &str, pairs: &mut Vec<(String, S
             Some(toml_edit::Value::Boolean(truth)) => truth.value().to_string(),
             Some(toml_edit::Value::Array(list)) => {
                 let parts: Option<Vec<&str>> = list.iter().map(|part| part.as_str()).collect();
-                parts.ok_or_else(|| format!("{name} is a list of something else than text"))?.join(",")
+                parts
+                    .ok_or_else(|| format!("{name} is a list of something else than text"))?
+                    .join(",")
             }
             _ => return Err(format!("{name} is neither text nor a number nor a truth value")),
         };
@@ -244,12 +273,17 @@ mod tests {
         let (_folder, path) = file(text);
         let clusters = ClustersFile::load(&path).expect("read");
         let entries = clusters.entries();
-        assert_eq!(entries.iter().map(|entry| entry.name.as_str()).collect::<Vec<_>>(), ["one", "two"]);
+        assert_eq!(
+            entries.iter().map(|entry| entry.name.as_str()).collect::<Vec<_>>(),
+            ["one", "two"]
+        );
         assert_eq!(entries[1].servers.as_deref(), Some("b:1,b:2"));
         let settings = clusters.cluster_properties("one").expect("an entry");
         assert_eq!(settings.get("sasl.password.command"), Some("pass kafka"));
         assert_eq!(clusters.cluster_properties("two").expect("an entry").is_read_only, Some(true));
-        assert!(clusters.cluster_properties("three").expect_err("none").ends_with("there are one, two"));
+        assert!(
+            clusters.cluster_properties("three").expect_err("none").ends_with("there are one, two")
+        );
     }
 
     #[test]
@@ -259,14 +293,21 @@ mod tests {
         let mut clusters = ClustersFile::load(&path).expect("read");
         let pairs = [("bootstrap.servers".to_owned(), "b:1".to_owned())];
         clusters.add("two", &pairs, Some(true)).expect("added");
-        assert!(clusters.add("two", &pairs, None).is_err() && clusters.add("a b", &pairs, None).is_err());
+        assert!(
+            clusters.add("two", &pairs, None).is_err()
+                && clusters.add("a b", &pairs, None).is_err()
+        );
         clusters.save().expect("saved");
         let mut clusters = ClustersFile::load(&path).expect("read");
         assert_eq!(clusters.entries()[1].is_read_only, Some(true));
         assert!(clusters.remove("two") && !clusters.remove("two"));
         clusters.save().expect("saved");
         assert_eq!(fs::read_to_string(&path).expect("read"), text);
-        assert_eq!(fs::read_dir(folder.path()).expect("a folder").count(), 1, "nothing is left beside it");
+        assert_eq!(
+            fs::read_dir(folder.path()).expect("a folder").count(),
+            1,
+            "nothing is left beside it"
+        );
     }
 
     #[test]
@@ -282,10 +323,17 @@ mod tests {
     #[test]
     fn an_entry_adds_to_the_clients_configuration_that_it_names() {
         let (folder, path) = file("[one]\nconfig = \"client.properties\"\nclient.id = \"mine\"\n");
-        fs::write(folder.path().join("client.properties"), "bootstrap.servers=a:1\nclient.id=other\n")
-            .expect("written");
-        let settings = ClustersFile::load(&path).expect("read").cluster_properties("one").expect("an entry");
-        assert_eq!((settings.get("bootstrap.servers"), settings.get("client.id")), (Some("a:1"), Some("mine")));
+        fs::write(
+            folder.path().join("client.properties"),
+            "bootstrap.servers=a:1\nclient.id=other\n",
+        )
+        .expect("written");
+        let settings =
+            ClustersFile::load(&path).expect("read").cluster_properties("one").expect("an entry");
+        assert_eq!(
+            (settings.get("bootstrap.servers"), settings.get("client.id")),
+            (Some("a:1"), Some("mine"))
+        );
     }
 
     #[test]

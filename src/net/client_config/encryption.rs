@@ -41,7 +41,9 @@ pub enum KeyStoreDecryptionError {
     )]
     UnsupportedEncryption(String),
     /// With the algorithm's object identifier.
-    #[error("its checksum ({0}) is not supported: export it again with `openssl pkcs12 -export -macalg sha256`")]
+    #[error(
+        "its checksum ({0}) is not supported: export it again with `openssl pkcs12 -export -macalg sha256`"
+    )]
     UnsupportedChecksum(String),
     /// The key derivation exceeds a limit.
     #[error(
@@ -53,7 +55,9 @@ pub enum KeyStoreDecryptionError {
 impl From<der::Error> for KeyStoreDecryptionError {
     fn from(error: der::Error) -> KeyStoreDecryptionError {
         match error.kind() {
-            der::ErrorKind::OidUnknown { oid } => KeyStoreDecryptionError::UnsupportedEncryption(oid.to_string()),
+            der::ErrorKind::OidUnknown { oid } => {
+                KeyStoreDecryptionError::UnsupportedEncryption(oid.to_string())
+            }
             _ => KeyStoreDecryptionError::Damaged,
         }
     }
@@ -68,7 +72,10 @@ pub(crate) struct KeyStorePassword<'a> {
 
 impl KeyStorePassword<'_> {
     pub(crate) fn new(text: &str) -> KeyStorePassword<'_> {
-        KeyStorePassword { text, utf16: text.encode_utf16().chain([0]).flat_map(u16::to_be_bytes).collect() }
+        KeyStorePassword {
+            text,
+            utf16: text.encode_utf16().chain([0]).flat_map(u16::to_be_bytes).collect(),
+        }
     }
 }
 
@@ -79,7 +86,9 @@ impl KeyStorePassword<'_> {
 pub(crate) fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreDecryptionError> {
     match count.into() {
         ..1 => Err(KeyStoreDecryptionError::Damaged),
-        count if count > i64::from(ITERATIONS_MAX) => Err(KeyStoreDecryptionError::TooManyIterations),
+        count if count > i64::from(ITERATIONS_MAX) => {
+            Err(KeyStoreDecryptionError::TooManyIterations)
+        }
         _ => Ok(()),
     }
 }
@@ -117,7 +126,8 @@ pub(crate) fn decrypt(
     let Pkcs12PbeParams { salt, iterations } = parameters.decode_as().map_err(|_| unsupported())?;
     check_iterations(iterations)?;
     let salt = salt.as_bytes();
-    let derive = |purpose, length| derive_key::<Sha1>(&password.utf16, salt, purpose, iterations, length);
+    let derive =
+        |purpose, length| derive_key::<Sha1>(&password.utf16, salt, purpose, iterations, length);
     let key = |length| derive(Pkcs12KeyType::EncryptionKey, length);
     let iv = || derive(Pkcs12KeyType::Iv, 8);
     require_der(match oid.as_str() {
@@ -181,22 +191,35 @@ pub(crate) fn decrypt_legacy_pem(
 
 /// About one wrong password in 256 gives a valid padding, so the result also has to be one value in DER.
 fn require_der(decrypted: Option<Vec<u8>>) -> Result<Vec<u8>, KeyStoreDecryptionError> {
-    decrypted.filter(|bytes| AnyRef::from_der(bytes).is_ok()).ok_or(KeyStoreDecryptionError::WrongPassword)
+    decrypted
+        .filter(|bytes| AnyRef::from_der(bytes).is_ok())
+        .ok_or(KeyStoreDecryptionError::WrongPassword)
 }
 
-fn decrypt_cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
+fn decrypt_cbc<C: BlockCipherDecrypt + KeyInit>(
+    key: &[u8],
+    iv: &[u8],
+    data: &[u8],
+) -> Option<Vec<u8>> {
     let decryptor = Decryptor::inner_iv_init(C::new_from_slice(key).ok()?, iv.try_into().ok()?);
     decryptor.decrypt_padded_vec::<Pkcs7>(data).ok()
 }
 
-fn decrypt_pbes1<D: Digest>(password: &[u8], salt: &[u8], iterations: i32, data: &[u8]) -> Option<Vec<u8>> {
-    let derived = (0..iterations).fold([password, salt].concat(), |hash, _| D::digest(hash).to_vec());
+fn decrypt_pbes1<D: Digest>(
+    password: &[u8],
+    salt: &[u8],
+    iterations: i32,
+    data: &[u8],
+) -> Option<Vec<u8>> {
+    let derived =
+        (0..iterations).fold([password, salt].concat(), |hash, _| D::digest(hash).to_vec());
     decrypt_cbc::<Des>(&derived[..8], &derived[8..16], data)
 }
 
 /// Java's `PBEWithMD5AndTripleDES`: each half of the salt gives 16 bytes of key and IV.
 fn decrypt_jceks(password: &[u8], salt: &[u8], iterations: i32, data: &[u8]) -> Option<Vec<u8>> {
-    let step = |hash: Vec<u8>, _| Md5::new().chain_update(hash).chain_update(password).finalize().to_vec();
+    let step =
+        |hash: Vec<u8>, _| Md5::new().chain_update(hash).chain_update(password).finalize().to_vec();
     let halves = [salt.get(..4)?, salt.get(4..)?];
     let derived = halves.map(|half| (0..iterations).fold(half.to_vec(), step)).concat();
     decrypt_cbc::<TdesEde3>(&derived[..24], &derived[24..], data)

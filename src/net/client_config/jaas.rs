@@ -47,18 +47,25 @@ pub fn parse_file(text: &str) -> Result<Vec<(String, JaasConfig)>, String> {
 }
 
 fn parse_login(tokens: &mut JaasTokenizer<'_>) -> Result<JaasConfig, String> {
-    let module = tokens.next()?.filter(|word| !word.is_empty()).ok_or("it names no login module")?;
+    let module =
+        tokens.next()?.filter(|word| !word.is_empty()).ok_or("it names no login module")?;
     let flag = tokens.next()?.unwrap_or_default();
-    if !["required", "requisite", "sufficient", "optional"].iter().any(|known| flag.eq_ignore_ascii_case(known)) {
+    if !["required", "requisite", "sufficient", "optional"]
+        .iter()
+        .any(|known| flag.eq_ignore_ascii_case(known))
+    {
         return Err("after the login module there is no `required`".to_owned());
     }
     let mut options = BTreeMap::new();
     while let Some(name) = tokens.next()? {
         tokens.rest = tokens.rest.trim_start();
-        let after =
-            tokens.rest.strip_prefix('=').ok_or_else(|| format!("option {} has no value", options.len() + 1))?;
+        let after = tokens
+            .rest
+            .strip_prefix('=')
+            .ok_or_else(|| format!("option {} has no value", options.len() + 1))?;
         tokens.rest = after;
-        let value = tokens.next_value()?.ok_or_else(|| format!("the option {name} has no value"))?;
+        let value =
+            tokens.next_value()?.ok_or_else(|| format!("the option {name} has no value"))?;
         options.insert(name, Secret::from(value));
     }
     Ok(JaasConfig { module, options })
@@ -100,9 +107,12 @@ impl JaasTokenizer<'_> {
     /// The same for a value, which may begin like a comment.
     fn next_value(&mut self) -> Result<Option<String>, String> {
         self.rest = self.rest.trim_start();
-        let Some(first) = self.rest.chars().next().filter(|first| *first != ';') else { return Ok(None) };
+        let Some(first) = self.rest.chars().next().filter(|first| *first != ';') else {
+            return Ok(None);
+        };
         if first != '"' && first != '\'' {
-            let end = self.rest.find(|sign: char| sign.is_whitespace() || matches!(sign, '=' | ';'));
+            let end =
+                self.rest.find(|sign: char| sign.is_whitespace() || matches!(sign, '=' | ';'));
             let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
             self.rest = rest;
             return Ok(Some(word.to_owned()));
@@ -140,17 +150,23 @@ mod tests {
         let jaas = parse(text).expect("a login");
         assert_eq!(jaas.module, "org.apache.kafka.common.security.scram.ScramLoginModule");
         let option = |name: &str| jaas.options[name].reveal().to_owned();
-        assert_eq!((option("username"), option("password")), ("ada".to_owned(), "a\"b;c=d\\".to_owned()));
+        assert_eq!(
+            (option("username"), option("password")),
+            ("ada".to_owned(), "a\"b;c=d\\".to_owned())
+        );
         assert_eq!(option("tokenauth"), "true");
         assert_eq!(
-            parse("M required username='a b' password=''").expect("a login").options["username"].reveal(),
+            parse("M required username='a b' password=''").expect("a login").options["username"]
+                .reveal(),
             "a b"
         );
     }
 
     #[test]
     fn errors_contain_no_secret() {
-        for text in ["", "M password=hunter2;", "M required password=\"hunter2", "M required hunter2;"] {
+        for text in
+            ["", "M password=hunter2;", "M required password=\"hunter2", "M required hunter2;"]
+        {
             let reason = parse(text).expect_err(text);
             assert!(!reason.contains("hunter2"), "{reason}");
         }
@@ -161,10 +177,14 @@ mod tests {
     fn a_file_has_sections_and_comments() {
         let text = "// Brokers\r\nKafkaServer {\r\n A required /* old */ user_ada=\"a//b\";\r\n B optional;\r\n};\r\nClient{};\r\n";
         let logins = parse_file(text).expect("a file");
-        let modules: Vec<_> = logins.iter().map(|(section, login)| (section.as_str(), login.module.as_str())).collect();
+        let modules: Vec<_> = logins
+            .iter()
+            .map(|(section, login)| (section.as_str(), login.module.as_str()))
+            .collect();
         assert_eq!(modules, [("KafkaServer", "A"), ("KafkaServer", "B")]);
         assert_eq!(logins[0].1.options["user_ada"].reveal(), "a//b");
-        for damaged in ["KafkaServer", "KafkaServer { A required", "KafkaServer { A required a=b }"] {
+        for damaged in ["KafkaServer", "KafkaServer { A required", "KafkaServer { A required a=b }"]
+        {
             assert!(parse_file(damaged).is_err(), "{damaged}");
         }
     }

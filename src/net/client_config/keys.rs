@@ -219,9 +219,12 @@ pub(crate) enum ClientPropertySupport {
 /// How to treat a setting with this name.
 pub(crate) fn classify_property(key: &str) -> ClientPropertySupport {
     let begins = |names: &[&str]| names.iter().any(|name| key.starts_with(name));
-    let elsewhere = [".env", ".file", ".command"].into_iter().find_map(|ending| key.strip_suffix(ending));
+    let elsewhere =
+        [".env", ".file", ".command"].into_iter().find_map(|ending| key.strip_suffix(ending));
     match key {
-        _ if SUPPORTED_KEYS.contains(&key) || elsewhere.is_some_and(|name| SECRET_KEYS.contains(&name)) => {
+        _ if SUPPORTED_KEYS.contains(&key)
+            || elsewhere.is_some_and(|name| SECRET_KEYS.contains(&name)) =>
+        {
             ClientPropertySupport::Supported
         }
         _ if begins(IGNORED_SECURITY_PREFIXES) => ClientPropertySupport::Ignored,

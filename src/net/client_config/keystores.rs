@@ -43,13 +43,21 @@ fn detect_format(bytes: &[u8]) -> Result<KeyStoreFormat, String> {
         return Ok(KeyStoreFormat::Pem);
     }
     match bytes {
-        _ if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC) => Ok(KeyStoreFormat::Jks),
+        _ if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC) => {
+            Ok(KeyStoreFormat::Jks)
+        }
         // PKCS12 begins with its version, a certificate with a list.
         [0x30, length, rest @ ..] => {
             let skipped = if *length < 0x80 { 0 } else { usize::from(*length & 0x7F) };
-            Ok(if rest.get(skipped) == Some(&0x02) { KeyStoreFormat::Pkcs12 } else { KeyStoreFormat::Der })
+            Ok(if rest.get(skipped) == Some(&0x02) {
+                KeyStoreFormat::Pkcs12
+            } else {
+                KeyStoreFormat::Der
+            })
         }
-        _ => Err("it holds no certificates: PEM, PKCS12, JKS, JCEKS and DER can be read".to_owned()),
+        _ => {
+            Err("it holds no certificates: PEM, PKCS12, JKS, JCEKS and DER can be read".to_owned())
+        }
     }
 }
 
@@ -57,15 +65,24 @@ fn detect_format(bytes: &[u8]) -> Result<KeyStoreFormat, String> {
 ///
 /// # Errors
 /// Why there is none, without secrets.
-pub fn parse_certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<CertificateDer<'static>>, String> {
+pub fn parse_certificates(
+    bytes: &[u8],
+    password: Option<&Secret>,
+) -> Result<Vec<CertificateDer<'static>>, String> {
     let found = match detect_format(bytes)? {
         KeyStoreFormat::Pem => parse_pem_certificates(bytes)?,
-        KeyStoreFormat::Der if x509::parse(bytes).is_some() => vec![CertificateDer::from(bytes.to_vec())],
-        KeyStoreFormat::Der => return Err(KeyStoreDecryptionError::Damaged.to_string()),
-        KeyStoreFormat::Jks => parse_jks(bytes, password)?.into_iter().flat_map(|entry| entry.chain).collect(),
-        KeyStoreFormat::Pkcs12 => {
-            open_pkcs12(bytes, password, None)?.certs.iter().map(|bag| bag.cert.as_der().to_vec().into()).collect()
+        KeyStoreFormat::Der if x509::parse(bytes).is_some() => {
+            vec![CertificateDer::from(bytes.to_vec())]
         }
+        KeyStoreFormat::Der => return Err(KeyStoreDecryptionError::Damaged.to_string()),
+        KeyStoreFormat::Jks => {
+            parse_jks(bytes, password)?.into_iter().flat_map(|entry| entry.chain).collect()
+        }
+        KeyStoreFormat::Pkcs12 => open_pkcs12(bytes, password, None)?
+            .certs
+            .iter()
+            .map(|bag| bag.cert.as_der().to_vec().into())
+            .collect(),
     };
     if found.is_empty() { Err("it holds no certificates".to_owned()) } else { Ok(found) }
 }
@@ -83,36 +100,51 @@ pub fn parse_client_identity(
         KeyStoreFormat::Pem => parse_pem_identity(bytes, bytes, key.or(store)),
         KeyStoreFormat::Der => Err("it holds a certificate, but not its key".to_owned()),
         KeyStoreFormat::Jks => {
-            let found = parse_jks(bytes, store)?.into_iter().find_map(|entry| Some((entry.key?, entry.chain)));
+            let found = parse_jks(bytes, store)?
+                .into_iter()
+                .find_map(|entry| Some((entry.key?, entry.chain)));
             let (encrypted, chain) = found.ok_or("it holds no key")?;
-            let password = key.or(store).ok_or("the key in it has a password, and none is given")?;
+            let password =
+                key.or(store).ok_or("the key in it has a password, and none is given")?;
             Ok(identity_with_public_key(
                 chain,
-                PrivateKeyDer::Pkcs8(decrypt_jks_key(&encrypted, password).map_err(key_error_message)?.into()),
+                PrivateKeyDer::Pkcs8(
+                    decrypt_jks_key(&encrypted, password).map_err(key_error_message)?.into(),
+                ),
             ))
         }
         KeyStoreFormat::Pkcs12 => {
             let archive = open_pkcs12(bytes, store.or(key), key)?;
-            let (key, chain) = pkcs12::first_identity(archive).ok_or("it holds no key with its certificate")?;
+            let (key, chain) =
+                pkcs12::first_identity(archive).ok_or("it holds no key with its certificate")?;
             Ok(identity_with_public_key(chain, PrivateKeyDer::Pkcs8(key.into())))
         }
     }
 }
 
 /// `ring` needs the public half of an elliptic-curve key, which Java omits: it comes from the certificate.
-fn identity_with_public_key(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> TlsIdentity {
+fn identity_with_public_key(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> TlsIdentity {
     let complete = |sec1: &[u8]| {
         let key = EcPrivateKey::from_der(sec1).ok().filter(|key| key.public_key.is_none())?;
         let certificate = x509::parse(chain.first()?)?;
-        EcPrivateKey { public_key: Some(&certificate.public_key().subject_public_key.data), ..key }.to_der().ok()
+        EcPrivateKey { public_key: Some(&certificate.public_key().subject_public_key.data), ..key }
+            .to_der()
+            .ok()
     };
     let completed = match &key {
-        PrivateKeyDer::Sec1(key) => complete(key.secret_sec1_der()).map(|key| PrivateKeyDer::Sec1(key.into())),
-        PrivateKeyDer::Pkcs8(key) => PrivateKeyInfoRef::from_der(key.secret_pkcs8_der()).ok().and_then(|info| {
-            let sec1 = complete(info.private_key.as_bytes())?;
-            let info = PrivateKeyInfoRef::new(info.algorithm, OctetStringRef::new(&sec1).ok()?);
-            Some(PrivateKeyDer::Pkcs8(info.to_der().ok()?.into()))
-        }),
+        PrivateKeyDer::Sec1(key) => {
+            complete(key.secret_sec1_der()).map(|key| PrivateKeyDer::Sec1(key.into()))
+        }
+        PrivateKeyDer::Pkcs8(key) => {
+            PrivateKeyInfoRef::from_der(key.secret_pkcs8_der()).ok().and_then(|info| {
+                let sec1 = complete(info.private_key.as_bytes())?;
+                let info = PrivateKeyInfoRef::new(info.algorithm, OctetStringRef::new(&sec1).ok()?);
+                Some(PrivateKeyDer::Pkcs8(info.to_der().ok()?.into()))
+            })
+        }
         _ => None,
     };
     TlsIdentity { chain, key: completed.unwrap_or(key) }
@@ -121,9 +153,10 @@ fn identity_with_public_key(chain: Vec<CertificateDer<'static>>, key: PrivateKey
 fn parse_pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     // Only the sections of certificates are parsed: `pki_types` fails on the headers of an encrypted key between them.
     let starts_line = |at: usize| at == 0 || matches!(text[at - 1], b'\n' | b'\r');
-    let starts =
-        (0..text.len()).filter(|at| starts_line(*at) && text[*at..].starts_with(b"-----BEGIN CERTIFICATE-----"));
-    let found: Result<Vec<_>, _> = starts.map(|at| CertificateDer::from_pem_slice(&text[at..])).collect();
+    let starts = (0..text.len())
+        .filter(|at| starts_line(*at) && text[*at..].starts_with(b"-----BEGIN CERTIFICATE-----"));
+    let found: Result<Vec<_>, _> =
+        starts.map(|at| CertificateDer::from_pem_slice(&text[at..])).collect();
     found.map_err(|error| format!("its PEM is broken: {error}"))
 }
 
@@ -141,25 +174,37 @@ pub(crate) fn parse_pem_identity(
         return Err("there is a key, but no certificate for it".to_owned());
     }
     let text = String::from_utf8_lossy(key);
-    let key = if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
-        let password = password.ok_or("the key has a password, and none is given: ssl.key.password")?;
+    let key = if text.contains("BEGIN ENCRYPTED PRIVATE KEY")
+        || text.contains("Proc-Type: 4,ENCRYPTED")
+    {
+        let password =
+            password.ok_or("the key has a password, and none is given: ssl.key.password")?;
         decrypt_pem_key(&text, password.reveal()).map_err(key_error_message)?
     } else {
-        PrivateKeyDer::from_pem_slice(key).map_err(|_| "there is a certificate, but no key for it".to_owned())?
+        PrivateKeyDer::from_pem_slice(key)
+            .map_err(|_| "there is a certificate, but no key for it".to_owned())?
     };
     Ok(identity_with_public_key(chain, key))
 }
 
 /// Decrypts the first encrypted key of a text: in PKCS8, or in OpenSSL's traditional format.
-fn decrypt_pem_key(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, KeyStoreDecryptionError> {
+fn decrypt_pem_key(
+    text: &str,
+    password: &str,
+) -> Result<PrivateKeyDer<'static>, KeyStoreDecryptionError> {
     // `pem` takes everything before an empty line for headers.
     let has_headers = text.contains("DEK-Info:");
-    let lines: Vec<&str> = text.split_inclusive('\n').filter(|line| has_headers || !line.trim().is_empty()).collect();
+    let lines: Vec<&str> =
+        text.split_inclusive('\n').filter(|line| has_headers || !line.trim().is_empty()).collect();
     let text = lines.concat();
     // Each section is parsed alone, so that a broken one of another kind does not matter.
-    for section in text.match_indices("-----BEGIN ").filter_map(|(at, _)| pem::parse(&text[at..]).ok()) {
+    for section in
+        text.match_indices("-----BEGIN ").filter_map(|(at, _)| pem::parse(&text[at..]).ok())
+    {
         let key = match section.headers().get("DEK-Info") {
-            Some(dek_info) => encryption::decrypt_legacy_pem(dek_info, section.contents(), password)?,
+            Some(dek_info) => {
+                encryption::decrypt_legacy_pem(dek_info, section.contents(), password)?
+            }
             None if section.tag() == "ENCRYPTED PRIVATE KEY" => {
                 encryption::decrypt_key(section.contents(), &KeyStorePassword::new(password))?
             }
@@ -172,18 +217,26 @@ fn decrypt_pem_key(text: &str, password: &str) -> Result<PrivateKeyDer<'static>,
 
 fn key_error_message(error: KeyStoreDecryptionError) -> String {
     match error {
-        KeyStoreDecryptionError::WrongPassword => "the key's password is wrong: ssl.key.password".to_owned(),
+        KeyStoreDecryptionError::WrongPassword => {
+            "the key's password is wrong: ssl.key.password".to_owned()
+        }
         error => format!("the key cannot be read: {error}"),
     }
 }
 
-fn open_pkcs12(bytes: &[u8], password: Option<&Secret>, key: Option<&Secret>) -> Result<Pkcs12Archive, String> {
-    pkcs12::open(bytes, password.map_or("", Secret::reveal), key.map(Secret::reveal)).map_err(|error| match error {
-        KeyStoreDecryptionError::WrongPassword if password.is_none() => {
-            "it has a password, and none is given".to_owned()
-        }
-        error => error.to_string(),
-    })
+fn open_pkcs12(
+    bytes: &[u8],
+    password: Option<&Secret>,
+    key: Option<&Secret>,
+) -> Result<Pkcs12Archive, String> {
+    pkcs12::open(bytes, password.map_or("", Secret::reveal), key.map(Secret::reveal)).map_err(
+        |error| match error {
+            KeyStoreDecryptionError::WrongPassword if password.is_none() => {
+                "it has a password, and none is given".to_owned()
+            }
+            error => error.to_string(),
+        },
+    )
 }
 
 /// An entry of a JKS: trusted certificates, or our client certificate with its key.
@@ -233,7 +286,9 @@ impl<'a> JksReader<'a> {
             1 => {
                 let key = Some(self.read_length_prefixed()?.to_vec());
                 let count = self.read_u32()?;
-                let chain = (0..count).map(|_| self.read_certificate(version)).collect::<Option<Vec<_>>>()?;
+                let chain = (0..count)
+                    .map(|_| self.read_certificate(version))
+                    .collect::<Option<Vec<_>>>()?;
                 Some(JksEntry { key, chain })
             }
             2 => Some(JksEntry { key: None, chain: vec![self.read_certificate(version)?] }),
@@ -264,7 +319,8 @@ fn sha1(parts: &[&[u8]]) -> [u8; SHA1_BYTES] {
 /// Java.
 fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, String> {
     let broken = || "it is damaged".to_owned();
-    let (contents, hash) = bytes.split_at_checked(bytes.len().saturating_sub(SHA1_BYTES)).ok_or_else(broken)?;
+    let (contents, hash) =
+        bytes.split_at_checked(bytes.len().saturating_sub(SHA1_BYTES)).ok_or_else(broken)?;
     if let Some(password) = password
         && sha1(&[&utf16_password(password), JKS_SALT, contents]) != hash
     {
@@ -281,14 +337,21 @@ fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, S
 }
 
 /// Decrypts a key of a JCEKS, or of a JKS (`sun.security.provider.KeyProtector`): XOR with repeated hashes of password and salt.
-fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreDecryptionError> {
+fn decrypt_jks_key(
+    encrypted: &[u8],
+    password: &Secret,
+) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let info = EncryptedPrivateKeyInfo::from_der(encrypted)?;
     if info.encryption_algorithm.oid != JKS_KEY_PROTECTOR {
         return encryption::decrypt_key(encrypted, &KeyStorePassword::new(password.reveal()));
     }
-    let (salt, rest) =
-        info.encrypted_data.as_bytes().split_at_checked(SHA1_BYTES).ok_or(KeyStoreDecryptionError::Damaged)?;
-    let (key, check) = rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreDecryptionError::Damaged)?;
+    let (salt, rest) = info
+        .encrypted_data
+        .as_bytes()
+        .split_at_checked(SHA1_BYTES)
+        .ok_or(KeyStoreDecryptionError::Damaged)?;
+    let (key, check) =
+        rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreDecryptionError::Damaged)?;
     let password = utf16_password(password);
     let mut pad = salt.to_vec();
     let mut plain = Vec::with_capacity(key.len());
@@ -296,7 +359,11 @@ fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeySt
         pad = sha1(&[&password, &pad]).to_vec();
         plain.extend(block.iter().zip(&pad).map(|(encrypted, pad)| encrypted ^ pad));
     }
-    if sha1(&[&password, &plain]) == *check { Ok(plain) } else { Err(KeyStoreDecryptionError::WrongPassword) }
+    if sha1(&[&password, &plain]) == *check {
+        Ok(plain)
+    } else {
+        Err(KeyStoreDecryptionError::WrongPassword)
+    }
 }
 
 #[cfg(test)]
@@ -307,7 +374,8 @@ mod tests {
     /// Stores of `keytool` and `openssl`, each with the password `changeit`.
     macro_rules! store {
         ($name:literal) => {
-            include_bytes!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/stores/", $name)).as_slice()
+            include_bytes!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/stores/", $name))
+                .as_slice()
         };
     }
 
@@ -317,14 +385,22 @@ mod tests {
 
     #[test]
     fn authorities_are_found_in_every_kind_of_store() {
-        let stores =
-            [store!("trust.jks"), store!("key.jks"), store!("trust.p12"), store!("openssl.p12"), store!("key.pem")];
+        let stores = [
+            store!("trust.jks"),
+            store!("key.jks"),
+            store!("trust.p12"),
+            store!("openssl.p12"),
+            store!("key.pem"),
+        ];
         for store in stores {
-            let found =
-                parse_certificates(store, password("changeit").as_ref()).unwrap_or_else(|reason| panic!("{reason}"));
+            let found = parse_certificates(store, password("changeit").as_ref())
+                .unwrap_or_else(|reason| panic!("{reason}"));
             assert_eq!(found.len(), 1);
-            TlsClientConfig::new(ClientTlsOptions { trusted_cas: Some(found), ..ClientTlsOptions::default() })
-                .expect("it can be trusted");
+            TlsClientConfig::new(ClientTlsOptions {
+                trusted_cas: Some(found),
+                ..ClientTlsOptions::default()
+            })
+            .expect("it can be trusted");
         }
         assert_eq!(
             parse_certificates(store!("trust.jks"), None).map(|found| found.len()),
@@ -359,7 +435,8 @@ mod tests {
 
     /// A file that `tests/stores/generate` has written.
     fn fixture(name: &str) -> Vec<u8> {
-        std::fs::read(format!("{}/../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR"))).expect(name)
+        std::fs::read(format!("{}/../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR")))
+            .expect(name)
     }
 
     /// Reads a key store or a key of `formats/`, and loads it for TLS. Returns the length of its chain.
@@ -371,15 +448,23 @@ mod tests {
         };
         let length = found.chain.len();
         let verification = crate::tls::CertVerification::Disabled;
-        TlsClientConfig::new(ClientTlsOptions { identity: Some(found), verification, ..ClientTlsOptions::default() })
-            .map(|_| length)
+        TlsClientConfig::new(ClientTlsOptions {
+            identity: Some(found),
+            verification,
+            ..ClientTlsOptions::default()
+        })
+        .map(|_| length)
     }
 
     #[test]
     fn each_format_of_openssl_and_keytool_opens_with_its_password_only() {
-        let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/stores/formats"));
-        let names = folder.expect("a folder").map(|entry| entry.expect("an entry").file_name().into_string());
-        let names: Vec<String> = names.flatten().filter(|name| !name.starts_with("refused-")).collect();
+        let folder =
+            std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/stores/formats"));
+        let names = folder
+            .expect("a folder")
+            .map(|entry| entry.expect("an entry").file_name().into_string());
+        let names: Vec<String> =
+            names.flatten().filter(|name| !name.starts_with("refused-")).collect();
         assert_eq!(names.len(), 22);
         for name in names {
             let bytes = fixture(&format!("formats/{name}"));
@@ -388,10 +473,17 @@ mod tests {
                 "password-empty.p12" => "",
                 _ => "changeit",
             };
-            assert_eq!(load(&name, &bytes, secret), Ok(if name.ends_with(".pem") { 1 } else { 2 }), "{name}");
+            assert_eq!(
+                load(&name, &bytes, secret),
+                Ok(if name.ends_with(".pem") { 1 } else { 2 }),
+                "{name}"
+            );
             for wrong in ["hunter2", "🔒", ""].into_iter().filter(|wrong| *wrong != secret) {
                 let reason = load(&name, &bytes, wrong).expect_err(&name);
-                assert!(reason.contains("password is wrong") && !reason.contains("hunter2"), "{name}: {reason}");
+                assert!(
+                    reason.contains("password is wrong") && !reason.contains("hunter2"),
+                    "{name}: {reason}"
+                );
             }
         }
     }
@@ -399,9 +491,14 @@ mod tests {
     #[test]
     fn an_encrypted_key_may_share_a_file_with_certificates_and_have_other_line_ends() {
         for (key, line_end) in [("traditional-des3", "\r\n"), ("pbe-SHA1-3DES", "\n\n")] {
-            let parts = ["x509/v1.pem".to_owned(), format!("formats/{key}.pem"), "x509/ca.pem".to_owned()];
+            let parts =
+                ["x509/v1.pem".to_owned(), format!("formats/{key}.pem"), "x509/ca.pem".to_owned()];
             let text = String::from_utf8(parts.map(|name| fixture(&name)).concat()).expect("ASCII");
-            assert_eq!(load("both", text.replace('\n', line_end).as_bytes(), "changeit"), Ok(2), "{key}");
+            assert_eq!(
+                load("both", text.replace('\n', line_end).as_bytes(), "changeit"),
+                Ok(2),
+                "{key}"
+            );
         }
     }
 
@@ -413,7 +510,8 @@ mod tests {
             ("refused-iterations.pem", "more than 5000000 iterations"),
             ("refused-camellia.pem", "its encryption (1.2.392.200011.61.1.1.1.2) is not supported"),
         ] {
-            let refused = load(name, &fixture(&format!("formats/{name}")), "changeit").expect_err(name);
+            let refused =
+                load(name, &fixture(&format!("formats/{name}")), "changeit").expect_err(name);
             assert!(refused.contains(reason), "{name}: {refused}");
         }
     }
@@ -437,7 +535,10 @@ mod tests {
     #[test]
     fn a_cost_of_zero_for_scrypt_is_damage() {
         let mut key = pem::parse(fixture("formats/scrypt.pem")).expect("PEM").into_contents();
-        let cost = key.windows(6).position(|bytes| bytes == [2, 1, 16, 2, 1, 8]).expect("cost and block size");
+        let cost = key
+            .windows(6)
+            .position(|bytes| bytes == [2, 1, 16, 2, 1, 8])
+            .expect("cost and block size");
         key[cost + 2] = 0;
         assert_eq!(
             encryption::decrypt_key(&key, &KeyStorePassword::new("changeit")),
@@ -450,11 +551,17 @@ mod tests {
         let wrong = password("hunter2");
         for store in [store!("trust.jks"), store!("trust.p12")] {
             let reason = parse_certificates(store, wrong.as_ref()).expect_err("wrong");
-            assert!(reason.starts_with("its password is wrong") && !reason.contains("hunter2"), "{reason}");
+            assert!(
+                reason.starts_with("its password is wrong") && !reason.contains("hunter2"),
+                "{reason}"
+            );
         }
         let changeit = password("changeit");
-        for (store, store_password) in [(store!("key.jks"), &changeit), (store!("key.pem"), &None)] {
-            let reason = parse_client_identity(store, store_password.as_ref(), wrong.as_ref()).err().expect("wrong");
+        for (store, store_password) in [(store!("key.jks"), &changeit), (store!("key.pem"), &None)]
+        {
+            let reason = parse_client_identity(store, store_password.as_ref(), wrong.as_ref())
+                .err()
+                .expect("wrong");
             assert!(reason.contains("ssl.key.password"), "{reason}");
         }
         assert_eq!(
@@ -465,12 +572,23 @@ mod tests {
 
     #[test]
     fn damaged_and_other_files_are_refused() {
-        for (complete, password) in [(store!("key.jks"), None), (store!("key.p12"), password("changeit"))] {
+        for (complete, password) in
+            [(store!("key.jks"), None), (store!("key.p12"), password("changeit"))]
+        {
             for length in 0..complete.len() {
-                assert!(parse_certificates(&complete[..length], password.as_ref()).is_err(), "{length} bytes");
+                assert!(
+                    parse_certificates(&complete[..length], password.as_ref()).is_err(),
+                    "{length} bytes"
+                );
             }
         }
-        for other in [&b""[..], b"hello", b"\x30", b"\xCE\xCE\xCE\xCE\0", b"-----BEGIN CERTIFICATE-----\n%\n"] {
+        for other in [
+            &b""[..],
+            b"hello",
+            b"\x30",
+            b"\xCE\xCE\xCE\xCE\0",
+            b"-----BEGIN CERTIFICATE-----\n%\n",
+        ] {
             assert!(parse_certificates(other, None).is_err(), "{other:?}");
         }
     }

@@ -163,35 +163,43 @@ impl ClientProperties {
 
     /// The address of the cluster, if it is set.
     pub fn bootstrap_servers(&self) -> Option<&str> {
-        self.first_non_empty(&["bootstrap.servers", "metadata.broker.list"]).map(|(_, servers)| servers)
+        self.first_non_empty(&["bootstrap.servers", "metadata.broker.list"])
+            .map(|(_, servers)| servers)
     }
 
     /// Sets a value, and replaces the old one.
     fn set(&mut self, key: &str, text: &str) {
-        self.values.insert(key.to_owned(), ClientPropertyValue { text: text.to_owned(), line: None });
+        self.values
+            .insert(key.to_owned(), ClientPropertyValue { text: text.to_owned(), line: None });
     }
 
     /// Warnings: unknown settings, and quotes that are part of a value.
     pub fn warnings(&self) -> Vec<String> {
-        let note = |(key, value): (&String, &ClientPropertyValue)| match keys::classify_property(key) {
-            ClientPropertySupport::Unknown => {
-                Some(format!("{}: it is not known here, and left out", self.property_location(key)))
-            }
-            ClientPropertySupport::Supported if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) => {
-                Some(format!(
-                    "{}: the quotes are taken as a part of it, as Kafka's clients do",
+        let note =
+            |(key, value): (&String, &ClientPropertyValue)| match keys::classify_property(key) {
+                ClientPropertySupport::Unknown => Some(format!(
+                    "{}: it is not known here, and left out",
                     self.property_location(key)
-                ))
-            }
-            _ => None,
-        };
+                )),
+                ClientPropertySupport::Supported
+                    if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) =>
+                {
+                    Some(format!(
+                        "{}: the quotes are taken as a part of it, as Kafka's clients do",
+                        self.property_location(key)
+                    ))
+                }
+                _ => None,
+            };
         self.values.iter().filter_map(note).chain(self.exposure_warning.clone()).collect()
     }
 
     /// The place of a setting, for messages.
     fn property_location(&self, key: &str) -> String {
         match (self.values.get(key), &self.added_by) {
-            (Some(ClientPropertyValue { line: Some(line), .. }), _) => format!("{}, line {line}: {key}", self.name),
+            (Some(ClientPropertyValue { line: Some(line), .. }), _) => {
+                format!("{}, line {line}: {key}", self.name)
+            }
             (Some(_), Some(entry)) => format!("{entry}: {key}"),
             _ => format!("{}: {key}", self.name),
         }
@@ -221,13 +229,15 @@ impl ClientProperties {
         let file = format!("{key}.file");
         let command = format!("{key}.command");
         let (location, text) = if let Some(name) = self.get(&variable) {
-            let text = std::env::var(name)
-                .map_err(|_| self.config_error(&variable, format!("the variable {name} is not set")))?;
+            let text = std::env::var(name).map_err(|_| {
+                self.config_error(&variable, format!("the variable {name} is not set"))
+            })?;
             (variable, text)
         } else if let Some(bytes) = self.read_referenced_file(&file)? {
             (file, properties::decode_text(&bytes))
         } else if let Some(line) = self.get(&command) {
-            let text = run_shell_command(line).map_err(|reason| self.config_error(&command, reason))?;
+            let text =
+                run_shell_command(line).map_err(|reason| self.config_error(&command, reason))?;
             (command, text)
         } else {
             return Ok(None);
@@ -241,7 +251,8 @@ impl ClientProperties {
     /// The file that a setting names: relative to the current folder, as for Kafka's clients, or else to the configuration.
     fn resolve_path(&self, key: &str) -> Option<PathBuf> {
         let named = self.get(key).filter(|path| !path.is_empty())?;
-        let home = named.strip_prefix("~/").and_then(|rest| Some(etcetera::home_dir().ok()?.join(rest)));
+        let home =
+            named.strip_prefix("~/").and_then(|rest| Some(etcetera::home_dir().ok()?.join(rest)));
         let path = home.unwrap_or_else(|| PathBuf::from(named));
         let beside = self.folder.join(&path);
         Some(if !path.exists() && beside.exists() { beside } else { path })
@@ -254,8 +265,10 @@ impl ClientProperties {
         if !path.is_dir() {
             return read_file(&path, FileSizeLimit::SETTINGS).map(Some).map_err(failed);
         }
-        let entries = fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
-        let mut files: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
+        let entries =
+            fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
+        let mut files: Vec<PathBuf> =
+            entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
         files.sort();
         let mut all = Vec::new();
         for file in files {
@@ -269,26 +282,56 @@ impl ClientProperties {
     ///
     /// # Errors
     /// The first setting that is wrong, missing or not safe to ignore.
-    pub fn connection_config(&self, options: ClientConfigOverrides<'_>) -> Result<ConnectionConfig, String> {
-        if let Some(key) = self.values.keys().find(|key| keys::classify_property(key) == ClientPropertySupport::Unsafe)
+    pub fn connection_config(
+        &self,
+        options: ClientConfigOverrides<'_>,
+    ) -> Result<ConnectionConfig, String> {
+        if let Some(key) = self
+            .values
+            .keys()
+            .find(|key| keys::classify_property(key) == ClientPropertySupport::Unsafe)
         {
-            return Err(self.config_error(key, "it is about security and not known here: ignoring it could be unsafe"));
+            return Err(self.config_error(
+                key,
+                "it is about security and not known here: ignoring it could be unsafe",
+            ));
         }
-        let servers =
-            options.servers.or(self.bootstrap_servers()).or(options.fallback_servers).unwrap_or(DEFAULT_SERVERS);
+        let servers = options
+            .servers
+            .or(self.bootstrap_servers())
+            .or(options.fallback_servers)
+            .unwrap_or(DEFAULT_SERVERS);
         let addresses = BrokerAddress::parse_list(servers)?;
         let protocol = self.security_protocol(servers)?;
         if options.is_insecure && !protocol.uses_tls() {
-            return Err("--insecure is for TLS, and this cluster is reached in plain text".to_owned());
+            return Err(
+                "--insecure is for TLS, and this cluster is reached in plain text".to_owned()
+            );
         }
-        let tls = if protocol.uses_tls() { Some(self.tls_config(options.is_insecure)?) } else { None };
-        let account = if protocol.uses_sasl() { Some(Arc::new(self.sasl_account(&addresses)?)) } else { None };
-        let client_id = self.get("client.id").filter(|name| !name.is_empty()).unwrap_or(options.client_id).to_owned();
+        let tls =
+            if protocol.uses_tls() { Some(self.tls_config(options.is_insecure)?) } else { None };
+        let account = if protocol.uses_sasl() {
+            Some(Arc::new(self.sasl_account(&addresses)?))
+        } else {
+            None
+        };
+        let client_id = self
+            .get("client.id")
+            .filter(|name| !name.is_empty())
+            .unwrap_or(options.client_id)
+            .to_owned();
         let registry = self.registry_config().transpose().map(|registry| registry.map(Arc::new));
         let has_client_certificate = tls.is_some() && self.has_client_certificate();
         let is_read_only = self.is_read_only.unwrap_or(false);
         let plain = ConnectionConfig::from_addresses(addresses, &client_id);
-        Ok(ConnectionConfig { tls, has_client_certificate, account, is_read_only, registry, ..plain })
+        Ok(ConnectionConfig {
+            tls,
+            has_client_certificate,
+            account,
+            is_read_only,
+            registry,
+            ..plain
+        })
     }
 
     /// The schema registry, from the settings of Confluent's clients.
@@ -296,11 +339,15 @@ impl ClientProperties {
         let key = "schema.registry.url";
         let Some((_, urls)) = self.first_non_empty(&[key]) else { return Ok(None) };
         let url = urls.split(',').next().unwrap_or_default();
-        let mut config = SchemaRegistryClientConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
+        let mut config = SchemaRegistryClientConfig::from_url(url)
+            .map_err(|reason| self.config_error(key, reason))?;
         for before in ["schema.registry.", ""] {
             if let Some(login) = self.resolve_secret(&format!("{before}basic.auth.user.info"))? {
-                config.authorization = Some(SchemaRegistryClientConfig::basic_auth_header(login.reveal()));
-            } else if let Some(token) = self.resolve_secret(&format!("{before}bearer.auth.token"))? {
+                config.authorization =
+                    Some(SchemaRegistryClientConfig::basic_auth_header(login.reveal()));
+            } else if let Some(token) =
+                self.resolve_secret(&format!("{before}bearer.auth.token"))?
+            {
                 config.authorization = Some(SchemaRegistryClientConfig::bearer_auth_header(&token));
             }
             if config.authorization.is_some() {
@@ -313,15 +360,16 @@ impl ClientProperties {
 
     /// The configured protocol, or else the listener's name before the first address.
     fn security_protocol(&self, servers: &str) -> Result<SecurityProtocol, String> {
-        let named = address::listener_protocol(servers).map(SecurityProtocol::from_str).transpose()?;
+        let named =
+            address::listener_protocol(servers).map(SecurityProtocol::from_str).transpose()?;
         if let Some(text) = self.get("security.protocol") {
             let configured: SecurityProtocol =
                 text.parse().map_err(|reason| self.config_error("security.protocol", reason))?;
             return match named {
-                Some(named) if named != configured => {
-                    Err(self
-                        .config_error("security.protocol", format!("it is {text}, and {servers} says something else")))
-                }
+                Some(named) if named != configured => Err(self.config_error(
+                    "security.protocol",
+                    format!("it is {text}, and {servers} says something else"),
+                )),
                 _ => Ok(configured),
             };
         }
@@ -344,7 +392,8 @@ impl ClientProperties {
             let names = self.get(key).unwrap_or_default().split([',', ':']).map(str::trim);
             names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
         };
-        let verification = if is_insecure { CertVerification::Disabled } else { self.cert_verification()? };
+        let verification =
+            if is_insecure { CertVerification::Disabled } else { self.cert_verification()? };
         let options = ClientTlsOptions {
             trusted_cas: if verification == CertVerification::Disabled {
                 None
@@ -370,7 +419,9 @@ impl ClientProperties {
         match self.get(key).map(str::to_ascii_lowercase).as_deref() {
             None | Some("https") => Ok(CertVerification::Full),
             Some("" | "none") => Ok(CertVerification::SkipHostname),
-            Some(other) => Err(self.config_error(key, format!("`{other}` is neither https nor empty"))),
+            Some(other) => {
+                Err(self.config_error(key, format!("`{other}` is neither https nor empty")))
+            }
         }
     }
 
@@ -378,9 +429,13 @@ impl ClientProperties {
     ///
     /// # Errors
     /// Which store cannot be read, and why.
-    pub fn load_trusted_certificates(&self, prefix: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
+    pub fn load_trusted_certificates(
+        &self,
+        prefix: &str,
+    ) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
         let mut all = Vec::new();
-        for key in ["ssl.ca.pem", "ssl.truststore.certificates"].map(|key| format!("{prefix}{key}")) {
+        for key in ["ssl.ca.pem", "ssl.truststore.certificates"].map(|key| format!("{prefix}{key}"))
+        {
             let key = key.as_str();
             if let Some((_, text)) = self.first_non_empty(&[key]) {
                 all.extend(
@@ -391,8 +446,13 @@ impl ClientProperties {
         }
         // With `probe`, librdkafka uses the authorities of the system.
         let key = &format!("{prefix}ssl.ca.location");
-        if let Some(bytes) = if self.get(key) == Some("probe") { None } else { self.read_referenced_file(key)? } {
-            all.extend(keystores::parse_certificates(&bytes, None).map_err(|reason| self.config_error(key, reason))?);
+        if let Some(bytes) =
+            if self.get(key) == Some("probe") { None } else { self.read_referenced_file(key)? }
+        {
+            all.extend(
+                keystores::parse_certificates(&bytes, None)
+                    .map_err(|reason| self.config_error(key, reason))?,
+            );
         }
         let key = &format!("{prefix}ssl.truststore.location");
         if let Some(bytes) = self.read_referenced_file(key)? {
@@ -428,19 +488,25 @@ impl ClientProperties {
         let key = "ssl.keystore.location";
         if let Some(bytes) = self.read_referenced_file(key)? {
             let password = self.resolve_secret("ssl.keystore.password")?;
-            let identity = keystores::parse_client_identity(&bytes, password.as_ref(), key_password.as_ref());
+            let identity =
+                keystores::parse_client_identity(&bytes, password.as_ref(), key_password.as_ref());
             return identity.map(Some).map_err(|reason| self.config_error(key, reason));
         }
-        let part = |inline: &[&'static str], file: &'static str| match self.first_non_empty(inline) {
+        let part = |inline: &[&'static str], file: &'static str| match self.first_non_empty(inline)
+        {
             Some((key, text)) => Ok(Some((key, normalize_pem(text).into_bytes()))),
             None => self.read_referenced_file(file).map(|bytes| bytes.map(|bytes| (file, bytes))),
         };
-        let chain = part(&["ssl.keystore.certificate.chain", "ssl.certificate.pem"], "ssl.certificate.location")?;
+        let chain = part(
+            &["ssl.keystore.certificate.chain", "ssl.certificate.pem"],
+            "ssl.certificate.location",
+        )?;
         let private = part(&["ssl.keystore.key", "ssl.key.pem"], "ssl.key.location")?;
         match (chain, private) {
             (None, None) => Ok(None),
             (Some((_, chain)), Some((key, private))) => {
-                let identity = keystores::parse_pem_identity(&chain, &private, key_password.as_ref());
+                let identity =
+                    keystores::parse_pem_identity(&chain, &private, key_password.as_ref());
                 identity.map(Some).map_err(|reason| self.config_error(key, reason))
             }
             // One file may contain both.
@@ -453,7 +519,8 @@ impl ClientProperties {
 }
 
 fn is_quoted(text: &str) -> bool {
-    text.len() >= 2 && ['"', '\''].into_iter().any(|quote| text.starts_with(quote) && text.ends_with(quote))
+    text.len() >= 2
+        && ['"', '\''].into_iter().any(|quote| text.starts_with(quote) && text.ends_with(quote))
 }
 
 /// PEM from one line of a configuration (KIP-651), with the line breaks of a file.
@@ -472,7 +539,11 @@ fn normalize_pem(text: &str) -> String {
 
 /// The output of a command. It may ask for input at the terminal.
 fn run_shell_command(command: &str) -> Result<String, String> {
-    let output = Command::new("sh").args(["-c", command]).stderr(Stdio::inherit()).stdin(Stdio::inherit()).output();
+    let output = Command::new("sh")
+        .args(["-c", command])
+        .stderr(Stdio::inherit())
+        .stdin(Stdio::inherit())
+        .output();
     let output = output.map_err(|error| format!("the command did not start: {error}"))?;
     if !output.status.success() {
         return Err(format!("the command failed ({})", output.status));
@@ -487,7 +558,9 @@ fn run_shell_command(command: &str) -> Result<String, String> {
 pub fn read_properties_file(path: &Path) -> Result<Vec<ClientPropertiesEntry>, String> {
     let name = path.display();
     let text = read_text_file(path).map_err(|error| format!("{name}: {error}"))?;
-    properties::parse(&text).and_then(providers::resolve_references).map_err(|reason| format!("{name}, {reason}"))
+    properties::parse(&text)
+        .and_then(providers::resolve_references)
+        .map_err(|reason| format!("{name}, {reason}"))
 }
 
 /// The text of a file with settings or a password, in any encoding that such files have.

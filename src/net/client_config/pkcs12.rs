@@ -8,7 +8,9 @@
 //!
 //! Not here: other types of stores (`keystores.rs`), and ciphers (`encryption.rs`).
 
-use super::encryption::{KeyStoreDecryptionError, KeyStorePassword, check_iterations, decrypt, decrypt_key};
+use super::encryption::{
+    KeyStoreDecryptionError, KeyStorePassword, check_iterations, decrypt, decrypt_key,
+};
 use hmac::digest::block_api::BlockSizeUser;
 use hmac::digest::{Digest, FixedOutputReset};
 use hmac::{KeyInit, Mac, SimpleHmac};
@@ -55,13 +57,18 @@ pub fn open(
         }
         _ => {}
     }
-    let plain = match strip_mac_and_encryption(bytes, &KeyStorePassword::new(password), key_password) {
-        // OpenSSL hashes no final zero if there is no password.
-        Err(KeyStoreDecryptionError::WrongPassword) if password.is_empty() => {
-            strip_mac_and_encryption(bytes, &KeyStorePassword { text: "", utf16: Vec::new() }, key_password)
-        }
-        result => result,
-    };
+    let plain =
+        match strip_mac_and_encryption(bytes, &KeyStorePassword::new(password), key_password) {
+            // OpenSSL hashes no final zero if there is no password.
+            Err(KeyStoreDecryptionError::WrongPassword) if password.is_empty() => {
+                strip_mac_and_encryption(
+                    bytes,
+                    &KeyStorePassword { text: "", utf16: Vec::new() },
+                    key_password,
+                )
+            }
+            result => result,
+        };
     Pkcs12Archive::from_pkcs12(&plain?, "").map_err(|_| KeyStoreDecryptionError::Damaged)
 }
 
@@ -93,7 +100,8 @@ pub fn strip_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStor
     let password = KeyStorePassword::new(password);
     decrypt_contents(&mut pfx, &password, None)?;
     if let Some(mac) = &mut pfx.mac_data {
-        mac.mac.digest = OctetString::new(compute_mac(mac, &password, pfx.auth_safe.content.value())?)?;
+        mac.mac.digest =
+            OctetString::new(compute_mac(mac, &password, pfx.auth_safe.content.value())?)?;
     }
     Ok(pfx.to_der()?)
 }
@@ -129,7 +137,10 @@ fn decrypt_contents(
                 }?;
             }
         }
-        *safe = ContentInfo { content_type: DATA, content: Any::new(Tag::OctetString, bags.to_der()?)? };
+        *safe = ContentInfo {
+            content_type: DATA,
+            content: Any::new(Tag::OctetString, bags.to_der()?)?,
+        };
     }
     pfx.auth_safe.content = Any::new(Tag::OctetString, safes.to_der()?)?;
     Ok(())
@@ -152,7 +163,8 @@ fn compute_mac(
         check_iterations(mac.iterations)?;
         let salt = mac.mac_salt.as_bytes();
         let length = <D as Digest>::output_size();
-        let key = derive_key::<D>(&password.utf16, salt, Pkcs12KeyType::Mac, mac.iterations, length)?;
+        let key =
+            derive_key::<D>(&password.utf16, salt, Pkcs12KeyType::Mac, mac.iterations, length)?;
         let hmac = SimpleHmac::<D>::new_from_slice(&key).expect("HMAC takes keys of any length");
         Ok(hmac.chain_update(contents).finalize().into_bytes().to_vec())
     }
@@ -172,19 +184,29 @@ fn compute_mac(
 }
 
 /// Checks a checksum of RFC 9579: HMAC with a key from PBKDF2.
-fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), KeyStoreDecryptionError> {
-    let unsupported =
-        |oid: ObjectIdentifier| KeyStoreDecryptionError::UnsupportedChecksum(format!("PBMAC1 with {oid}"));
+fn verify_pbmac1(
+    mac: &MacData,
+    password: &str,
+    contents: &[u8],
+) -> Result<(), KeyStoreDecryptionError> {
+    let unsupported = |oid: ObjectIdentifier| {
+        KeyStoreDecryptionError::UnsupportedChecksum(format!("PBMAC1 with {oid}"))
+    };
     let algorithms = |hash: ObjectIdentifier| {
         let known = [
-            (Pbkdf2Prf::HmacWithSha1, pbkdf2::PBKDF2_HMAC_SHA1, ring::hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY),
+            (
+                Pbkdf2Prf::HmacWithSha1,
+                pbkdf2::PBKDF2_HMAC_SHA1,
+                ring::hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+            ),
             (Pbkdf2Prf::HmacWithSha256, pbkdf2::PBKDF2_HMAC_SHA256, ring::hmac::HMAC_SHA256),
             (Pbkdf2Prf::HmacWithSha384, pbkdf2::PBKDF2_HMAC_SHA384, ring::hmac::HMAC_SHA384),
             (Pbkdf2Prf::HmacWithSha512, pbkdf2::PBKDF2_HMAC_SHA512, ring::hmac::HMAC_SHA512),
         ];
         known.into_iter().find(|(prf, ..)| prf.oid() == hash).ok_or_else(|| unsupported(hash))
     };
-    let parameters = mac.mac.algorithm.parameters.as_ref().ok_or(KeyStoreDecryptionError::Damaged)?;
+    let parameters =
+        mac.mac.algorithm.parameters.as_ref().ok_or(KeyStoreDecryptionError::Damaged)?;
     let [kdf, scheme] = parameters.decode_as::<Vec<AlgorithmIdentifierRef<'_>>>()?[..] else {
         return Err(KeyStoreDecryptionError::Damaged);
     };
@@ -192,9 +214,12 @@ fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), K
     let Ok(Kdf::Pbkdf2(kdf)) = Kdf::try_from(kdf) else { return Err(unsupported(kdf.oid)) };
     let (_, prf, _) = algorithms(kdf.prf.oid())?;
     check_iterations(kdf.iteration_count)?;
-    let iterations = NonZeroU32::new(kdf.iteration_count).ok_or(KeyStoreDecryptionError::Damaged)?;
-    let length =
-        kdf.key_length.filter(|length| PBMAC1_KEY_BYTES.contains(length)).ok_or(KeyStoreDecryptionError::Damaged)?;
+    let iterations =
+        NonZeroU32::new(kdf.iteration_count).ok_or(KeyStoreDecryptionError::Damaged)?;
+    let length = kdf
+        .key_length
+        .filter(|length| PBMAC1_KEY_BYTES.contains(length))
+        .ok_or(KeyStoreDecryptionError::Damaged)?;
     let mut key = vec![0; usize::from(length)];
     pbkdf2::derive(prf, iterations, kdf.salt.as_ref(), password.as_bytes(), &mut key);
     ring::hmac::verify(&ring::hmac::Key::new(hmac, &key), contents, mac.mac.digest.as_bytes())
@@ -202,7 +227,9 @@ fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), K
 }
 
 /// The first key by alias that has a certificate, in PKCS8, with its certificate chain.
-pub(crate) fn first_identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
+pub(crate) fn first_identity(
+    archive: Pkcs12Archive,
+) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
     let Pkcs12Archive { mut keys, certs, .. } = archive;
     keys.sort_by(|one, other| one.friendly_name.cmp(&other.friendly_name));
     let certificate_of = |key: &PrivateKeyBag| {
@@ -217,5 +244,8 @@ pub(crate) fn first_identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<Cer
     {
         chain.push(&next.cert);
     }
-    Some((key.key.as_der().to_vec(), chain.iter().map(|one| one.as_der().to_vec().into()).collect()))
+    Some((
+        key.key.as_der().to_vec(),
+        chain.iter().map(|one| one.as_der().to_vec().into()).collect(),
+    ))
 }

@@ -24,7 +24,10 @@ pub struct ClientPropertiesEntry {
 impl std::fmt::Debug for ClientPropertiesEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         // The value may be a password.
-        f.debug_struct("Setting").field("key", &self.key).field("line", &self.line).finish_non_exhaustive()
+        f.debug_struct("Setting")
+            .field("key", &self.key)
+            .field("line", &self.line)
+            .finish_non_exhaustive()
     }
 }
 
@@ -53,8 +56,13 @@ pub(crate) fn parse(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
     // Java also ends a line at a carriage return without a line feed.
     let text = &text.replace("\r\n", "\n").replace('\r', "\n");
     let plain = parse_librdkafka(text);
-    let has = |keys: &[&str]| plain.iter().flatten().any(|setting| keys.contains(&setting.key.as_str()));
-    if has(keys::LIBRDKAFKA_ONLY) && !has(keys::JAVA_ONLY) { plain.into_iter().collect() } else { parse_java(text) }
+    let has =
+        |keys: &[&str]| plain.iter().flatten().any(|setting| keys.contains(&setting.key.as_str()));
+    if has(keys::LIBRDKAFKA_ONLY) && !has(keys::JAVA_ONLY) {
+        plain.into_iter().collect()
+    } else {
+        parse_java(text)
+    }
 }
 
 fn invalid_line_error(line: usize) -> String {
@@ -69,7 +77,11 @@ fn parse_librdkafka(text: &str) -> Vec<Result<ClientPropertiesEntry, String>> {
     settings
         .map(|(line, text)| {
             let (key, value) = text.split_once('=').ok_or_else(|| invalid_line_error(line))?;
-            Ok(ClientPropertiesEntry { key: key.trim_end().to_owned(), value: value.trim_start().to_owned(), line })
+            Ok(ClientPropertiesEntry {
+                key: key.trim_end().to_owned(),
+                value: value.trim_start().to_owned(),
+                line,
+            })
         })
         .collect()
 }
@@ -105,7 +117,9 @@ fn parse_java(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
 
 /// The value that Java reads if this text is written after a key. `None` if it has an invalid `\u` escape.
 pub fn unescape_property_value(text: &str) -> Option<String> {
-    let lines = text.lines().map(|line| if has_line_continuation(line) { &line[..line.len() - 1] } else { line });
+    let lines = text
+        .lines()
+        .map(|line| if has_line_continuation(line) { &line[..line.len() - 1] } else { line });
     unescape(&lines.collect::<Vec<_>>().join("\n"), 1).ok()
 }
 
@@ -139,7 +153,9 @@ fn unescape(text: &str, line: usize) -> Result<String, String> {
             Some('u') => {
                 let digits: String = characters.by_ref().take(4).collect();
                 let unit = u16::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 4);
-                units.push(unit.ok_or_else(|| format!("line {line}: \\u wants four hexadecimal digits"))?);
+                units.push(
+                    unit.ok_or_else(|| format!("line {line}: \\u wants four hexadecimal digits"))?,
+                );
                 // Characters beyond 16 bits are two of these in a row.
                 if !characters.as_str().starts_with("\\u") {
                     result.push_str(&String::from_utf16_lossy(&units));
@@ -167,8 +183,7 @@ mod tests {
         let text = "# Ada's\r\n! old\r\n\r\n  security.protocol : SASL_SSL\r\nsasl.mechanism PLAIN\r\n\
                     sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\\r\n    \
                     username=\"a\\\\b\" \\\r\n    password=\"\\u00e4\\=\";\r\nssl.endpoint.identification.algorithm=\r\n";
-        let jaas =
-            "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"a\\b\" password=\"ä=\";";
+        let jaas = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"a\\b\" password=\"ä=\";";
         assert_eq!(
             pairs(text),
             [
@@ -195,7 +210,10 @@ mod tests {
 
     #[test]
     fn encodings_and_line_endings_of_every_system_are_read() {
-        let utf16: Vec<u8> = [0xFF, 0xFE].into_iter().chain("a=ä".encode_utf16().flat_map(u16::to_le_bytes)).collect();
+        let utf16: Vec<u8> = [0xFF, 0xFE]
+            .into_iter()
+            .chain("a=ä".encode_utf16().flat_map(u16::to_le_bytes))
+            .collect();
         for bytes in [b"\xEF\xBB\xBFa=\xC3\xA4".as_slice(), b"a=\xE4", &utf16] {
             assert_eq!(decode_text(bytes), "a=ä", "{bytes:?}");
         }
@@ -203,8 +221,14 @@ mod tests {
 
     #[test]
     fn an_invalid_line_is_reported_by_its_number_alone() {
-        assert_eq!(parse("a=b\n\nhunter2"), Err("line 3 is not a setting: KEY=VALUE is one".to_owned()));
-        assert_eq!(parse("sasl.password=x\nhunter2"), Err("line 2 is not a setting: KEY=VALUE is one".to_owned()));
+        assert_eq!(
+            parse("a=b\n\nhunter2"),
+            Err("line 3 is not a setting: KEY=VALUE is one".to_owned())
+        );
+        assert_eq!(
+            parse("sasl.password=x\nhunter2"),
+            Err("line 2 is not a setting: KEY=VALUE is one".to_owned())
+        );
         assert_eq!(parse("a=\\u12"), Err("line 1: \\u wants four hexadecimal digits".to_owned()));
         assert!(!format!("{:?}", parse("a=hunter2")).contains("hunter2"));
     }

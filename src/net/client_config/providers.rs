@@ -22,10 +22,13 @@ enum ConfigProvider {
 ///
 /// # Errors
 /// The line with an unknown provider or value.
-pub(crate) fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result<Vec<ClientPropertiesEntry>, String> {
+pub(crate) fn resolve_references(
+    settings: Vec<ClientPropertiesEntry>,
+) -> Result<Vec<ClientPropertiesEntry>, String> {
     let value = |key: &str| settings.iter().rev().find(|setting| setting.key == key);
     let mut providers = Vec::new();
-    for name in value(PROVIDERS).iter().flat_map(|setting| setting.value.split(',')).map(str::trim) {
+    for name in value(PROVIDERS).iter().flat_map(|setting| setting.value.split(',')).map(str::trim)
+    {
         let class = format!("{PROVIDERS}.{name}.class");
         let class = value(&class).ok_or_else(|| format!("{class} is missing"))?;
         let provider = match class.value.trim().rsplit('.').next() {
@@ -43,9 +46,15 @@ pub(crate) fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result
         for (begin, provider) in &providers {
             while let Some((before, rest)) = setting.value.split_once(begin.as_str()) {
                 let (reference, after) = rest.split_once('}').unwrap_or((rest, ""));
-                let failed =
-                    || format!("line {}: {}: {begin}{reference}}} cannot be resolved", setting.line, setting.key);
-                let found = provider.look_up(reference).map_err(|error| format!("{}: {error}", failed()))?;
+                let failed = || {
+                    format!(
+                        "line {}: {}: {begin}{reference}}} cannot be resolved",
+                        setting.line, setting.key
+                    )
+                };
+                let found = provider
+                    .look_up(reference)
+                    .map_err(|error| format!("{}: {error}", failed()))?;
                 let found = found.ok_or_else(failed)?;
                 // A value is not resolved again: it may look like a reference.
                 setting.value = format!("{before}{}{after}", found.replace("${", "$\u{0}{"));
@@ -68,8 +77,14 @@ impl ConfigProvider {
         Ok(match self {
             ConfigProvider::EnvVar => std::env::var(key).ok(),
             ConfigProvider::File => {
-                let settings = read(Path::new(path))?.and_then(|text| properties::parse(&text).ok());
-                settings.into_iter().flatten().rev().find(|setting| setting.key == key).map(|setting| setting.value)
+                let settings =
+                    read(Path::new(path))?.and_then(|text| properties::parse(&text).ok());
+                settings
+                    .into_iter()
+                    .flatten()
+                    .rev()
+                    .find(|setting| setting.key == key)
+                    .map(|setting| setting.value)
             }
             ConfigProvider::Directory => read(&Path::new(path).join(key))?,
         })
@@ -89,7 +104,8 @@ mod tests {
     #[test]
     fn references_are_resolved_by_their_providers() {
         let folder = tempfile::tempdir().expect("a folder");
-        fs::write(folder.path().join("secrets"), "user=ada\npassword=a${file:b}\n").expect("written");
+        fs::write(folder.path().join("secrets"), "user=ada\npassword=a${file:b}\n")
+            .expect("written");
         let path = folder.path().display();
         let text = format!(
             "config.providers=file,dir\nconfig.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
@@ -97,8 +113,12 @@ mod tests {
              a=x ${{file:{path}/secrets:user}} y ${{file:{path}/secrets:password}}\nb=${{dir:{path}:secrets}}\nc=${{other:1}}\n"
         );
         let pairs = resolved(&text).expect("all there");
-        let value = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
-        assert_eq!((pairs.len(), value("a"), value("c")), (3, Some("x ada y a${file:b}"), Some("${other:1}")));
+        let value =
+            |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
+        assert_eq!(
+            (pairs.len(), value("a"), value("c")),
+            (3, Some("x ada y a${file:b}"), Some("${other:1}"))
+        );
         assert_eq!(value("b"), Some("user=ada\npassword=a${file:b}\n"));
     }
 
@@ -106,8 +126,10 @@ mod tests {
     fn a_java_provider_or_a_missing_value_is_an_error() {
         let text = "config.providers=vault\nconfig.providers.vault.class=com.example.VaultProvider\na=${vault:x}";
         assert!(resolved(text).expect_err("not known").contains("line 2"));
-        let text =
-            "config.providers=env\nconfig.providers.env.class=EnvVarConfigProvider\na=${env:KAFKARIUM_TEST_NOT_SET}";
-        assert_eq!(resolved(text).expect_err("not set"), "line 3: a: ${env:KAFKARIUM_TEST_NOT_SET} cannot be resolved");
+        let text = "config.providers=env\nconfig.providers.env.class=EnvVarConfigProvider\na=${env:KAFKARIUM_TEST_NOT_SET}";
+        assert_eq!(
+            resolved(text).expect_err("not set"),
+            "line 3: a: ${env:KAFKARIUM_TEST_NOT_SET} cannot be resolved"
+        );
     }
 }

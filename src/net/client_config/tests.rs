@@ -3,8 +3,12 @@
 use super::*;
 use kafkarium_client::sasl::{SaslCredentials, SaslMechanism};
 
-const OPTIONS: ClientConfigOverrides<'_> =
-    ClientConfigOverrides { servers: None, fallback_servers: None, client_id: "test", is_insecure: false };
+const OPTIONS: ClientConfigOverrides<'_> = ClientConfigOverrides {
+    servers: None,
+    fallback_servers: None,
+    client_id: "test",
+    is_insecure: false,
+};
 
 /// A certificate and its key, in PEM.
 fn certificate() -> (String, String) {
@@ -26,7 +30,8 @@ impl ConfigDir {
     }
 
     fn connection_config(&self, text: &str) -> Result<ConnectionConfig, String> {
-        ClientProperties::from_file(&self.write("client.properties", text))?.connection_config(OPTIONS)
+        ClientProperties::from_file(&self.write("client.properties", text))?
+            .connection_config(OPTIONS)
     }
 }
 
@@ -42,12 +47,21 @@ async fn a_java_configuration_of_a_cloud_works_as_it_is() {
              username='KEY' password='SECRET';\r\nsasl.mechanism=PLAIN\r\nclient.dns.lookup=use_all_dns_ips\r\nacks=all\r\n",
         )
         .expect("it works");
-    assert_eq!((config.bootstrap_servers().as_str(), config.client_id.as_str()), ("pkc-1.cloud:9092", "test"));
+    assert_eq!(
+        (config.bootstrap_servers().as_str(), config.client_id.as_str()),
+        ("pkc-1.cloud:9092", "test")
+    );
     assert!(config.tls.is_some() && !config.skips_certificate_check());
     let account = config.account.as_ref().expect("a login");
-    let expected =
-        SaslCredentials::Password { user: "KEY".to_owned(), password: "SECRET".into(), is_delegation_token: false };
-    assert_eq!((account.mechanism, account.credentials().await), (SaslMechanism::Plain, Ok(expected)));
+    let expected = SaslCredentials::Password {
+        user: "KEY".to_owned(),
+        password: "SECRET".into(),
+        is_delegation_token: false,
+    };
+    assert_eq!(
+        (account.mechanism, account.credentials().await),
+        (SaslMechanism::Plain, Ok(expected))
+    );
     assert!(!format!("{config:?}").contains("SECRET"), "{config:?}");
 }
 
@@ -65,9 +79,15 @@ async fn a_configuration_of_librdkafka_works_as_it_is() {
         .expect("it works");
     assert_eq!(config.bootstrap_servers(), "a:1,b:2");
     let account = config.account.expect("a login");
-    let expected =
-        SaslCredentials::Password { user: "ada".to_owned(), password: "a\\b=c".into(), is_delegation_token: false };
-    assert_eq!((account.mechanism, account.credentials().await), (SaslMechanism::ScramSha512, Ok(expected)));
+    let expected = SaslCredentials::Password {
+        user: "ada".to_owned(),
+        password: "a\\b=c".into(),
+        is_delegation_token: false,
+    };
+    assert_eq!(
+        (account.mechanism, account.credentials().await),
+        (SaslMechanism::ScramSha512, Ok(expected))
+    );
 }
 
 #[test]
@@ -92,15 +112,27 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
             "security.protocol=SSL\nssl.engine.factory.class=x.Y",
             "line 2: ssl.engine.factory.class: it is about security",
         ),
-        ("a=b\nsasl.username=ada\nsasl.password=hunter2", "sasl.password: it has no effect without security.protocol"),
+        (
+            "a=b\nsasl.username=ada\nsasl.password=hunter2",
+            "sasl.password: it has no effect without security.protocol",
+        ),
         ("security.protocol=TLS", "line 1: security.protocol: `TLS` is none of PLAINTEXT"),
         (
             "security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI",
             "line 2: sasl.mechanism: the mechanism GSSAPI is not spoken here",
         ),
-        ("security.protocol=SASL_SSL\nsasl.mechanism=AWS_MSK_IAM", "sasl.oauthbearer.token.command"),
-        ("security.protocol=SASL_SSL\nsasl.username=ada\nsasl.password=hunter2", "sasl.mechanism is missing"),
-        ("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=ada", "ada needs a password"),
+        (
+            "security.protocol=SASL_SSL\nsasl.mechanism=AWS_MSK_IAM",
+            "sasl.oauthbearer.token.command",
+        ),
+        (
+            "security.protocol=SASL_SSL\nsasl.username=ada\nsasl.password=hunter2",
+            "sasl.mechanism is missing",
+        ),
+        (
+            "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=ada",
+            "ada needs a password",
+        ),
         ("security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER", "OAUTHBEARER needs a token"),
         (
             "security.protocol=SSL\nssl.truststore.location=missing.jks",
@@ -119,10 +151,14 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
 #[test]
 fn an_unknown_harmless_setting_is_a_warning_with_its_line() {
     let folder = ConfigDir::new();
-    let path = folder.write("client.properties", "acks=all\nbootstrap.server=a:1\nssl.key.password=\"x\"\n");
+    let path = folder
+        .write("client.properties", "acks=all\nbootstrap.server=a:1\nssl.key.password=\"x\"\n");
     let warnings = ClientProperties::from_file(&path).expect("read").warnings();
     assert_eq!(warnings.len(), 2, "{warnings:?}");
-    assert!(warnings[0].ends_with("line 2: bootstrap.server: it is not known here, and left out"), "{warnings:?}");
+    assert!(
+        warnings[0].ends_with("line 2: bootstrap.server: it is not known here, and left out"),
+        "{warnings:?}"
+    );
     assert!(warnings[1].contains("line 3: ssl.key.password: the quotes"), "{warnings:?}");
 }
 
@@ -138,7 +174,11 @@ async fn a_password_may_come_from_an_external_source() {
     ] {
         let config = folder.connection_config(&format!("{login}{source}"));
         if source.contains("env") {
-            assert!(config.expect_err("not set").contains("the variable KAFKARIUM_TEST_PASSWORD is not set"));
+            assert!(
+                config
+                    .expect_err("not set")
+                    .contains("the variable KAFKARIUM_TEST_PASSWORD is not set")
+            );
             continue;
         }
         let Ok(SaslCredentials::Password { password, .. }) =
@@ -148,16 +188,28 @@ async fn a_password_may_come_from_an_external_source() {
         };
         assert_eq!(password.reveal(), "hunter2", "{source}");
     }
-    let failed = folder.connection_config(&format!("{login}sasl.password.command=exit 3")).expect_err("it fails");
-    assert!(failed.contains("line 4: sasl.password.command: the command failed (exit status: 3)"), "{failed}");
+    let failed = folder
+        .connection_config(&format!("{login}sasl.password.command=exit 3"))
+        .expect_err("it fails");
+    assert!(
+        failed.contains("line 4: sasl.password.command: the command failed (exit status: 3)"),
+        "{failed}"
+    );
 }
 
 #[test]
 fn a_listener_name_selects_the_security_protocol() {
     let folder = ConfigDir::new();
-    let config = folder.connection_config("bootstrap.servers=SSL://a:1,SSL://b:1").expect("it works");
+    let config =
+        folder.connection_config("bootstrap.servers=SSL://a:1,SSL://b:1").expect("it works");
     assert!(config.tls.is_some() && config.account.is_none());
-    assert!(folder.connection_config("bootstrap.servers=PLAINTEXT://a:1").expect("it works").tls.is_none());
+    assert!(
+        folder
+            .connection_config("bootstrap.servers=PLAINTEXT://a:1")
+            .expect("it works")
+            .tls
+            .is_none()
+    );
 }
 
 #[tokio::test]
@@ -170,7 +222,8 @@ async fn tokens_of_kafka_4_1_and_of_google_s_tools_are_understood() {
     let endpoint = format!("{endpoint}{}\n", certificate().0.trim().replace('\n', " \\\n  "));
     let with = |class: &str| {
         let package = "org.apache.kafka.common.security.oauthbearer";
-        let classes = format!("sasl.oauthbearer.jwt.validator.class={package}.DefaultJwtValidator\n");
+        let classes =
+            format!("sasl.oauthbearer.jwt.validator.class={package}.DefaultJwtValidator\n");
         folder.connection_config(&format!(
             "{login}{endpoint}{classes}sasl.oauthbearer.jwt.retriever.class={package}.{class}"
         ))
@@ -182,7 +235,9 @@ async fn tokens_of_kafka_4_1_and_of_google_s_tools_are_understood() {
                   ssl.truststore.location=authority.pem\nsasl.oauthbearer.token.command=echo ya29.a0\n";
     folder.write("authority.pem", &certificate().0);
     let config = folder.connection_config(&format!("{login}{google}")).expect("it works");
-    let Ok(SaslCredentials::Token { token, .. }) = config.account.expect("a login").credentials().await else {
+    let Ok(SaslCredentials::Token { token, .. }) =
+        config.account.expect("a login").credentials().await
+    else {
         panic!("no token")
     };
     assert_eq!(token.reveal().split('.').count(), 3, "the token of the tool is in another");

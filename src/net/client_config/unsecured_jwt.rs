@@ -30,11 +30,15 @@ pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String>
         match option.split_once('_').unwrap_or((option, "")) {
             ("StringClaim", name) => _ = claims.insert(name.to_owned(), json!(value)),
             ("NumberClaim", name) => {
-                claims.insert(name.to_owned(), json!(value.parse::<f64>().map_err(|_| no_number())?));
+                claims
+                    .insert(name.to_owned(), json!(value.parse::<f64>().map_err(|_| no_number())?));
             }
             ("ListClaim", name) => {
                 // The first character is the separator.
-                let items = value.chars().next().map(|separator| value.split(separator).skip(1).collect::<Vec<_>>());
+                let items = value
+                    .chars()
+                    .next()
+                    .map(|separator| value.split(separator).skip(1).collect::<Vec<_>>());
                 claims.insert(name.to_owned(), json!(items.unwrap_or_default()));
             }
             ("Extension", name) => extensions.push((name.to_owned(), value.to_owned())),
@@ -44,9 +48,14 @@ pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String>
         }
     }
     if !claims.contains_key(principal_claim) {
-        return Err(format!("an unsecured token needs a user: {PREFIX}StringClaim_{principal_claim}"));
+        return Err(format!(
+            "an unsecured token needs a user: {PREFIX}StringClaim_{principal_claim}"
+        ));
     }
-    Ok(OAuthTokenProvider::new(OAuthTokenSource::Unsecured(UnsecuredJwt { claims, lifetime_s }), extensions))
+    Ok(OAuthTokenProvider::new(
+        OAuthTokenSource::Unsecured(UnsecuredJwt { claims, lifetime_s }),
+        extensions,
+    ))
 }
 
 /// Reads librdkafka's `NAME=VALUE` pairs, which spaces separate.
@@ -70,14 +79,20 @@ pub(crate) fn from_librdkafka(config: &str) -> Result<OAuthTokenProvider, String
             ("scopeClaimName", value) => scope_claim = value,
             ("lifeSeconds", value) => lifetime_s = value.parse().map_err(|_| invalid())?,
             (name, value) => {
-                extensions.push((name.strip_prefix("extension_").ok_or_else(invalid)?.to_owned(), value.to_owned()));
+                extensions.push((
+                    name.strip_prefix("extension_").ok_or_else(invalid)?.to_owned(),
+                    value.to_owned(),
+                ));
             }
         }
     }
     let principal = principal.ok_or("an unsecured token needs a user: principal=NAME")?;
     let mut claims = Map::from_iter([(principal_claim.to_owned(), Value::from(principal))]);
     claims.extend(scope.map(|scope| (scope_claim.to_owned(), json!(scope))));
-    Ok(OAuthTokenProvider::new(OAuthTokenSource::Unsecured(UnsecuredJwt { claims, lifetime_s }), extensions))
+    Ok(OAuthTokenProvider::new(
+        OAuthTokenSource::Unsecured(UnsecuredJwt { claims, lifetime_s }),
+        extensions,
+    ))
 }
 
 #[cfg(test)]
@@ -88,24 +103,35 @@ mod tests {
     use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 
     fn java(options: &str) -> Result<OAuthTokenProvider, String> {
-        from_jaas(&jaas::parse(&format!("OAuthBearerLoginModule required {options};")).expect("a login"))
+        from_jaas(
+            &jaas::parse(&format!("OAuthBearerLoginModule required {options};")).expect("a login"),
+        )
     }
 
     #[tokio::test]
     async fn the_settings_of_both_clients_give_the_same_token() {
         let options = "unsecuredLoginStringClaim_sub=billing unsecuredLoginListClaim_scope=\"|a|b\" \
                        unsecuredLoginLifetimeSeconds=60 unsecuredLoginExtension_traceId=7";
-        for tokens in [java(options), from_librdkafka("principal=billing scope=a,b lifeSeconds=60 extension_traceId=7")]
-        {
+        for tokens in [
+            java(options),
+            from_librdkafka("principal=billing scope=a,b lifeSeconds=60 extension_traceId=7"),
+        ] {
             let tokens = tokens.expect("valid settings");
             assert_eq!(tokens.extensions, [("traceId".to_owned(), "7".to_owned())]);
             let token = tokens.token().await.expect("a token");
-            let parts = token.reveal().split('.').map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).expect("base 64"));
-            let [header, claims, signature] = parts.collect::<Vec<_>>().try_into().expect("three parts");
+            let parts = token
+                .reveal()
+                .split('.')
+                .map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).expect("base 64"));
+            let [header, claims, signature] =
+                parts.collect::<Vec<_>>().try_into().expect("three parts");
             assert_eq!((header.as_slice(), signature.len()), (&br#"{"alg":"none"}"#[..], 0));
             let claims: Value = serde_json::from_slice(&claims).expect("JSON");
             let issued_s = claims["iat"].as_u64().expect("a time");
-            assert_eq!(claims, json!({"sub": "billing", "scope": ["a", "b"], "iat": issued_s, "exp": issued_s + 60}));
+            assert_eq!(
+                claims,
+                json!({"sub": "billing", "scope": ["a", "b"], "iat": issued_s, "exp": issued_s + 60})
+            );
         }
     }
 

@@ -50,7 +50,9 @@ fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<NetworkMessageField>
             api = value.parse().ok().and_then(ApiKey::from_key);
         }
         fields.push(NetworkMessageField {
-            name: node.index.map_or_else(|| node.name.to_owned(), |index| format!("{} {index}", node.name)),
+            name: node
+                .index
+                .map_or_else(|| node.name.to_owned(), |index| format!("{} {index}", node.name)),
             note: explain_field_value(node.name, &value, api),
             value: truncate_value(&value),
             depth: node.depth,
@@ -83,7 +85,12 @@ fn explain_field_value(name: &str, value: &str, api: Option<ApiKey>) -> String {
 }
 
 /// The headers of the record batches in a range of a frame, and the first records of each.
-fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<NetworkMessageField>) {
+fn push_batch_fields(
+    frame: &[u8],
+    range: Range<usize>,
+    depth: usize,
+    fields: &mut Vec<NetworkMessageField>,
+) {
     let mut at = range.start;
     while fields.len() < DETAIL_FIELDS
         && at + HEADER_SIZE <= range.end
@@ -91,15 +98,16 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
     {
         let header = BatchHeader::parse(head);
         let end = (at + header.batch_size()).min(range.end);
-        let mut field = |name: &str, value: String, note: String, deeper: usize, range: Range<usize>| {
-            fields.push(NetworkMessageField {
-                name: name.to_owned(),
-                value,
-                note,
-                depth: depth + deeper,
-                range: Some(range),
-            });
-        };
+        let mut field =
+            |name: &str, value: String, note: String, deeper: usize, range: Range<usize>| {
+                fields.push(NetworkMessageField {
+                    name: name.to_owned(),
+                    value,
+                    note,
+                    depth: depth + deeper,
+                    range: Some(range),
+                });
+            };
 
         let count = usize::try_from(header.record_count).unwrap_or(0);
         let text = format!("{}, {} bytes", format_counted_noun(count, "record"), end - at);
@@ -135,8 +143,15 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
 
         for record in batch.iter().flat_map(records::decode).flatten().take(RECORDS_SHOWN) {
             let key = record.key.as_deref().map_or_else(|| "null".into(), String::from_utf8_lossy);
-            let value = record.value.as_deref().map_or_else(|| "null".into(), String::from_utf8_lossy);
-            field("Record", truncate_value(&format!("{key}: {value}")), String::new(), 1, at + HEADER_SIZE..end);
+            let value =
+                record.value.as_deref().map_or_else(|| "null".into(), String::from_utf8_lossy);
+            field(
+                "Record",
+                truncate_value(&format!("{key}: {value}")),
+                String::new(),
+                1,
+                at + HEADER_SIZE..end,
+            );
         }
 
         // A damaged length does not show where the next batch starts.
@@ -218,18 +233,28 @@ fn api_description(api: &str, is_response: bool) -> &'static str {
         }
         ("Fetch", true) => "Records from the requested offset on, and the leader's high watermark.",
         ("Metadata", _) => "The leaders of partitions, and the addresses of brokers.",
-        ("QuorumFetch", _) => "A replica of the metadata log fetches; its offset shows the controller what it has.",
-        ("BrokerHeartbeat", _) => "A broker's heartbeat to the controller, which fences a broker without heartbeats.",
-        ("AlterPartition", _) => "A leader asks the controller to change the ISR of its partitions.",
+        ("QuorumFetch", _) => {
+            "A replica of the metadata log fetches; its offset shows the controller what it has."
+        }
+        ("BrokerHeartbeat", _) => {
+            "A broker's heartbeat to the controller, which fences a broker without heartbeats."
+        }
+        ("AlterPartition", _) => {
+            "A leader asks the controller to change the ISR of its partitions."
+        }
         ("Vote", false) => "A candidate asks for a vote, or for a pre-vote.",
-        ("Vote", true) => "A voter's answer: one vote an epoch, and only for a log as complete as its own.",
+        ("Vote", true) => {
+            "A voter's answer: one vote an epoch, and only for a log as complete as its own."
+        }
         ("BeginQuorumEpoch", _) => "The newly elected controller announces itself to the voters.",
         ("ApiVersions", _) => "A client asks which APIs and versions are served, first of all.",
         ("FindCoordinator", _) => "Which broker coordinates a group or a transaction.",
         ("JoinGroup" | "SyncGroup", _) => "A member takes part in a rebalance.",
         ("OffsetCommit", _) => "A member commits the offsets that it has processed.",
         ("Heartbeat" | "ConsumerGroupHeartbeat", _) => "A member's heartbeat to its coordinator.",
-        ("InitProducerId", _) => "A producer asks for an id, so that a batch sent twice is written once.",
+        ("InitProducerId", _) => {
+            "A producer asks for an id, so that a batch sent twice is written once."
+        }
         (_, false) => "A request; its response has the same correlation id.",
         (_, true) => "A response; its request has the same correlation id.",
     }

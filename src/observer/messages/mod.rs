@@ -17,8 +17,8 @@ use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use kafkarium_view::CAPTURED_MESSAGES_MAX;
 use kafkarium_view::{
-    CapturedMessageEndpoint, LinkTraffic, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest,
-    NetworkMessagesView,
+    CapturedMessageEndpoint, LinkTraffic, NetworkMessageRow, NetworkMessageState,
+    NetworkMessagesRequest, NetworkMessagesView,
 };
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
@@ -56,8 +56,13 @@ pub enum RpcDirection {
 impl InFlightMessageKey {
     /// The key of the response to a request, or of the request of a response.
     fn counterpart(self) -> InFlightMessageKey {
-        let opposite =
-            |role| if role == RpcDirection::Request { RpcDirection::Response } else { RpcDirection::Request };
+        let opposite = |role| {
+            if role == RpcDirection::Request {
+                RpcDirection::Response
+            } else {
+                RpcDirection::Request
+            }
+        };
         match self {
             InFlightMessageKey::Peer(from, to, number, role) => {
                 InFlightMessageKey::Peer(to, from, number, opposite(role))
@@ -97,11 +102,21 @@ impl CapturedMessageHeader {
     pub fn from_peer(message: &PeerMessage, size: u64) -> CapturedMessageHeader {
         let api = summary::peer_api_name(message);
         let is_response = matches!(message.body, PeerMessageBody::Response(_));
-        CapturedMessageHeader { api, version: None, correlation_id: message.correlation_id, is_response, size }
+        CapturedMessageHeader {
+            api,
+            version: None,
+            correlation_id: message.correlation_id,
+            is_response,
+            size,
+        }
     }
 
     /// For a client's message, with the size of its records.
-    pub fn from_client(header: &RequestHeader, is_response: bool, bytes: usize) -> CapturedMessageHeader {
+    pub fn from_client(
+        header: &RequestHeader,
+        is_response: bool,
+        bytes: usize,
+    ) -> CapturedMessageHeader {
         let correlation_id = u64::from(header.correlation_id.cast_unsigned());
         let api = header.api.name();
         let version = Some(header.version);
@@ -130,14 +145,17 @@ impl CapturedMessage {
     fn api_name(&self) -> &'static str {
         match &self.recorded.body {
             CapturedMessageBody::Peer(message) => summary::peer_api_name(message),
-            CapturedMessageBody::Request(header, _) | CapturedMessageBody::Response(header, _) => header.api.name(),
+            CapturedMessageBody::Request(header, _) | CapturedMessageBody::Response(header, _) => {
+                header.api.name()
+            }
             CapturedMessageBody::Outline(outline) => outline.api,
         }
     }
 
     /// Whether it belongs to a client's request that is not routine.
     fn is_notable_client_message(&self) -> bool {
-        let is_client = |end: &CapturedMessageEndpoint| matches!(end, CapturedMessageEndpoint::Client(_));
+        let is_client =
+            |end: &CapturedMessageEndpoint| matches!(end, CapturedMessageEndpoint::Client(_));
         (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api_name())
     }
 
@@ -191,7 +209,9 @@ impl MessageCaptureRing {
         body: CapturedMessageBody,
     ) {
         if self.entries.len() == CAPTURED_MESSAGES_MAX {
-            self.older.extend(self.entries.pop_front().filter(CapturedMessage::is_notable_client_message));
+            self.older.extend(
+                self.entries.pop_front().filter(CapturedMessage::is_notable_client_message),
+            );
             if self.older.len() > CAPACITY_OF_CLIENTS {
                 self.older.pop_front();
             }
@@ -199,7 +219,15 @@ impl MessageCaptureRing {
 
         let recorded = Arc::new(CapturedBodyWithSummary { body, summary: OnceLock::new() });
         let state = NetworkMessageState::InFlight(None);
-        self.entries.push_back(CapturedMessage { id: self.next_id, key, sent: at, from, to, state, recorded });
+        self.entries.push_back(CapturedMessage {
+            id: self.next_id,
+            key,
+            sent: at,
+            from,
+            to,
+            state,
+            recorded,
+        });
         self.next_id += 1;
     }
 
@@ -224,12 +252,21 @@ impl MessageCaptureRing {
     }
 
     /// A message will never arrive. False if the ring does not know it.
-    pub fn record_dropped(&mut self, key: InFlightMessageKey, at: Instant, reason: &'static str) -> bool {
+    pub fn record_dropped(
+        &mut self,
+        key: InFlightMessageKey,
+        at: Instant,
+        reason: &'static str,
+    ) -> bool {
         self.set_message_state(key, NetworkMessageState::Dropped(to_micros(at), reason)).is_some()
     }
 
     /// Drops the messages in flight to receivers that are gone.
-    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&CapturedMessageEndpoint) -> bool) {
+    pub fn drop_in_flight(
+        &mut self,
+        at: Instant,
+        is_closed: impl Fn(&CapturedMessageEndpoint) -> bool,
+    ) {
         let all = self.older.iter_mut().chain(&mut self.entries);
         for entry in all.filter(|entry| entry.state.is_in_flight() && is_closed(&entry.to)) {
             entry.state = NetworkMessageState::Dropped(to_micros(at), "connection reset");
@@ -237,8 +274,13 @@ impl MessageCaptureRing {
     }
 
     /// Changes the state of a message in flight, and returns its id. `None` if the ring has lost it, or it is no longer in flight.
-    fn set_message_state(&mut self, key: InFlightMessageKey, state: NetworkMessageState) -> Option<u64> {
-        let newest = self.older.iter_mut().chain(&mut self.entries).rev().find(|entry| entry.key == key);
+    fn set_message_state(
+        &mut self,
+        key: InFlightMessageKey,
+        state: NetworkMessageState,
+    ) -> Option<u64> {
+        let newest =
+            self.older.iter_mut().chain(&mut self.entries).rev().find(|entry| entry.key == key);
         let entry = newest.filter(|entry| entry.state.is_in_flight())?;
         entry.state = state;
         Some(entry.id)
@@ -264,7 +306,8 @@ impl MessageCaptureRing {
 
     /// The API of a message, and `orders-app → broker 1`.
     pub fn api_and_route(&self, id: u64) -> Option<(&'static str, String)> {
-        self.message_by_id(id).map(|entry| (entry.api_name(), format!("{} → {}", entry.from, entry.to)))
+        self.message_by_id(id)
+            .map(|entry| (entry.api_name(), format!("{} → {}", entry.from, entry.to)))
     }
 
     /// How many messages have arrived so far, and the id of the last one.
@@ -288,7 +331,8 @@ impl MessageCaptureRing {
         let second_ago = Instant(now.0.saturating_sub(Instant::from_millis(1_000).0));
         let oldest = self.entries.front().filter(|_| self.entries.len() == CAPTURED_MESSAGES_MAX);
         let window_start = oldest.map_or(second_ago, |entry| entry.sent.max(second_ago));
-        let over_ms = u64::try_from(now.duration_since(window_start).as_millis()).unwrap_or(u64::MAX);
+        let over_ms =
+            u64::try_from(now.duration_since(window_start).as_millis()).unwrap_or(u64::MAX);
 
         let is = |end: &CapturedMessageEndpoint, broker: BrokerId| match end {
             CapturedMessageEndpoint::Broker(id) => *id == broker,
@@ -297,7 +341,10 @@ impl MessageCaptureRing {
         let mut traffic = LinkTraffic { over_ms, ..LinkTraffic::default() };
         let mut messages = 0;
         for entry in self.entries.iter().rev().take_while(|entry| entry.sent >= second_ago) {
-            let passes = !matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
+            let passes = !matches!(
+                entry.state,
+                NetworkMessageState::Dropped(..) | NetworkMessageState::Held
+            );
             if passes && is(&entry.from, from) && is(&entry.to, to) {
                 messages += 1;
                 traffic.bytes += entry.summary().size;
@@ -313,7 +360,11 @@ impl MessageCaptureRing {
     }
 
     /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
-    pub fn messages_view(&self, request: &NetworkMessagesRequest, is_paused: bool) -> NetworkMessagesView {
+    pub fn messages_view(
+        &self,
+        request: &NetworkMessagesRequest,
+        is_paused: bool,
+    ) -> NetworkMessagesView {
         let filter = NetworkMessageFilter::parse(&request.filter);
 
         // A fetch is not routine if its response is not.
@@ -327,10 +378,13 @@ impl MessageCaptureRing {
         // Ids are consecutive, so the gap between two rows is the number of hidden messages.
         let mut next_id = self.messages().next().map_or(0, |entry| entry.id);
         for entry in self.messages() {
-            let is_undelivered = matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
-            let is_routine = entry.summary().is_routine && !is_undelivered && !notable.contains(&entry.key);
+            let is_undelivered =
+                matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
+            let is_routine =
+                entry.summary().is_routine && !is_undelivered && !notable.contains(&entry.key);
             let message = entry.to_row(u32::try_from(entry.id - next_id).unwrap_or(u32::MAX));
-            if (is_routine && !request.routine && !filter.has_routine) || !filter.matches(&message) {
+            if (is_routine && !request.routine && !filter.has_routine) || !filter.matches(&message)
+            {
                 continue;
             }
             next_id = entry.id + 1;
@@ -339,7 +393,10 @@ impl MessageCaptureRing {
 
         let find = |id: u64| messages.iter().find(|message| message.id == id);
         let next_to_arrive = || match is_paused {
-            true => messages.iter().filter(|message| message.state.is_in_flight()).min_by_key(arrival_sort_key),
+            true => messages
+                .iter()
+                .filter(|message| message.state.is_in_flight())
+                .min_by_key(arrival_sort_key),
             false => None,
         };
         let chosen = request.selected.and_then(find).or_else(next_to_arrive).or(messages.last());
@@ -398,7 +455,8 @@ impl NetworkMessageFilter {
 
 fn matches_term(message: &NetworkMessageRow, word: &str) -> bool {
     if word == "error" {
-        return message.error.is_some() || matches!(message.state, NetworkMessageState::Dropped(..));
+        return message.error.is_some()
+            || matches!(message.state, NetworkMessageState::Dropped(..));
     }
     let end = |end: &CapturedMessageEndpoint| match end {
         CapturedMessageEndpoint::Broker(id) => id.to_string() == word,
@@ -408,7 +466,9 @@ fn matches_term(message: &NetworkMessageRow, word: &str) -> bool {
         return true;
     }
     let is_number = word.bytes().all(|byte| byte.is_ascii_digit());
-    !is_number && (message.api.to_lowercase().contains(word) || message.summary.to_lowercase().contains(word))
+    !is_number
+        && (message.api.to_lowercase().contains(word)
+            || message.summary.to_lowercase().contains(word))
 }
 
 #[cfg(test)]
@@ -428,7 +488,13 @@ mod tests {
             let message = PeerMessage::new(number, body);
             let from = CapturedMessageEndpoint::Broker(BrokerId(1));
             let to = CapturedMessageEndpoint::Broker(BrokerId(2));
-            ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedMessageBody::Peer(message));
+            ring.record_sent(
+                Instant::from_millis(number),
+                key(number),
+                from,
+                to,
+                CapturedMessageBody::Peer(message),
+            );
         }
         ring
     }
@@ -449,8 +515,13 @@ mod tests {
         let broker = CapturedMessageEndpoint::Broker(BrokerId(1));
         for number in 0..CAPTURED_MESSAGES_MAX as u64 + 100 {
             let api = if number == 7 { "Produce" } else { "Fetch" };
-            let outline =
-                CapturedMessageHeader { api, version: None, correlation_id: number, is_response: false, size: 1 };
+            let outline = CapturedMessageHeader {
+                api,
+                version: None,
+                correlation_id: number,
+                is_response: false,
+                size: 1,
+            };
             let key = InFlightMessageKey::Client(ConnectionId(1), number, RpcDirection::Request);
             ring.record_sent(
                 Instant::from_millis(number),
@@ -465,10 +536,17 @@ mod tests {
             Instant::from_millis(900),
         );
         let view = ring.messages_view(&NetworkMessagesRequest::default(), false);
-        let first: Vec<_> = view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
-        assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPTURED_MESSAGES_MAX + 1));
+        let first: Vec<_> =
+            view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
+        assert_eq!(
+            (first, view.messages.len()),
+            (vec![(7, 0), (100, 92)], CAPTURED_MESSAGES_MAX + 1)
+        );
         assert_eq!(view.messages[0].state, NetworkMessageState::Delivered(900_000));
-        assert_eq!(ring.key_and_state(7).map(|(_, state)| state), Some(NetworkMessageState::Delivered(900_000)));
+        assert_eq!(
+            ring.key_and_state(7).map(|(_, state)| state),
+            Some(NetworkMessageState::Delivered(900_000))
+        );
         assert!(ring.key_and_state(8).is_none());
     }
 
@@ -489,8 +567,15 @@ mod tests {
         let mut ring = ring_with(2);
         ring.record_dropped(key(1), Instant::from_millis(5), "link is cut");
         let shown = |filter: &str| {
-            let request = NetworkMessagesRequest { filter: filter.to_owned(), ..NetworkMessagesRequest::default() };
-            ring.messages_view(&request, false).messages.iter().map(|message| message.id).collect::<Vec<_>>()
+            let request = NetworkMessagesRequest {
+                filter: filter.to_owned(),
+                ..NetworkMessagesRequest::default()
+            };
+            ring.messages_view(&request, false)
+                .messages
+                .iter()
+                .map(|message| message.id)
+                .collect::<Vec<_>>()
         };
         assert_eq!(shown("beginq 2"), [0, 1]);
         assert_eq!(shown("beginq error"), [1]);

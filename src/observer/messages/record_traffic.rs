@@ -19,13 +19,19 @@ pub(super) fn classify(body: &CapturedMessageBody) -> Option<RecordTraffic> {
             PeerMessageBody::Request(PeerRequest::ReplicaFetch(_)) => unlisted(Fetch),
             PeerMessageBody::Response(PeerResponse::ReplicaFetch(fetched)) => {
                 let filled = fetched.partitions.iter().filter(|one| !one.batches.is_empty());
-                listed(Records, filled.map(|one| ("", one.partition.topic, one.partition.partition)))
+                listed(
+                    Records,
+                    filled.map(|one| ("", one.partition.topic, one.partition.partition)),
+                )
             }
             _ => None,
         },
         CapturedMessageBody::Request(_, Request::Produce(produce)) => {
             let partitions = produce.topic_data.iter().flat_map(|topic| {
-                topic.partition_data.iter().map(|one| (topic.name.as_str(), TopicId(topic.topic_id), one.index))
+                topic
+                    .partition_data
+                    .iter()
+                    .map(|one| (topic.name.as_str(), TopicId(topic.topic_id), one.index))
             });
             listed(Records, partitions)
         }
@@ -51,7 +57,11 @@ pub(super) fn classify(body: &CapturedMessageBody) -> Option<RecordTraffic> {
     }
 }
 
-fn listed<'a>(kind: RecordTrafficKind, all: impl Iterator<Item = (&'a str, TopicId, i32)>) -> Option<RecordTraffic> {
-    let partitions: Vec<_> = all.take(PARTITIONS_MAX).map(|(name, id, number)| (name.into(), id, number)).collect();
+fn listed<'a>(
+    kind: RecordTrafficKind,
+    all: impl Iterator<Item = (&'a str, TopicId, i32)>,
+) -> Option<RecordTraffic> {
+    let partitions: Vec<_> =
+        all.take(PARTITIONS_MAX).map(|(name, id, number)| (name.into(), id, number)).collect();
     (!partitions.is_empty()).then(|| RecordTraffic { kind, partitions: partitions.into() })
 }

@@ -37,7 +37,9 @@ pub(super) struct NetworkMessageSummary {
 pub(super) fn summarize(body: &CapturedMessageBody) -> NetworkMessageSummary {
     let summary = match body {
         CapturedMessageBody::Peer(message) => summarize_peer_message(message),
-        CapturedMessageBody::Request(..) | CapturedMessageBody::Response(..) => summarize_client_message(body),
+        CapturedMessageBody::Request(..) | CapturedMessageBody::Response(..) => {
+            summarize_client_message(body)
+        }
         CapturedMessageBody::Outline(outline) => summarize_header(outline),
     };
     NetworkMessageSummary { traffic: record_traffic::classify(body), ..summary }
@@ -69,7 +71,9 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     let (header, is_response) = match body {
         CapturedMessageBody::Request(header, _) => (header, false),
         CapturedMessageBody::Response(header, _) => (header, true),
-        CapturedMessageBody::Peer(_) | CapturedMessageBody::Outline(_) => unreachable!("a client's message"),
+        CapturedMessageBody::Peer(_) | CapturedMessageBody::Outline(_) => {
+            unreachable!("a client's message")
+        }
     };
     let api = header.api.name();
     let (frame, tree) = encode_with_field_tree(body, SUMMARY_FIELDS);
@@ -77,8 +81,10 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     let error = found.error.filter(|_| is_response);
 
     // Heartbeats and fetches without records flow all the time, so the console hides them unless they fail.
-    let is_heartbeat = matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
-    let is_routine = error.is_none() && (is_heartbeat || api == "Fetch" && !(is_response && found.records > 0));
+    let is_heartbeat =
+        matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
+    let is_routine =
+        error.is_none() && (is_heartbeat || api == "Fetch" && !(is_response && found.records > 0));
 
     let mut summary = match (api, is_response) {
         ("Produce", true) => "ack".to_owned(),
@@ -127,14 +133,21 @@ impl CapturedMessageSummary {
             match node.name {
                 "ErrorCode" if found.error.is_none() => {
                     let code = text().parse().unwrap_or_default();
-                    found.error =
-                        Some(ErrorCode::from_code(code)).filter(|error| !error.is_none()).map(ErrorCode::name);
+                    found.error = Some(ErrorCode::from_code(code))
+                        .filter(|error| !error.is_none())
+                        .map(ErrorCode::name);
                 }
-                "Name" | "Topic" | "TopicName" if node.kind == FieldType::String => _ = topic.get_or_insert_with(text),
+                "Name" | "Topic" | "TopicName" if node.kind == FieldType::String => {
+                    _ = topic.get_or_insert_with(text)
+                }
                 "Index" | "Partition" | "PartitionIndex" => _ = partition.get_or_insert_with(text),
-                "FetchOffset" | "BaseOffset" | "CommittedOffset" => _ = offset.get_or_insert_with(text),
+                "FetchOffset" | "BaseOffset" | "CommittedOffset" => {
+                    _ = offset.get_or_insert_with(text)
+                }
                 "GroupId" => _ = group.get_or_insert_with(text),
-                "Records" => found.records += node.content.as_ref().map_or(0, ExactSizeIterator::len),
+                "Records" => {
+                    found.records += node.content.as_ref().map_or(0, ExactSizeIterator::len)
+                }
                 _ => {}
             }
         }
@@ -143,7 +156,8 @@ impl CapturedMessageSummary {
             (Some(topic), Some(partition)) => Some(format!("{topic}-{partition}")),
             (topic, _) => topic,
         };
-        let offset = offset.filter(|offset| !offset.starts_with('-')).map(|offset| format!("@{offset}"));
+        let offset =
+            offset.filter(|offset| !offset.starts_with('-')).map(|offset| format!("@{offset}"));
         let group = group.filter(|group| group != "null" && !group.is_empty());
         let parts: Vec<String> = [location.or(group), offset].into_iter().flatten().collect();
         found.subject = Some(parts.join(" ")).filter(|subject| !subject.is_empty());
@@ -158,12 +172,16 @@ pub(super) fn encode_with_field_tree(
 ) -> (Vec<u8>, Option<FrameFieldTree>) {
     let bytes = match body {
         CapturedMessageBody::Peer(_) | CapturedMessageBody::Outline(_) => None,
-        CapturedMessageBody::Request(header, request) => {
-            codec::encode_request(header, secrets::redact_request(request).as_ref().unwrap_or(request)).ok()
-        }
-        CapturedMessageBody::Response(header, response) => {
-            codec::encode_response(header, secrets::redact_response(response).as_ref().unwrap_or(response)).ok()
-        }
+        CapturedMessageBody::Request(header, request) => codec::encode_request(
+            header,
+            secrets::redact_request(request).as_ref().unwrap_or(request),
+        )
+        .ok(),
+        CapturedMessageBody::Response(header, response) => codec::encode_response(
+            header,
+            secrets::redact_response(response).as_ref().unwrap_or(response),
+        )
+        .ok(),
     };
     let Some(bytes) = bytes.map(|frame| frame.to_bytes()) else { return (Vec::new(), None) };
     let frame = bytes.get(4..).unwrap_or_default().to_vec();
@@ -211,14 +229,22 @@ fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
 fn describe_peer_request(request: &PeerRequest, api: &str) -> (String, bool) {
     match request {
         PeerRequest::ReplicaFetch(fetch) => match fetch.partitions.first() {
-            Some(first) if fetch.partitions.len() == 1 => (format!("Fetch @{}", first.fetch_offset), true),
+            Some(first) if fetch.partitions.len() == 1 => {
+                (format!("Fetch @{}", first.fetch_offset), true)
+            }
             _ => (format!("Fetch {} partitions", fetch.partitions.len()), true),
         },
         PeerRequest::QuorumFetch(fetch) => (format!("QuorumFetch @{}", fetch.fetch_offset), true),
-        PeerRequest::BrokerHeartbeat(beat) => (api.to_owned(), !beat.want_shut_down && !beat.want_fence),
-        PeerRequest::Vote(vote) if vote.pre_vote => (format!("pre-vote? epoch {}", vote.epoch), false),
+        PeerRequest::BrokerHeartbeat(beat) => {
+            (api.to_owned(), !beat.want_shut_down && !beat.want_fence)
+        }
+        PeerRequest::Vote(vote) if vote.pre_vote => {
+            (format!("pre-vote? epoch {}", vote.epoch), false)
+        }
         PeerRequest::Vote(vote) => (format!("Vote? epoch {}", vote.epoch), false),
-        PeerRequest::BeginQuorumEpoch(begin) => (format!("{} leads, epoch {}", begin.leader, begin.epoch), false),
+        PeerRequest::BeginQuorumEpoch(begin) => {
+            (format!("{} leads, epoch {}", begin.leader, begin.epoch), false)
+        }
         _ => (api.to_owned(), false),
     }
 }
@@ -227,20 +253,30 @@ fn format_record_count(records: i64) -> String {
     format!("{records} record{}", if records == 1 { "" } else { "s" })
 }
 
-fn describe_peer_response(response: &PeerResponse, api: &str) -> (String, Option<&'static str>, bool) {
-    let named = |error: ErrorCode| Some(error).filter(|error| !error.is_none()).map(ErrorCode::name);
+fn describe_peer_response(
+    response: &PeerResponse,
+    api: &str,
+) -> (String, Option<&'static str>, bool) {
+    let named =
+        |error: ErrorCode| Some(error).filter(|error| !error.is_none()).map(ErrorCode::name);
     match response {
         PeerResponse::ReplicaFetch(body) => {
             let batches = body.partitions.iter().flat_map(|partition| &partition.batches);
-            let records: i64 = batches.map(|batch| batch.header.next_offset() - batch.header.base_offset).sum();
+            let records: i64 =
+                batches.map(|batch| batch.header.next_offset() - batch.header.base_offset).sum();
             let failed = body.partitions.iter().find_map(|partition| named(partition.error));
-            let diverges = body.partitions.iter().any(|partition| partition.diverging_epoch.is_some());
-            let text = if diverges { "cut your log".to_owned() } else { format_record_count(records) };
+            let diverges =
+                body.partitions.iter().any(|partition| partition.diverging_epoch.is_some());
+            let text =
+                if diverges { "cut your log".to_owned() } else { format_record_count(records) };
             (text, named(body.error).or(failed), records == 0 && !diverges)
         }
         PeerResponse::QuorumFetch(body) => {
-            let records: i64 =
-                body.batches.iter().map(|batch| batch.header.next_offset() - batch.header.base_offset).sum();
+            let records: i64 = body
+                .batches
+                .iter()
+                .map(|batch| batch.header.next_offset() - batch.header.base_offset)
+                .sum();
             (format!("{records} metadata records"), named(body.error), records == 0)
         }
         PeerResponse::BrokerHeartbeat(body) => {

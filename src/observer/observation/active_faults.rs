@@ -54,7 +54,10 @@ pub(super) fn fault_event_kind(category: FaultCategory) -> TimelineEventKind {
 
 /// The badges of a fault, each with its broker.
 pub(super) fn fault_badges(fault: &ActiveFault) -> impl Iterator<Item = (BrokerId, FaultBadge)> {
-    fault.badges.iter().map(|(id, text)| (*id, FaultBadge { kind: fault.kind.glyph(), text: text.clone() }))
+    fault
+        .badges
+        .iter()
+        .map(|(id, text)| (*id, FaultBadge { kind: fault.kind.glyph(), text: text.clone() }))
 }
 
 /// The faults that the host has injected, and its reports of links.
@@ -68,7 +71,10 @@ pub(crate) struct ObservedFaults {
 
 impl ObservedFaults {
     /// From the fields of a recording.
-    pub(crate) fn restore(active: Vec<ActiveFault>, links: BTreeMap<Link, ObservedLink>) -> ObservedFaults {
+    pub(crate) fn restore(
+        active: Vec<ActiveFault>,
+        links: BTreeMap<Link, ObservedLink>,
+    ) -> ObservedFaults {
         ObservedFaults { active, ongoing_events: Vec::new(), links }
     }
 
@@ -93,19 +99,31 @@ impl ObservedFaults {
     /// Whether a link has a limited throughput, and no fault that stops or loses messages.
     pub(crate) fn is_throttled(&self, link: Link) -> bool {
         let Some(NetworkLinkReport { faults, .. }) = self.link_report(link) else { return false };
-        faults.bytes_per_s.is_some() && !faults.is_cut && !faults.is_held && faults.loss_per_million == 0
+        faults.bytes_per_s.is_some()
+            && !faults.is_cut
+            && !faults.is_held
+            && faults.loss_per_million == 0
     }
 
     /// The traffic of a link, if its host counts it.
     pub(crate) fn counted_traffic(&self, link: Link) -> Option<LinkTraffic> {
         let link = self.links.get(&link).filter(|link| link.report.passed.is_some())?;
-        Some(LinkTraffic { messages: Some(link.messages.per_second()), bytes: link.bytes.per_second(), over_ms: 1_000 })
+        Some(LinkTraffic {
+            messages: Some(link.messages.per_second()),
+            bytes: link.bytes.per_second(),
+            over_ms: 1_000,
+        })
     }
 
     /// Replaces the active faults, and ends the events of all others. Returns whether they have changed.
-    pub(crate) fn set_active(&mut self, faults: Vec<ActiveFault>, timeline: &mut ObservedTimeline) -> bool {
+    pub(crate) fn set_active(
+        &mut self,
+        faults: Vec<ActiveFault>,
+        timeline: &mut ObservedTimeline,
+    ) -> bool {
         let active_ids: BTreeSet<&FaultId> = faults.iter().flat_map(|fault| &fault.ids).collect();
-        let has_ended = |event: &mut OngoingFaultEvent| !event.faults.iter().any(|id| active_ids.contains(id));
+        let has_ended =
+            |event: &mut OngoingFaultEvent| !event.faults.iter().any(|id| active_ids.contains(id));
         for ended in self.ongoing_events.extract_if(.., has_ended) {
             timeline.end_event(ended.event);
         }
@@ -127,7 +145,13 @@ impl ObservedFaults {
         let is_ongoing = !faults.is_empty();
         let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
         let kind = fault_event_kind(category);
-        let event = timeline.record_host_event(HostEventDescription { kind, text, broker, cause: None, is_ongoing });
+        let event = timeline.record_host_event(HostEventDescription {
+            kind,
+            text,
+            broker,
+            cause: None,
+            is_ongoing,
+        });
 
         if is_ongoing {
             self.ongoing_events.push(OngoingFaultEvent { event, faults });
@@ -150,8 +174,10 @@ impl ObservedFaults {
         let mut before = std::mem::take(&mut self.links);
 
         for report in reports {
-            let (mut messages, mut bytes) =
-                before.remove(&report.link).map(|observed| (observed.messages, observed.bytes)).unwrap_or_default();
+            let (mut messages, mut bytes) = before
+                .remove(&report.link)
+                .map(|observed| (observed.messages, observed.bytes))
+                .unwrap_or_default();
             if let Some(passed) = report.passed {
                 messages.record(at_ms, passed.0);
                 bytes.record(at_ms, passed.1);
@@ -162,8 +188,12 @@ impl ObservedFaults {
 }
 
 /// The faults and the traffic of every link that has a fault or is counted.
-pub fn link_reports(links: &LinkFaultTable, passed: &BTreeMap<Link, (u64, u64)>) -> Vec<NetworkLinkReport> {
-    let known: BTreeSet<Link> = links.faulty_links().map(|(link, _)| link).chain(passed.keys().copied()).collect();
+pub fn link_reports(
+    links: &LinkFaultTable,
+    passed: &BTreeMap<Link, (u64, u64)>,
+) -> Vec<NetworkLinkReport> {
+    let known: BTreeSet<Link> =
+        links.faulty_links().map(|(link, _)| link).chain(passed.keys().copied()).collect();
     let report = |link: Link| NetworkLinkReport {
         link,
         faults: links.faults(link),

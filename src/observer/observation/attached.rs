@@ -114,7 +114,8 @@ impl Observer {
 
     /// Whether a group has to be observed for longer: it has a lag, or a commit that may be beyond the end of a log.
     pub fn any_group_has_lag(&self) -> bool {
-        self.coordinators.groups().has_lag() || ClientReader::new(self).has_unconfirmed_commit_ahead()
+        self.coordinators.groups().has_lag()
+            || ClientReader::new(self).has_unconfirmed_commit_ahead()
     }
 
     /// Every partition, in order.
@@ -130,11 +131,19 @@ impl Observer {
     /// The partitions whose offsets to request now: all partitions of users if they are few, else those in view and the worst.
     pub fn partitions_to_poll(&self) -> Vec<PartitionId> {
         let request = self.planner.last_request();
-        let lookups =
-            self.coordinators.group_lookups(&self.partitions, self.brokers.liveness(), self.timeline.now_ms());
-        let group =
-            request.groups.as_ref().and_then(|request| self.coordinators.groups().view(request, &lookups).detail);
-        let scene = request.scene.as_ref().and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name));
+        let lookups = self.coordinators.group_lookups(
+            &self.partitions,
+            self.brokers.liveness(),
+            self.timeline.now_ms(),
+        );
+        let group = request
+            .groups
+            .as_ref()
+            .and_then(|request| self.coordinators.groups().view(request, &lookups).detail);
+        let scene = request
+            .scene
+            .as_ref()
+            .and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name));
 
         self.planner.partitions_to_poll(&self.partitions, group.as_deref(), scene.as_ref())
     }

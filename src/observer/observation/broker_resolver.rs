@@ -44,15 +44,20 @@ impl<'a> BrokerResolver<'a> {
     }
 
     /// The brokers that a BROKER argument means now. An error is a sentence.
-    pub(crate) fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+    pub(crate) fn resolve_brokers(
+        &self,
+        selector: &BrokerSelector,
+    ) -> Result<Vec<BrokerId>, String> {
         match selector {
             BrokerSelector::Ids(ids) => match ids.iter().find(|id| !self.brokers.contains(**id)) {
                 Some(unknown) => Err(format!("there is no broker {unknown}")),
                 None => Ok(ids.clone()),
             },
             BrokerSelector::LeaderOf(partition) => {
-                let known =
-                    self.partitions.find(partition).ok_or_else(|| format!("there is no partition {partition}"))?;
+                let known = self
+                    .partitions
+                    .find(partition)
+                    .ok_or_else(|| format!("there is no partition {partition}"))?;
                 known
                     .reachable_leader(self.liveness)
                     .map(|leader| vec![leader])
@@ -63,15 +68,22 @@ impl<'a> BrokerResolver<'a> {
                 .active()
                 .map(|broker| vec![broker])
                 .ok_or_else(|| "there is no controller now".to_owned()),
-            BrokerSelector::CoordinatorOf(name) => self.find_coordinator(name).map(|broker| vec![broker]),
+            BrokerSelector::CoordinatorOf(name) => {
+                self.find_coordinator(name).map(|broker| vec![broker])
+            }
             BrokerSelector::Rack(rack) => {
                 rack.select(self.brokers.ids().map(|id| (id, self.brokers.rack_of(id, self.image))))
             }
-            BrokerSelector::ReplicasOf(replicas, partition) => replicas.select(partition, self.predicate_values),
+            BrokerSelector::ReplicasOf(replicas, partition) => {
+                replicas.select(partition, self.predicate_values)
+            }
             BrokerSelector::Nodes => Ok(self.brokers.ids().collect()),
             BrokerSelector::Controllers => Ok(self.brokers.voters(self.image)),
             BrokerSelector::Suspended => {
-                let suspended = self.brokers.iter().filter(|broker| broker.host_state == BrokerState::Suspended);
+                let suspended = self
+                    .brokers
+                    .iter()
+                    .filter(|broker| broker.host_state == BrokerState::Suspended);
                 let ids: Vec<BrokerId> = suspended.map(|broker| broker.id).collect();
                 if ids.is_empty() { Err("no broker is suspended".to_owned()) } else { Ok(ids) }
             }
@@ -96,7 +108,8 @@ impl<'a> BrokerResolver<'a> {
         let is_transactional_id = self.coordinated.transaction(self.liveness, name).is_some();
 
         let group = look_up(partition_of(self.image, name), self.groups.contains(name));
-        let transaction = look_up(TransactionCoordinators::partition_of(self.image, name), is_transactional_id);
+        let transaction =
+            look_up(TransactionCoordinators::partition_of(self.image, name), is_transactional_id);
         choose_coordinator(name, group, transaction)
     }
 }

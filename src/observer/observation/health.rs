@@ -26,8 +26,9 @@ use kafkarium_engine::observe::ReplicaRole;
 use kafkarium_view::assessment::{Finding, RECENT_LOSS_MS, assess};
 use kafkarium_view::ledger::AckedRecordLoss;
 use kafkarium_view::{
-    BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, FailoverSteps, GroupLagDiagnosis, HealthSummary,
-    LostRecords, Measured, OutageSummary, PartitionCount, PartitionName, StaleLeader, TimelineEventKind,
+    BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, FailoverSteps, GroupLagDiagnosis,
+    HealthSummary, LostRecords, Measured, OutageSummary, PartitionCount, PartitionName,
+    StaleLeader, TimelineEventKind,
 };
 use std::sync::Arc;
 
@@ -98,7 +99,9 @@ impl<'a> HealthReader<'a> {
         let awaiting_commit = self
             .groups
             .without_commit_interval(self.time.at_ms)
-            .filter(|(name, _)| !self.groups.has_last_known_lag(name, &self.clients.group_lookups()))
+            .filter(|(name, _)| {
+                !self.groups.has_last_known_lag(name, &self.clients.group_lookups())
+            })
             .take(REPORTED_GROUPS_MAX)
             .collect();
         let lagging = self.diagnoser.all_lagging_groups(REPORTED_GROUPS_MAX);
@@ -110,11 +113,15 @@ impl<'a> HealthReader<'a> {
 
     fn assess(&self, health: HealthSummary) -> Vec<Finding> {
         // Building the graph takes time, and only the trend of a lag confirms a bottleneck in it.
-        let is_lagging = |group: &Arc<str>| health.lagging.iter().any(|lagging| lagging.group == *group);
-        let pipelines =
-            (!health.lagging.is_empty()).then(|| Box::new(self.clients.pipeline_graph(0))).filter(|graph| {
-                let slowest =
-                    graph.bottleneck.as_ref().and_then(|bottleneck| graph.application(&bottleneck.application));
+        let is_lagging =
+            |group: &Arc<str>| health.lagging.iter().any(|lagging| lagging.group == *group);
+        let pipelines = (!health.lagging.is_empty())
+            .then(|| Box::new(self.clients.pipeline_graph(0)))
+            .filter(|graph| {
+                let slowest = graph
+                    .bottleneck
+                    .as_ref()
+                    .and_then(|bottleneck| graph.application(&bottleneck.application));
                 slowest.is_some_and(|application| application.groups.iter().any(is_lagging))
             });
 
@@ -135,8 +142,11 @@ impl<'a> HealthReader<'a> {
     /// A broker that acts as the leader of partitions that have another one.
     fn stale_leader(&self) -> Option<StaleLeader> {
         self.brokers.iter().filter(|broker| broker.state.is_responsive()).find_map(|broker| {
-            let names: Vec<&PartitionName> =
-                self.stale_leaderships(broker).into_iter().map(|partition| &partition.name).collect();
+            let names: Vec<&PartitionName> = self
+                .stale_leaderships(broker)
+                .into_iter()
+                .map(|partition| &partition.name)
+                .collect();
             let name = (*names.iter().min_by_key(|name| name.is_internal())?).clone();
 
             let internal = names.iter().filter(|name| name.is_internal()).count() as u32;
@@ -146,8 +156,9 @@ impl<'a> HealthReader<'a> {
     }
 
     fn stale_leaderships(&self, broker: &ObservedBroker) -> Vec<&'a ObservedPartition> {
-        let is_replaced =
-            |partition: &&ObservedPartition| partition.state.leader.is_some_and(|leader| leader != broker.id);
+        let is_replaced = |partition: &&ObservedPartition| {
+            partition.state.leader.is_some_and(|leader| leader != broker.id)
+        };
 
         // The brokers of an attached cluster do not report their roles, but their metadata shows them.
         if self.is_attached {
@@ -162,7 +173,9 @@ impl<'a> HealthReader<'a> {
         let acts_as_leader = |partition: &&ObservedPartition| {
             self.time.at_ms >= partition.leader_since_ms + METADATA_DELAY_MS
                 && partition.state.replicas.contains(&broker.id)
-                && partition.replica_report(broker.id).is_some_and(|report| report.role == ReplicaRole::Leader)
+                && partition
+                    .replica_report(broker.id)
+                    .is_some_and(|report| report.role == ReplicaRole::Leader)
         };
 
         // A broker stays unfenced if its heartbeats arrive, and the metadata does not. That is rare, so a few partitions decide it.
@@ -177,12 +190,16 @@ impl<'a> HealthReader<'a> {
 
     /// The recent outage that matters most: one that still lasts first, then that of a broker before a controller's, then the newest.
     fn last_outage(&self) -> Option<OutageSummary> {
-        let outages = self.brokers.iter().filter_map(|broker| Some((broker, broker.outage.as_ref()?)));
+        let outages =
+            self.brokers.iter().filter_map(|broker| Some((broker, broker.outage.as_ref()?)));
         let recent = outages.filter(|(_, outage)| {
-            outage.back_at_ms.is_none_or(|back_ms| self.time.at_ms.saturating_sub(back_ms) < RECENT_MS)
+            outage
+                .back_at_ms
+                .is_none_or(|back_ms| self.time.at_ms.saturating_sub(back_ms) < RECENT_MS)
         });
-        let (broker, _) = recent
-            .max_by_key(|(broker, outage)| (outage.back_at_ms.is_none(), !broker.is_controller_only, outage.at_ms))?;
+        let (broker, _) = recent.max_by_key(|(broker, outage)| {
+            (outage.back_at_ms.is_none(), !broker.is_controller_only, outage.at_ms)
+        })?;
 
         let can_predict_fencing = self.controller.can_predict_fencing(self.is_attached);
         broker.outage_summary(self.setup.cluster.broker_session_timeout_ms, can_predict_fencing)
@@ -191,8 +208,11 @@ impl<'a> HealthReader<'a> {
     /// The steps of the broker that failed last, or of an earlier one that is not repaired yet.
     fn failover_steps(&self) -> Option<FailoverSteps> {
         let brokers = self.brokers.iter().filter(|broker| !broker.is_controller_only);
-        let failed = brokers.filter_map(|broker| Some((broker.failover_steps()?, broker.outage.as_ref()?.at_ms)));
-        failed.max_by_key(|(steps, at_ms)| (steps.in_sync_after_ms.is_none(), *at_ms)).map(|(steps, _)| steps)
+        let failed = brokers
+            .filter_map(|broker| Some((broker.failover_steps()?, broker.outage.as_ref()?.at_ms)));
+        failed
+            .max_by_key(|(steps, at_ms)| (steps.in_sync_after_ms.is_none(), *at_ms))
+            .map(|(steps, _)| steps)
     }
 
     /// The progress of a broker that is back from an outage; `None` if it has nothing to fetch, or cannot.
@@ -204,7 +224,12 @@ impl<'a> HealthReader<'a> {
 
         // Replicas of internal topics are only counted when no others are left.
         let counts = self.partitions.broker_partition_counts(broker.id);
-        let internal = self.partitions.internal_counts().brokers.get(&broker.id).map_or(0, |counts| counts.out_of_sync);
+        let internal = self
+            .partitions
+            .internal_counts()
+            .brokers
+            .get(&broker.id)
+            .map_or(0, |counts| counts.out_of_sync);
         let replicas = if counts.lagging > internal { counts.lagging - internal } else { internal };
         (replicas > 0).then_some(BrokerCatchUpView {
             broker: broker.id,
@@ -220,7 +245,11 @@ impl<'a> HealthReader<'a> {
         HealthSummary {
             last_outage: self.last_outage(),
             failover: self.failover_steps(),
-            catching_up: self.brokers.iter().filter_map(|broker| self.catch_up_progress(broker)).collect(),
+            catching_up: self
+                .brokers
+                .iter()
+                .filter_map(|broker| self.catch_up_progress(broker))
+                .collect(),
             worst: self.partitions.worst_per_severity(self.liveness),
             no_controller_since_ms: self.controller.missing_since_ms(),
             election: self.quorum.quorum_outage(),
@@ -265,7 +294,11 @@ impl<'a> HealthReader<'a> {
             first_offset: loss.first_offset,
             last_offset: loss.last_offset,
             rule: self.describe_loss_cause(loss),
-            is_recent: self.events.of_kind_since(TimelineEventKind::RecordsLost, recent_from_ms).next().is_some(),
+            is_recent: self
+                .events
+                .of_kind_since(TimelineEventKind::RecordsLost, recent_from_ms)
+                .next()
+                .is_some(),
         })
     }
 
@@ -274,21 +307,30 @@ impl<'a> HealthReader<'a> {
         let unhealthy = self.partitions.unhealthy().filter_map(|id| self.partitions.get(id));
         let of_users = unhealthy.filter(|partition| !partition.name.is_internal());
         of_users
-            .filter_map(|partition| partition.state.replicas.iter().map(|id| partition.records_to_truncate(*id)).max())
+            .filter_map(|partition| {
+                partition.state.replicas.iter().map(|id| partition.records_to_truncate(*id)).max()
+            })
             .sum()
     }
 
     /// The rule of Kafka that allows the loss.
     fn describe_loss_cause(&self, loss: &AckedRecordLoss) -> String {
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
-        let cause = partition.and_then(|partition| partition.cause_of_loss(loss.first_offset, loss.leader_epoch));
+        let cause = partition
+            .and_then(|partition| partition.cause_of_loss(loss.first_offset, loss.leader_epoch));
         let power_was_lost = self.brokers.iter().any(|broker| {
-            broker.has_lost_power || broker.outage.as_ref().is_some_and(|outage| outage.state == BrokerState::PowerLost)
+            broker.has_lost_power
+                || broker
+                    .outage
+                    .as_ref()
+                    .is_some_and(|outage| outage.state == BrokerState::PowerLost)
         });
 
         match (cause, loss.acks) {
             (Some(HandoverCause::Unclean), _) => "a leader was elected out of sync",
-            (Some(HandoverCause::LastKnownLeader), _) => "the last known leader came back without them",
+            (Some(HandoverCause::LastKnownLeader), _) => {
+                "the last known leader came back without them"
+            }
             (Some(HandoverCause::LeaderDied), Acks::Leader) => "acks=1 and the leader died",
             (_, Acks::Leader) => "acks=1 and the leader was replaced",
             (_, Acks::All) if power_was_lost => "power was lost before they were synced",

@@ -15,7 +15,10 @@ pub(crate) struct ObservedLedger {
 
 impl ObservedLedger {
     /// From the fields of a recording.
-    pub(crate) fn restore(report: Option<LedgerReport>, audit: Option<LedgerReport>) -> ObservedLedger {
+    pub(crate) fn restore(
+        report: Option<LedgerReport>,
+        audit: Option<LedgerReport>,
+    ) -> ObservedLedger {
         ObservedLedger { report, audit }
     }
 

@@ -16,7 +16,10 @@ pub(super) fn link_view(observer: &Observer, link: Link) -> NetworkLinkView {
     let is_cut = faults.is_cut || active.clone().any(|fault| fault.kind == FaultKind::LinkCut);
 
     let follows = |follower: BrokerId, leader: BrokerId| {
-        observer.partitions.iter().any(|one| one.state.leader == Some(leader) && one.state.replicas.contains(&follower))
+        observer
+            .partitions
+            .iter()
+            .any(|one| one.state.leader == Some(leader) && one.state.replicas.contains(&follower))
     };
     NetworkLinkView {
         ends: link,

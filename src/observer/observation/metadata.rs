@@ -52,17 +52,20 @@ impl ObservedMetadata {
         controller: Option<BrokerId>,
         now_ms: u64,
     ) -> bool {
-        let is_newer = (snapshot.image.epoch, snapshot.image.end_offset) > (self.image.epoch, self.image.end_offset);
+        let is_newer = (snapshot.image.epoch, snapshot.image.end_offset)
+            > (self.image.epoch, self.image.end_offset);
         if !is_newer {
             return false;
         }
 
         // Images of one broker share what has not changed, which makes the comparison cheap. So the source changes only for a reason.
         let Some(source) = self.source.filter(|source| brokers.is_up(*source)) else { return true };
-        let is_source_late = brokers
-            .get(source)
-            .is_none_or(|broker| broker.snapshot_at_ms + SOURCE_TIMEOUT_MS < now_ms && controller != Some(source));
-        source == snapshot.broker || controller.is_none_or(|controller| controller == snapshot.broker) || is_source_late
+        let is_source_late = brokers.get(source).is_none_or(|broker| {
+            broker.snapshot_at_ms + SOURCE_TIMEOUT_MS < now_ms && controller != Some(source)
+        });
+        source == snapshot.broker
+            || controller.is_none_or(|controller| controller == snapshot.broker)
+            || is_source_late
     }
 
     pub(crate) fn set_source(&mut self, broker: BrokerId) {
@@ -89,14 +92,17 @@ impl ObservedMetadata {
             let states = &self.image.topic_by_name(name)?.partitions;
             // A partition has more replicas during a reassignment.
             let replicas = states.values().map(|state| state.replicas.len()).min()?;
-            let config = self.image.configs.get(&ConfigResource::Topic(name.clone())).into_iter().flatten();
+            let config =
+                self.image.configs.get(&ConfigResource::Topic(name.clone())).into_iter().flatten();
             Some(TopicCommand::Create {
                 name: name.clone(),
                 partitions: i32::try_from(states.len()).ok(),
                 replicas: i16::try_from(replicas).ok(),
                 assignment: None,
                 if_not_exists: false,
-                config: config.map(|(key, value)| KeyValueArg { key: key.clone(), value: value.clone() }).collect(),
+                config: config
+                    .map(|(key, value)| KeyValueArg { key: key.clone(), value: value.clone() })
+                    .collect(),
             })
         });
         commands.collect()
@@ -110,11 +116,12 @@ impl ObservedMetadata {
 
         let summary = |name: &String| {
             let partitions = self.image.topic_by_name(name).map(|topic| &topic.partitions);
-            let replicas =
-                partitions.and_then(|partitions| partitions.values().map(|state| state.replicas.len()).max());
+            let replicas = partitions
+                .and_then(|partitions| partitions.values().map(|state| state.replicas.len()).max());
             TopicSummary {
                 name: Arc::from(name.as_str()),
-                partitions: u32::try_from(partitions.map_or(0, |partitions| partitions.len())).unwrap_or(u32::MAX),
+                partitions: u32::try_from(partitions.map_or(0, |partitions| partitions.len()))
+                    .unwrap_or(u32::MAX),
                 replicas: u32::try_from(replicas.unwrap_or(0)).unwrap_or(u32::MAX),
                 internal: is_internal(name),
             }

@@ -13,17 +13,20 @@ use super::forecast::Forecaster;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::config_table;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
-    ReplicaListKind,
+    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric,
+    PipelinePredicateDirection, ReplicaListKind,
 };
 use kafkarium_command::{
-    BrokerSelector, Command, CommandCompletionSource, CompletionCandidate, PartitionArg, TopicCommand,
+    BrokerSelector, Command, CommandCompletionSource, CompletionCandidate, PartitionArg,
+    TopicCommand,
 };
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{BrokerState, ClusterTime, GroupState, PartitionSeverity, PredictedCommandEffect, TopicSummary};
+use kafkarium_view::{
+    BrokerState, ClusterTime, GroupState, PartitionSeverity, PredictedCommandEffect, TopicSummary,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -100,7 +103,11 @@ impl ClusterPredicateValueSource for Observer {
         Some(self.controller.active())
     }
 
-    fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
+    fn replica_list(
+        &self,
+        list: ReplicaListKind,
+        partition: &PartitionArg,
+    ) -> Option<Vec<BrokerId>> {
         let state = &self.partitions.find(partition)?.state;
         Some(match list {
             ReplicaListKind::Isr => state.isr.clone(),
@@ -109,7 +116,12 @@ impl ClusterPredicateValueSource for Observer {
         })
     }
 
-    fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
+    fn partition_metric(
+        &self,
+        metric: PartitionMetric,
+        partition: &PartitionArg,
+        on: Option<BrokerId>,
+    ) -> Option<i64> {
         // Only the leader tells a client its high watermark.
         if self.host.is_attached()
             && metric == PartitionMetric::HighWatermark
@@ -120,7 +132,9 @@ impl ClusterPredicateValueSource for Observer {
         }
 
         let known = self.partitions.find(partition)?;
-        let replica = || known.replica_report(on.or_else(|| known.reachable_leader(self.brokers.liveness()))?);
+        let replica = || {
+            known.replica_report(on.or_else(|| known.reachable_leader(self.brokers.liveness()))?)
+        };
         match (metric, on) {
             (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
             (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
@@ -128,15 +142,21 @@ impl ClusterPredicateValueSource for Observer {
             (PartitionMetric::HighWatermark, Some(_)) => Some(replica()?.high_watermark),
             (PartitionMetric::LogEndOffset, _) => Some(replica()?.log_end),
             (PartitionMetric::LogStartOffset, _) => Some(replica()?.log_start),
-            (PartitionMetric::MinIsr, _) => (!self.host.is_attached()).then_some(i64::from(known.min_isr)),
+            (PartitionMetric::MinIsr, _) => {
+                (!self.host.is_attached()).then_some(i64::from(known.min_isr))
+            }
         }
     }
 
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
         let totals = self.partitions.health_counts();
         // After a gap in the events, the counts of records are unknown.
-        let counts =
-            || self.ledger.report().filter(|_| self.rules.unknown_since_ms().is_none()).map(|report| report.counts);
+        let counts = || {
+            self.ledger
+                .report()
+                .filter(|_| self.rules.unknown_since_ms().is_none())
+                .map(|report| report.counts)
+        };
 
         Some(match metric {
             ClusterMetric::Alive => self.brokers.serving_count() as u64,
@@ -144,15 +164,22 @@ impl ClusterPredicateValueSource for Observer {
             ClusterMetric::Leaderless => u64::from(totals.no_leader),
             ClusterMetric::Faults => self.faults.active().len() as u64,
             ClusterMetric::QuorumEpoch => {
-                let epochs = self.brokers.iter().filter_map(|broker| Some(broker.quorum.as_ref()?.epoch));
+                let epochs =
+                    self.brokers.iter().filter_map(|broker| Some(broker.quorum.as_ref()?.epoch));
                 u64::try_from(epochs.max()?).ok()?
             }
             ClusterMetric::Acked => counts()?.acked,
             ClusterMetric::Readable => counts()?.readable,
             ClusterMetric::Lost => {
-                self.ledger.loss_report().filter(|_| self.rules.unknown_since_ms().is_none())?.counts.lost
+                self.ledger
+                    .loss_report()
+                    .filter(|_| self.rules.unknown_since_ms().is_none())?
+                    .counts
+                    .lost
             }
-            ClusterMetric::LostWithAcks(acks) => counts().and(self.ledger.report())?.lost_with(acks),
+            ClusterMetric::LostWithAcks(acks) => {
+                counts().and(self.ledger.report())?.lost_with(acks)
+            }
             ClusterMetric::Duplicated => counts()?.duplicated,
             ClusterMetric::Reordered => counts()?.reordered,
         })
@@ -165,7 +192,9 @@ impl ClusterPredicateValueSource for Observer {
     fn counted_partitions(&self, metric: ClusterMetric) -> Vec<(&str, i32)> {
         let counted = self.partitions.iter().filter(|partition| match metric {
             ClusterMetric::UnderReplicated => partition.state.is_under_replicated(),
-            ClusterMetric::Leaderless => partition.reachable_leader(self.brokers.liveness()).is_none(),
+            ClusterMetric::Leaderless => {
+                partition.reachable_leader(self.brokers.liveness()).is_none()
+            }
             _ => false,
         });
         counted.map(|partition| (&*partition.name.topic, partition.name.partition)).collect()
@@ -176,10 +205,15 @@ impl ClusterPredicateValueSource for Observer {
     }
 
     fn topic_config(&self, topic: &str) -> Option<TopicConfig> {
-        (!self.host.is_attached()).then(|| topic_config(self.metadata.image(), &self.host.setup().cluster, topic))
+        (!self.host.is_attached())
+            .then(|| topic_config(self.metadata.image(), &self.host.setup().cluster, topic))
     }
 
-    fn applications_using_topic(&self, access: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(
+        &self,
+        access: PipelinePredicateDirection,
+        topic: &str,
+    ) -> Option<Vec<String>> {
         self.metadata.image().topic_by_name(topic)?;
         Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }
@@ -196,7 +230,8 @@ impl ClusterPredicateValueSource for Observer {
         };
 
         let clients = ClientReader::new(self);
-        let stats = self.coordinators.groups().predicate_stats(group, &clients.group_lookups(), end)?;
+        let stats =
+            self.coordinators.groups().predicate_stats(group, &clients.group_lookups(), end)?;
         let is_awaited = self.host.is_attached() && self.group_lag(group).is_pending();
         let stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
         Some(stats.with_share_stats(clients.share_group_stats(group)))
@@ -208,7 +243,9 @@ impl CommandCompletionSource for Observer {
         let candidate = |broker: &ObservedBroker| {
             let leaders = self.partitions.broker_partition_counts(broker.id).leaders;
             let note = match &broker.state {
-                BrokerState::Running if broker.is_controller_only => "dedicated controller".to_owned(),
+                BrokerState::Running if broker.is_controller_only => {
+                    "dedicated controller".to_owned()
+                }
                 BrokerState::Running if self.controller.active() == Some(broker.id) => {
                     format!("controller, leads {leaders}")
                 }
@@ -236,7 +273,8 @@ impl CommandCompletionSource for Observer {
     fn topic_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let names = self.metadata.image().topic_ids.range(start.to_owned()..).map(|(name, _)| name);
         let candidate = |name: &String| {
-            let partitions = self.metadata.image().topic_by_name(name).map_or(0, |topic| topic.partitions.len());
+            let partitions =
+                self.metadata.image().topic_by_name(name).map_or(0, |topic| topic.partitions.len());
             let note = format!("{partitions} partition{}", if partitions == 1 { "" } else { "s" });
             CompletionCandidate { text: name.clone(), note, is_rejected: false }
         };
@@ -248,7 +286,8 @@ impl CommandCompletionSource for Observer {
         let candidate = |name: &kafkarium_view::PartitionName| {
             let known = self.partitions.by_name(&name.topic, name.partition);
             let leader = known.and_then(|known| known.reachable_leader(self.brokers.liveness()));
-            let is_stalled = known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);
+            let is_stalled =
+                known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);
             let note = match leader {
                 Some(leader) if is_stalled => format!("led by {leader}, stalled"),
                 Some(leader) => format!("led by {leader}"),
@@ -264,9 +303,10 @@ impl CommandCompletionSource for Observer {
             GroupState::Empty => "empty",
             GroupState::Stable => "stable",
             GroupState::NoCoordinator => "without a coordinator",
-            GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
-                "rebalancing"
-            }
+            GroupState::Preparing
+            | GroupState::Completing
+            | GroupState::Assigning
+            | GroupState::Reconciling => "rebalancing",
         };
         let candidate = |(name, state): (&Arc<str>, GroupState)| CompletionCandidate {
             text: name.to_string(),
@@ -279,7 +319,10 @@ impl CommandCompletionSource for Observer {
     fn load_candidates(&self) -> Vec<CompletionCandidate> {
         let loads = self.clients.own().iter().filter(|client| client.group.is_none());
         loads
-            .map(|load| CompletionCandidate { text: load.name.to_string(), ..CompletionCandidate::default() })
+            .map(|load| CompletionCandidate {
+                text: load.name.to_string(),
+                ..CompletionCandidate::default()
+            })
             .collect()
     }
 
@@ -292,13 +335,21 @@ impl CommandCompletionSource for Observer {
     }
 
     fn transactional_id_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
-        self.coordinators.snapshots().transactional_id_completions(self.brokers.liveness(), start, VALUES_MAX)
+        self.coordinators.snapshots().transactional_id_completions(
+            self.brokers.liveness(),
+            start,
+            VALUES_MAX,
+        )
     }
 
     fn setting_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let defs = config_table::TOPIC_CONFIGS.iter().chain(config_table::BROKER_CONFIGS);
-        let names: BTreeSet<&str> = defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
-        let candidate = |name: &str| CompletionCandidate { text: name.to_owned(), ..CompletionCandidate::default() };
+        let names: BTreeSet<&str> =
+            defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
+        let candidate = |name: &str| CompletionCandidate {
+            text: name.to_owned(),
+            ..CompletionCandidate::default()
+        };
         names.into_iter().map(candidate).collect()
     }
 }

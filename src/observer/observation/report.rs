@@ -19,8 +19,9 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::cluster_api::{
-    BrokerCounters, BrokerReport, ClusterReport, ClusterReportScope, CommittedOffsetReport, GroupMemberReport,
-    GroupReport, PartitionReport, ReplicaReport, ReportItemSelection, group_state_name, partition_state_name,
+    BrokerCounters, BrokerReport, ClusterReport, ClusterReportScope, CommittedOffsetReport,
+    GroupMemberReport, GroupReport, PartitionReport, ReplicaReport, ReportItemSelection,
+    group_state_name, partition_state_name,
 };
 use kafkarium_view::{BrokerState, ClusterTime, GroupDetail, GroupPartitionView, PartitionName};
 use std::sync::Arc;
@@ -68,14 +69,17 @@ impl<'a> ReportReader<'a> {
             ReportItemSelection::One(topic) => self.partitions.names_in_topic(topic).collect(),
             ReportItemSelection::None => Vec::new(),
         };
-        let partitions = names.iter().filter_map(|name| self.partitions.by_name(&name.topic, name.partition));
+        let partitions =
+            names.iter().filter_map(|name| self.partitions.by_name(&name.topic, name.partition));
 
         let groups = match &scope.groups {
             ReportItemSelection::All => self.groups.names(usize::MAX),
             ReportItemSelection::One(group) => vec![Arc::from(group.as_str())],
             ReportItemSelection::None => Vec::new(),
         };
-        let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.clients.group_lookups()));
+        let groups = groups
+            .iter()
+            .filter_map(|name| self.groups.detail(name, &self.clients.group_lookups()));
 
         ClusterReport {
             at_ms: self.time.at_ms,
@@ -95,7 +99,10 @@ impl<'a> ReportReader<'a> {
     }
 
     /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
-    pub(crate) fn snapshot_scope_for_report(&self, scope: &ClusterReportScope) -> BrokerSnapshotScope {
+    pub(crate) fn snapshot_scope_for_report(
+        &self,
+        scope: &ClusterReportScope,
+    ) -> BrokerSnapshotScope {
         // In all of these lists, `None` stands for all.
         let groups: Option<Vec<Arc<str>>> = match &scope.groups {
             ReportItemSelection::All => None,
@@ -104,18 +111,20 @@ impl<'a> ReportReader<'a> {
         };
 
         // A group that was not seen yet may have committed offsets in any partition.
-        let known_groups = groups.as_ref().filter(|groups| groups.iter().all(|group| self.groups.contains(group)));
+        let known_groups =
+            groups.as_ref().filter(|groups| groups.iter().all(|group| self.groups.contains(group)));
         let read = known_groups.map(|groups| self.clients.partitions_read_by(groups));
         let requested: Option<Vec<PartitionId>> = match &scope.partitions {
             ReportItemSelection::All => None,
-            ReportItemSelection::One(name) => self
-                .image
-                .topic_by_name(name)
-                .map(|topic| topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect()),
+            ReportItemSelection::One(name) => self.image.topic_by_name(name).map(|topic| {
+                topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect()
+            }),
             ReportItemSelection::None => Some(Vec::new()),
         };
         let partitions = match (read, requested) {
-            (Some(read), Some(requested)) if !is_small_cluster(self.partitions) => Some([read, requested].concat()),
+            (Some(read), Some(requested)) if !is_small_cluster(self.partitions) => {
+                Some([read, requested].concat())
+            }
             _ => None,
         };
 
@@ -126,7 +135,8 @@ impl<'a> ReportReader<'a> {
         let partitions = self.partitions.broker_partition_counts(broker.id);
         let is_up = matches!(broker.state, BrokerState::Running | BrokerState::Stopping);
         let (bytes_in, records_in, bytes_out) = broker.traffic_totals;
-        let counts = BrokerCounters { bytes_in, records_in, bytes_out, ..BrokerCounters::default() };
+        let counts =
+            BrokerCounters { bytes_in, records_in, bytes_out, ..BrokerCounters::default() };
         BrokerReport {
             id: broker.id.0,
             address: None,
@@ -151,8 +161,10 @@ impl<'a> ReportReader<'a> {
         };
 
         let reports = partition.replica_reports.iter();
-        let leader_log_start =
-            row.leader.and_then(|leader| partition.replica_report(leader)).map(|report| report.log_start);
+        let leader_log_start = row
+            .leader
+            .and_then(|leader| partition.replica_report(leader))
+            .map(|report| report.log_start);
 
         PartitionReport {
             topic: Arc::clone(&row.name.topic),
@@ -179,7 +191,13 @@ impl<'a> ReportReader<'a> {
             let PartitionName { topic, partition } = one.name;
             let high_watermark = Some(one.end);
             let lag = Some(one.lag);
-            report.offsets.push(CommittedOffsetReport { topic, partition, committed: one.start, high_watermark, lag });
+            report.offsets.push(CommittedOffsetReport {
+                topic,
+                partition,
+                committed: one.start,
+                high_watermark,
+                lag,
+            });
         }
 
         // An old committed offset and a new end would give a lag that the group does not have.

@@ -54,7 +54,11 @@ impl RuleChecks {
         self.record_result(result, timeline);
     }
 
-    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot, timeline: &mut ObservedTimeline) {
+    pub(crate) fn check_snapshot(
+        &mut self,
+        snapshot: &BrokerSnapshot,
+        timeline: &mut ObservedTimeline,
+    ) {
         let result = self.checkers.check_snapshot(snapshot);
         self.record_result(result, timeline);
     }
@@ -72,7 +76,8 @@ impl RuleChecks {
         self.unknown_since_ms = Some(timeline.now_ms());
         timeline.record_host_event(HostEventDescription {
             kind: TimelineEventKind::Clock,
-            text: "events were missed: what is said of records and rules is unknown from here".to_owned(),
+            text: "events were missed: what is said of records and rules is unknown from here"
+                .to_owned(),
             broker: None,
             cause: None,
             is_ongoing: false,
@@ -80,7 +85,11 @@ impl RuleChecks {
     }
 
     /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
-    pub(crate) fn record_result(&mut self, result: Result<(), InvariantViolation>, timeline: &mut ObservedTimeline) {
+    pub(crate) fn record_result(
+        &mut self,
+        result: Result<(), InvariantViolation>,
+        timeline: &mut ObservedTimeline,
+    ) {
         let Err(InvariantViolation { rule, what: description }) = result else { return };
         if self.broken.is_some() {
             return;
@@ -93,6 +102,9 @@ impl RuleChecks {
             cause: None,
             is_ongoing: false,
         });
-        self.broken = Some((event, ObservedInvariantViolation { rule, what: description, at_ms: timeline.now_ms() }));
+        self.broken = Some((
+            event,
+            ObservedInvariantViolation { rule, what: description, at_ms: timeline.now_ms() },
+        ));
     }
 }

@@ -79,7 +79,10 @@ where
         let chunks: Vec<Arc<CowMapChunk<K, V>>> =
             Vec::<DeduplicatedArc<_>>::deserialize(from)?.into_iter().map(|once| once.0).collect();
         let is_valid = chunks.iter().all(|chunk| !chunk.is_empty());
-        let is_sorted = chunks.iter().flat_map(|chunk| chunk.iter()).is_sorted_by(|(one, _), (next, _)| one < next);
+        let is_sorted = chunks
+            .iter()
+            .flat_map(|chunk| chunk.iter())
+            .is_sorted_by(|(one, _), (next, _)| one < next);
         if !is_valid || !is_sorted {
             return Err(D::Error::custom("entries that are not in order"));
         }
@@ -99,7 +102,8 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.chunks.partition_point(|chunk| chunk.last().expect("no chunk is empty").0.borrow() < key)
+        self.chunks
+            .partition_point(|chunk| chunk.last().expect("no chunk is empty").0.borrow() < key)
     }
 
     /// The position of a key: the index of its chunk, and its index in there.
@@ -108,7 +112,8 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
         K: Borrow<Q>,
     {
         let at = self.chunk_index(key);
-        let index = self.chunks.get(at)?.binary_search_by(|(known, _)| known.borrow().cmp(key)).ok()?;
+        let index =
+            self.chunks.get(at)?.binary_search_by(|(known, _)| known.borrow().cmp(key)).ok()?;
         Some((at, index))
     }
 
@@ -184,8 +189,12 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
         K: Borrow<Q>,
     {
         let at = self.chunk_index(key);
-        let skip = self.chunks.get(at).map_or(0, |chunk| chunk.partition_point(|(known, _)| known.borrow() < key));
-        let entries = self.chunks[at.min(self.chunks.len())..].iter().flat_map(|chunk| chunk.iter());
+        let skip = self
+            .chunks
+            .get(at)
+            .map_or(0, |chunk| chunk.partition_point(|(known, _)| known.borrow() < key));
+        let entries =
+            self.chunks[at.min(self.chunks.len())..].iter().flat_map(|chunk| chunk.iter());
         entries.skip(skip).map(|(key, value)| (key, &**value))
     }
 
@@ -195,14 +204,22 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// Its size in memory, without the data that it shares with another. `bytes_of` returns the size of a value.
-    pub(super) fn unshared_bytes(&self, other: &CowMap<K, V>, bytes_of: impl Fn(&V) -> usize) -> usize {
-        let mut theirs: Vec<*const CowMapChunk<K, V>> = other.chunks.iter().map(Arc::as_ptr).collect();
+    pub(super) fn unshared_bytes(
+        &self,
+        other: &CowMap<K, V>,
+        bytes_of: impl Fn(&V) -> usize,
+    ) -> usize {
+        let mut theirs: Vec<*const CowMapChunk<K, V>> =
+            other.chunks.iter().map(Arc::as_ptr).collect();
         theirs.sort();
-        let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
+        let own =
+            self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
         let of_chunk = |chunk: &Arc<CowMapChunk<K, V>>| {
-            let is_own =
-                |(key, value): &&(K, Arc<V>)| !other.get_arc(key).is_some_and(|known| Arc::ptr_eq(known, value));
-            let values: usize = chunk.iter().filter(is_own).map(|(_, value)| 16 + bytes_of(value)).sum();
+            let is_own = |(key, value): &&(K, Arc<V>)| {
+                !other.get_arc(key).is_some_and(|known| Arc::ptr_eq(known, value))
+            };
+            let values: usize =
+                chunk.iter().filter(is_own).map(|(_, value)| 16 + bytes_of(value)).sum();
             chunk.capacity() * size_of::<(K, Arc<V>)>() + values
         };
         self.chunks.capacity() * size_of::<usize>() + own.map(of_chunk).sum::<usize>()
@@ -257,7 +274,10 @@ mod tests {
         assert!(pointers < 10_000, "pointers to chunks alone: {pointers}");
         *shared.get_mut(&5_000).expect("it is there") += 1;
         let changed = shared.unshared_bytes(&before, |_| 1_000);
-        assert!((1_000..pointers + 4_000).contains(&changed), "one value and one chunk of pointers: {changed}");
+        assert!(
+            (1_000..pointers + 4_000).contains(&changed),
+            "one value and one chunk of pointers: {changed}"
+        );
         assert!(shared.unshared_bytes(&CowMap::default(), |_| 1_000) > 10_000_000);
     }
 }

@@ -7,7 +7,9 @@ use super::groups::ObservedGroupLookups;
 use super::partitions::ObservedPartitions;
 use kafkarium_engine::observe::PartitionOffsetRange;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{GroupDetail, PartitionDetailRequest, PartitionName, SceneTopicView, ViewRequest};
+use kafkarium_view::{
+    GroupDetail, PartitionDetailRequest, PartitionName, SceneTopicView, ViewRequest,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -49,9 +51,13 @@ impl SnapshotPlanner {
     }
 
     /// The range of a log that is in view in detail, if its partition exists.
-    pub(crate) fn detail_range(&self, partitions: &ObservedPartitions) -> Option<PartitionOffsetRange> {
+    pub(crate) fn detail_range(
+        &self,
+        partitions: &ObservedPartitions,
+    ) -> Option<PartitionOffsetRange> {
         let request = self.last_request.partition_detail.as_ref()?;
-        let partition = partitions.by_name(&request.partition.topic, request.partition.partition)?;
+        let partition =
+            partitions.by_name(&request.partition.topic, request.partition.partition)?;
         Some(PartitionOffsetRange { partition: partition.id, from: request.from, to: request.to })
     }
 
@@ -69,7 +75,8 @@ impl SnapshotPlanner {
         let cursor = self.partition_cursors.entry(broker).or_default();
         let first = *cursor % ids.len();
         *cursor = first + ROUND_ROBIN_PARTITIONS;
-        let in_turn = ids.iter().copied().cycle().skip(first).take(ROUND_ROBIN_PARTITIONS.min(ids.len()));
+        let in_turn =
+            ids.iter().copied().cycle().skip(first).take(ROUND_ROBIN_PARTITIONS.min(ids.len()));
 
         let in_view = partitions.ids_in_window(&self.last_request);
         let worst = partitions.unhealthy().take(ATTENTION_MAX);
@@ -109,14 +116,22 @@ impl SnapshotPlanner {
     ) -> Vec<PartitionId> {
         let of_users = || partitions.iter().filter(|partition| !partition.name.is_internal());
         let are_few = of_users().take(POLL_ALL_MAX + 1).count() <= POLL_ALL_MAX;
-        let all_of_users = of_users().take(if are_few { POLL_ALL_MAX } else { 0 }).map(|partition| partition.id);
+        let all_of_users =
+            of_users().take(if are_few { POLL_ALL_MAX } else { 0 }).map(|partition| partition.id);
 
         let request = &self.last_request;
-        let mut names: Vec<&PartitionName> = request.selected.iter().chain(&request.partition).collect();
+        let mut names: Vec<&PartitionName> =
+            request.selected.iter().chain(&request.partition).collect();
         names.extend(request.partition_detail.iter().map(|detail| &detail.partition));
-        names.extend(scene.iter().flat_map(|scene| &scene.partitions).map(|(partition, _)| &partition.name));
-        names.extend(group.iter().flat_map(|group| &group.partitions).map(|partition| &partition.name));
-        let named = names.into_iter().filter_map(|name| Some(partitions.by_name(&name.topic, name.partition)?.id));
+        names.extend(
+            scene.iter().flat_map(|scene| &scene.partitions).map(|(partition, _)| &partition.name),
+        );
+        names.extend(
+            group.iter().flat_map(|group| &group.partitions).map(|partition| &partition.name),
+        );
+        let named = names
+            .into_iter()
+            .filter_map(|name| Some(partitions.by_name(&name.topic, name.partition)?.id));
 
         let in_view = partitions.ids_in_window(request);
         let worst = partitions.unhealthy().take(ATTENTION_MAX);

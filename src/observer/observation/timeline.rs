@@ -10,8 +10,8 @@ use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterEventJson, EventPage, event_to_json};
 use kafkarium_view::{
-    ClusterTime, LocalTimeZone, Timeline, TimelineEvent, TimelineEventKind, ViewRequest, ViewTimeMode,
-    WallClockHistory, format_time_range,
+    ClusterTime, LocalTimeZone, Timeline, TimelineEvent, TimelineEventKind, ViewRequest,
+    ViewTimeMode, WallClockHistory, format_time_range,
 };
 use std::sync::Arc;
 
@@ -108,7 +108,12 @@ impl ObservedTimeline {
     }
 
     /// Moves on to a time, and adds a sample to each strip.
-    pub(crate) fn advance(&mut self, time: ClusterTime, stalled_partitions: u32, bytes_in_per_s: u64) {
+    pub(crate) fn advance(
+        &mut self,
+        time: ClusterTime,
+        stalled_partitions: u32,
+        bytes_in_per_s: u64,
+    ) {
         self.time = time;
         self.stalls.push(time.at_ms, stalled_partitions);
         self.bytes_in.push(time.at_ms, bytes_in_per_s);
@@ -123,7 +128,8 @@ impl ObservedTimeline {
 
     /// Marks a recorded state as the past of a present time.
     pub(crate) fn mark_rewound(&mut self, present_ms: u64) {
-        self.time.clock = ViewTimeMode::Rewound { behind_ms: present_ms.saturating_sub(self.time.at_ms) };
+        self.time.clock =
+            ViewTimeMode::Rewound { behind_ms: present_ms.saturating_sub(self.time.at_ms) };
     }
 
     /// Lends the history to a recorded state, or takes it back.
@@ -163,7 +169,11 @@ impl ObservedTimeline {
     }
 
     /// ` (between 12:04:31 and :34)`; empty if the exact time is known.
-    pub(crate) fn format_event_time_range(&self, event: &ClusterEvent, zone: &LocalTimeZone) -> String {
+    pub(crate) fn format_event_time_range(
+        &self,
+        event: &ClusterEvent,
+        zone: &LocalTimeZone,
+    ) -> String {
         let Some(since_ms) = event.since_ms else { return String::new() };
         let local_second = |at_ms| zone.local_seconds(self.to_wall_ms(at_ms));
         format!(" ({})", format_time_range(local_second(since_ms), local_second(event.at_ms)))

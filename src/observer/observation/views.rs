@@ -13,8 +13,8 @@ use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_view::assessment::Finding;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::{
-    BrokerCard, ClusterHostView, ClusterView, PartitionDetailRequest, PartitionDetailView, PartitionHealthCounts,
-    PipelineGraph, ViewChangeLevel, ViewRequest,
+    BrokerCard, ClusterHostView, ClusterView, PartitionDetailRequest, PartitionDetailView,
+    PartitionHealthCounts, PipelineGraph, ViewChangeLevel, ViewRequest,
 };
 use std::sync::Arc;
 
@@ -33,8 +33,10 @@ impl Observer {
         let rows = self.partitions.rows(request, self.brokers.liveness());
         let image = self.metadata.image();
         let setup = self.host.setup();
-        let mut topics =
-            request.topics.as_ref().map(|request| self.partitions.topics_mut().view(request, image, &setup.cluster));
+        let mut topics = request
+            .topics
+            .as_ref()
+            .map(|request| self.partitions.topics_mut().view(request, image, &setup.cluster));
 
         let clients = ClientReader::new(self);
         if let Some(topics) = &mut topics {
@@ -49,8 +51,10 @@ impl Observer {
 
         let knows_bytes = !self.host.is_attached();
         let totals = PartitionHealthCounts {
-            bytes_in_per_s: knows_bytes.then(|| brokers.iter().filter_map(|card| card.bytes_in_per_s).sum()),
-            bytes_out_per_s: knows_bytes.then(|| brokers.iter().filter_map(|card| card.bytes_out_per_s).sum()),
+            bytes_in_per_s: knows_bytes
+                .then(|| brokers.iter().filter_map(|card| card.bytes_in_per_s).sum()),
+            bytes_out_per_s: knows_bytes
+                .then(|| brokers.iter().filter_map(|card| card.bytes_out_per_s).sum()),
             ..self.partitions.health_counts()
         };
 
@@ -63,11 +67,16 @@ impl Observer {
             host: self.host.view(),
             totals,
             internal: self.partitions.internal_counts(),
-            group_summaries: request.group_summaries.map(|count| diagnoser.group_summaries(count, &lagging)),
+            group_summaries: request
+                .group_summaries
+                .map(|count| diagnoser.group_summaries(count, &lagging)),
             rows,
             timeline: self.timeline.view(request.end_ms.unwrap_or(time.at_ms), request),
             health: HealthReader::new(self).health_summary(lagging),
-            explanation: request.explain.as_ref().and_then(|about| Explainer::new(self).explain(about)),
+            explanation: request
+                .explain
+                .as_ref()
+                .and_then(|about| Explainer::new(self).explain(about)),
             verdict: self.rules.verdict(),
             ledger: self.ledger.view(self.rules.unknown_since_ms()),
             own_clients: self.clients.own().to_vec(),
@@ -77,13 +86,25 @@ impl Observer {
             recorded: None,
             groups,
             topics,
-            placement: request.placement.as_ref().map(|request| topics::preview_placement(request, image)),
+            placement: request
+                .placement
+                .as_ref()
+                .map(|request| topics::preview_placement(request, image)),
             wire: None,
             pipelines: request.pipelines.map(|samples| Box::new(clients.pipeline_graph(samples))),
             quorum: request.quorum.then(|| Box::new(QuorumReader::new(self).quorum_view())),
-            partition: request.partition.as_ref().and_then(|name| clients.partition_with_committed_offsets(name)),
-            partition_detail: request.partition_detail.as_ref().and_then(|request| self.partition_detail_view(request)),
-            scene: request.scene.as_ref().and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name)),
+            partition: request
+                .partition
+                .as_ref()
+                .and_then(|name| clients.partition_with_committed_offsets(name)),
+            partition_detail: request
+                .partition_detail
+                .as_ref()
+                .and_then(|request| self.partition_detail_view(request)),
+            scene: request
+                .scene
+                .as_ref()
+                .and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name)),
             link: request.link.map(|link| Box::new(link_view(self, link))),
             brokers,
             controllers: self.controller_cards(),
@@ -105,7 +126,10 @@ impl Observer {
     }
 
     /// The details of a partition; `None` if it does not exist.
-    pub fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
+    pub fn partition_detail_view(
+        &self,
+        request: &PartitionDetailRequest,
+    ) -> Option<Box<PartitionDetailView>> {
         PartitionDetailReader::new(self).partition_detail_view(request)
     }
 

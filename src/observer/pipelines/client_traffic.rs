@@ -122,7 +122,11 @@ impl ClientTopicTraffic {
 
     /// The last transfer before a moment: its time, and the timestamp of one of its records.
     pub(crate) fn last_transfer_before(&self, at_ms: u64) -> Option<(u64, i64)> {
-        self.marks.into_iter().flatten().rev().find(|(last_transfer_ms, _)| *last_transfer_ms <= at_ms)
+        self.marks
+            .into_iter()
+            .flatten()
+            .rev()
+            .find(|(last_transfer_ms, _)| *last_transfer_ms <= at_ms)
     }
 
     fn add(&mut self, flow: &ConnectionTopicTraffic) {
@@ -164,8 +168,15 @@ impl ObservedClient {
     }
 
     /// The follower that it reads a partition from; `None`: the leader, as far as its present epoch has reported.
-    pub(crate) fn follower_for(&self, partition: PartitionId, leader_epoch: i32) -> Option<BrokerId> {
-        self.followers.get(&partition).filter(|(epoch, _)| *epoch == leader_epoch).map(|(_, broker)| *broker)
+    pub(crate) fn follower_for(
+        &self,
+        partition: PartitionId,
+        leader_epoch: i32,
+    ) -> Option<BrokerId> {
+        self.followers
+            .get(&partition)
+            .filter(|(epoch, _)| *epoch == leader_epoch)
+            .map(|(_, broker)| *broker)
     }
 
     fn apply_counts(&mut self, counts: &ConnectionTrafficReport, at_ms: u64) {
@@ -190,11 +201,16 @@ impl ObservedClient {
 
         update_recent_max(&mut self.pause, at_ms, counts.pause_ms);
         update_recent_max(&mut self.throttle, at_ms, counts.throttle_ms);
-        self.measured = counts.measured.map(|newest| newest.with_previous_means(self.measured)).or(self.measured);
+        self.measured = counts
+            .measured
+            .map(|newest| newest.with_previous_means(self.measured))
+            .or(self.measured);
 
         for change in &counts.read_replicas {
             match change.follower {
-                Some(follower) => drop(self.followers.insert(change.partition, (change.leader_epoch, follower))),
+                Some(follower) => {
+                    drop(self.followers.insert(change.partition, (change.leader_epoch, follower)))
+                }
                 None => drop(self.followers.remove(&change.partition)),
             }
         }
@@ -203,8 +219,10 @@ impl ObservedClient {
 
 /// Whether a report shows a producer or a consumer, and not just an open connection.
 fn has_client_data(counts: &ConnectionTrafficReport) -> bool {
-    let has_name = !counts.identity.group.is_empty() || !counts.identity.transactional_id.is_empty();
-    let has_measurements = counts.measured.is_some() || !counts.read_replicas.is_empty() || counts.throttle_ms > 0;
+    let has_name =
+        !counts.identity.group.is_empty() || !counts.identity.transactional_id.is_empty();
+    let has_measurements =
+        counts.measured.is_some() || !counts.read_replicas.is_empty() || counts.throttle_ms > 0;
     !counts.flows.is_empty() || has_name || has_measurements
 }
 
@@ -213,7 +231,9 @@ const PAUSE_RETENTION_MS: u64 = 15_000;
 
 /// Keeps the longest recent duration in `known`, with the time at which it was measured.
 fn update_recent_max(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
-    if known.is_none_or(|(since_ms, longest_ms)| since_ms + PAUSE_RETENTION_MS < at_ms || new_ms >= longest_ms) {
+    if known.is_none_or(|(since_ms, longest_ms)| {
+        since_ms + PAUSE_RETENTION_MS < at_ms || new_ms >= longest_ms
+    }) {
         *known = Some((at_ms, new_ms));
     }
 }
@@ -243,8 +263,10 @@ impl ObservedClientTraffic {
         let at_ms = moment.at_ms;
 
         // Time also jumps backwards, when a simulated cluster is rewound.
-        let is_gap = self.counted.is_none_or(|(_, until_ms)| until_ms + GAP_MS < at_ms || until_ms > at_ms);
-        let since_ms = if is_gap { at_ms } else { self.counted.map_or(at_ms, |(since_ms, _)| since_ms) };
+        let is_gap =
+            self.counted.is_none_or(|(_, until_ms)| until_ms + GAP_MS < at_ms || until_ms > at_ms);
+        let since_ms =
+            if is_gap { at_ms } else { self.counted.map_or(at_ms, |(since_ms, _)| since_ms) };
         self.counted = Some((since_ms, at_ms));
 
         for counts in connections.iter().filter(|counts| has_client_data(counts)) {
@@ -287,7 +309,8 @@ impl ObservedClientTraffic {
             return;
         }
 
-        let mut last_reports: Vec<u64> = self.clients.values().map(|client| client.seen_ms).collect();
+        let mut last_reports: Vec<u64> =
+            self.clients.values().map(|client| client.seen_ms).collect();
         let excess = last_reports.len() - CLIENTS_MAX;
         let (_, &mut cutoff_ms, _) = last_reports.select_nth_unstable(excess);
         self.clients.retain(|_, client| client.seen_ms > cutoff_ms);
@@ -307,8 +330,15 @@ impl ObservedClientTraffic {
     }
 
     /// Drops the deleted groups of each client that names many more groups than the `group_count` that exist.
-    pub(crate) fn forget_deleted_groups(&mut self, group_count: usize, exists: impl Fn(&str) -> bool) {
-        for client in self.clients.values_mut().filter(|client| client.groups.len() > group_count + UNKNOWN_GROUPS_MAX)
+    pub(crate) fn forget_deleted_groups(
+        &mut self,
+        group_count: usize,
+        exists: impl Fn(&str) -> bool,
+    ) {
+        for client in self
+            .clients
+            .values_mut()
+            .filter(|client| client.groups.len() > group_count + UNKNOWN_GROUPS_MAX)
         {
             Arc::make_mut(client).groups.retain(|group| exists(group));
         }
@@ -331,14 +361,20 @@ impl ObservedClientTraffic {
             ..ObservedClientKey::default()
         };
         let is_match = |key: &ObservedClientKey| (&key.client_id, &key.host) == (client_id, host);
-        self.clients.range(first..).take_while(move |(key, _)| is_match(key)).map(|(_, client)| &**client)
+        self.clients
+            .range(first..)
+            .take_while(move |(key, _)| is_match(key))
+            .map(|(_, client)| &**client)
     }
 
     /// When a client with this id last wrote or read records of a topic.
     pub(crate) fn last_transfer_ms(&self, client_id: &Arc<str>, topic: TopicId) -> Option<u64> {
-        let first = ObservedClientKey { client_id: Arc::clone(client_id), ..ObservedClientKey::default() };
-        let clients = self.clients.range(first..).take_while(|(key, _)| key.client_id == *client_id);
-        let directions = (topic, TopicTrafficDirection::Writes)..=(topic, TopicTrafficDirection::Reads);
+        let first =
+            ObservedClientKey { client_id: Arc::clone(client_id), ..ObservedClientKey::default() };
+        let clients =
+            self.clients.range(first..).take_while(|(key, _)| key.client_id == *client_id);
+        let directions =
+            (topic, TopicTrafficDirection::Writes)..=(topic, TopicTrafficDirection::Reads);
         let streams = clients.flat_map(|(_, client)| client.streams.range(directions.clone()));
         streams.filter_map(|(_, traffic)| traffic.last_transfer_ms()).max()
     }
@@ -354,7 +390,9 @@ impl ObservedClientTraffic {
         let clients = self
             .by_id_and_host(&member.client_id, &member.host)
             .filter(|client| client.groups.iter().map(|name| &**name).eq([group]));
-        let marks = clients.filter_map(|client| client.streams.get(&(topic, TopicTrafficDirection::Reads))?.marks[1]);
+        let marks = clients.filter_map(|client| {
+            client.streams.get(&(topic, TopicTrafficDirection::Reads))?.marks[1]
+        });
         marks.map(|(_, timestamp_ms)| timestamp_ms).min()
     }
 
@@ -384,8 +422,10 @@ impl ObservedClientTraffic {
                 .streams
                 .values()
                 .map(|stream| size_of::<ClientTopicTraffic>() + stream.rate_history.memory_bytes());
-            let maps = map_bytes(client.streams.len(), size_of::<((TopicId, TopicTrafficDirection), Box<()>)>())
-                + map_bytes(client.groups.len(), size_of::<Arc<str>>())
+            let maps = map_bytes(
+                client.streams.len(),
+                size_of::<((TopicId, TopicTrafficDirection), Box<()>)>(),
+            ) + map_bytes(client.groups.len(), size_of::<Arc<str>>())
                 + map_bytes(client.followers.len(), size_of::<(PartitionId, (i32, BrokerId))>());
             size_of::<ObservedClient>() + maps + streams.sum::<usize>()
         };

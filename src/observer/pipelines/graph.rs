@@ -10,7 +10,8 @@
 //! Not here: the meaning of names (`names`).
 
 use super::client_traffic::{
-    CLIENT_EXPIRY_MS, ClientTopicTraffic, LocalProcess, ObservedClient, ObservedClientKey, ObservedClientTraffic,
+    CLIENT_EXPIRY_MS, ClientTopicTraffic, LocalProcess, ObservedClient, ObservedClientKey,
+    ObservedClientTraffic,
 };
 use super::names::{self, DetectedApplication};
 use crate::client_counters::TopicTrafficDirection;
@@ -21,8 +22,8 @@ use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::Measured;
 use kafkarium_view::{
-    ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
-    PipelineTopic, is_internal,
+    ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge,
+    PipelineGraph, PipelineTopic, is_internal,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -65,20 +66,28 @@ impl PipelineConsumerGroup {
     ) -> PipelineConsumerGroup {
         let mut waiting = BTreeMap::new();
         for (topic, offsets) in &snapshot.offsets {
-            let lags = offsets
-                .iter()
-                .filter_map(|(partition, committed)| Some(lag(committed.offset, high_watermark(topic, *partition)?)));
+            let lags = offsets.iter().filter_map(|(partition, committed)| {
+                Some(lag(committed.offset, high_watermark(topic, *partition)?))
+            });
             // Without a known partition the lag is unknown, not zero.
             let records = Measured::sum(lags.map(Measured::Current));
-            waiting.insert(Arc::clone(topic), GroupTopicLag { records, ..GroupTopicLag::default() });
+            waiting
+                .insert(Arc::clone(topic), GroupTopicLag { records, ..GroupTopicLag::default() });
         }
 
-        let owned =
-            snapshot.members.iter().flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
-        let subscribed = snapshot.members.iter().flat_map(|member| member.subscribes.iter().cloned());
+        let owned = snapshot
+            .members
+            .iter()
+            .flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
+        let subscribed =
+            snapshot.members.iter().flat_map(|member| member.subscribes.iter().cloned());
         PipelineConsumerGroup {
             name: Arc::clone(&snapshot.group),
-            members: snapshot.members.iter().map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host))).collect(),
+            members: snapshot
+                .members
+                .iter()
+                .map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host)))
+                .collect(),
             topics: owned.chain(subscribed).collect(),
             waiting,
         }
@@ -139,7 +148,11 @@ struct PipelineApplicationIdentity {
 
 impl PipelineApplicationIdentity {
     fn from_known_name(name: &Arc<str>) -> PipelineApplicationIdentity {
-        PipelineApplicationIdentity { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
+        PipelineApplicationIdentity {
+            name: Arc::clone(name),
+            kind: ApplicationFramework::Clients,
+            guessed: None,
+        }
     }
 
     fn from_detected_application(named: DetectedApplication) -> PipelineApplicationIdentity {
@@ -181,7 +194,9 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
         let Some(process) = &key.process else { continue };
         // Other clients can have the client id of a member.
         let mut groups = builder.client_groups(key, client);
-        groups.retain(|group| builder.is_group_reader(client, group) && !builder.is_streams_group(group));
+        groups.retain(|group| {
+            builder.is_group_reader(client, group) && !builder.is_streams_group(group)
+        });
         builder.of_process.entry(process.pid).or_default().append(&mut groups);
     }
 
@@ -195,12 +210,19 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
 /// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
 fn find_connect_workers(flows: &ObservedClientTraffic) -> BTreeSet<&str> {
     let mut internal: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (worker, what) in flows.clients().filter_map(|(key, _)| names::parse_connect_client_id(&key.client_id)) {
+    for (worker, what) in
+        flows.clients().filter_map(|(key, _)| names::parse_connect_client_id(&key.client_id))
+    {
         internal.entry(worker).or_default().insert(what);
     }
-    let is_complete =
-        |internal: &BTreeSet<&str>| ["configs", "offsets", "statuses"].iter().all(|what| internal.contains(what));
-    internal.into_iter().filter(|(_, internal)| is_complete(internal)).map(|(worker, _)| worker).collect()
+    let is_complete = |internal: &BTreeSet<&str>| {
+        ["configs", "offsets", "statuses"].iter().all(|what| internal.contains(what))
+    };
+    internal
+        .into_iter()
+        .filter(|(_, internal)| is_complete(internal))
+        .map(|(worker, _)| worker)
+        .collect()
 }
 
 impl<'a> PipelineGraphBuilder<'a> {
@@ -212,7 +234,8 @@ impl<'a> PipelineGraphBuilder<'a> {
 
     /// Adds a group to its application, with an edge for each topic that it reads. A group that no client uses is left out.
     fn add_group(&mut self, group: &'a PipelineConsumerGroup) {
-        let client_ids = self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
+        let client_ids =
+            self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
         let client_ids: Vec<&str> = client_ids.map(|(key, _)| &*key.client_id).collect();
         if group.members.is_empty() && client_ids.is_empty() {
             return;
@@ -220,17 +243,23 @@ impl<'a> PipelineGraphBuilder<'a> {
 
         let ids = group.members.iter().map(|(client_id, _)| &**client_id).chain(client_ids);
         let mut named = names::application_of_group(&group.name, ids.clone());
-        if group.members.is_empty() && ids.clone().all(|id| names::is_flink_subtask(id, &group.name)) {
+        if group.members.is_empty()
+            && ids.clone().all(|id| names::is_flink_subtask(id, &group.name))
+        {
             named.kind = ApplicationFramework::Flink;
         }
         let DetectedApplication { name, kind } = named;
         let name: Arc<str> = Arc::from(name);
 
-        let instances = ids.filter_map(names::streams_instance_prefix).map(|instance| (instance, Arc::clone(&name)));
+        let instances = ids
+            .filter_map(names::streams_instance_prefix)
+            .map(|instance| (instance, Arc::clone(&name)));
         self.instances.extend(instances);
         self.application_of_group.insert(Arc::clone(&group.name), Arc::clone(&name));
 
-        let exists = |topic: &&Arc<str>| !is_internal(topic) && self.input.image.topic_ids.contains_key(&***topic);
+        let exists = |topic: &&Arc<str>| {
+            !is_internal(topic) && self.input.image.topic_ids.contains_key(&***topic)
+        };
         let topics: Vec<Arc<str>> = group.topics.iter().filter(exists).cloned().collect();
         let draft = self.applications.entry(name).or_default();
         draft.kind = kind;
@@ -254,7 +283,10 @@ impl<'a> PipelineGraphBuilder<'a> {
     /// Adds the lag of groups without members, whose clients only commit offsets, as Flink's readers do.
     fn add_memberless_lag(&mut self) {
         for group in self.input.groups.iter().filter(|group| group.members.is_empty()) {
-            let draft = self.application_of_group.get(&group.name).and_then(|name| self.applications.get_mut(name));
+            let draft = self
+                .application_of_group
+                .get(&group.name)
+                .and_then(|name| self.applications.get_mut(name));
             for edge in draft.into_iter().flat_map(|draft| draft.reads.values_mut()) {
                 let waiting = group.waiting.get(&edge.topic).copied().unwrap_or_default();
                 if edge.waits.value().is_none() {
@@ -268,7 +300,8 @@ impl<'a> PipelineGraphBuilder<'a> {
 
     /// Whether the producers of a group's application have known names: then others in its process are not part of it.
     fn is_streams_group(&self, group: &Arc<str>) -> bool {
-        let draft = self.application_of_group.get(group).and_then(|name| self.applications.get(name));
+        let draft =
+            self.application_of_group.get(group).and_then(|name| self.applications.get(name));
         draft.is_some_and(|draft| draft.kind == ApplicationFramework::Streams)
     }
 
@@ -281,19 +314,34 @@ impl<'a> PipelineGraphBuilder<'a> {
             .filter(|(_, direction)| *direction == TopicTrafficDirection::Reads)
             .filter_map(|(id, _)| self.user_topic_name(*id));
         client.groups.contains(name)
-            || reads.into_iter().any(|topic| group.is_some_and(|group| group.topics.contains(&topic)))
+            || reads
+                .into_iter()
+                .any(|topic| group.is_some_and(|group| group.topics.contains(&topic)))
     }
 
     /// The groups that a client names, or may belong to by its client id and address.
-    fn client_groups(&self, key: &ObservedClientKey, client: &ObservedClient) -> BTreeSet<Arc<str>> {
-        let known = client.groups.iter().filter(|group| self.application_of_group.contains_key(*group));
+    fn client_groups(
+        &self,
+        key: &ObservedClientKey,
+        client: &ObservedClient,
+    ) -> BTreeSet<Arc<str>> {
+        let known =
+            client.groups.iter().filter(|group| self.application_of_group.contains_key(*group));
         let known: BTreeSet<Arc<str>> = known.cloned().collect();
         let is_member = |group: &&PipelineConsumerGroup| {
-            group.members.iter().any(|(client_id, host)| *client_id == key.client_id && *host == key.host)
+            group
+                .members
+                .iter()
+                .any(|(client_id, host)| *client_id == key.client_id && *host == key.host)
         };
         // On connections to other brokers than the coordinator it does not name its group.
-        let by_name = self.input.groups.iter().filter(is_member).map(|group| Arc::clone(&group.name));
-        if key.transactional_id.is_empty() { known.into_iter().chain(by_name).collect() } else { known }
+        let by_name =
+            self.input.groups.iter().filter(is_member).map(|group| Arc::clone(&group.name));
+        if key.transactional_id.is_empty() {
+            known.into_iter().chain(by_name).collect()
+        } else {
+            known
+        }
     }
 
     /// Adds the traffic of a client to the edges of its applications.
@@ -305,16 +353,20 @@ impl<'a> PipelineGraphBuilder<'a> {
                 self.connect_topics.insert(Arc::clone(&topic));
             }
 
-            let is_recent =
-                stream.last_transfer_ms().is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
+            let is_recent = stream
+                .last_transfer_ms()
+                .is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
             match direction {
                 TopicTrafficDirection::Writes if is_recent => {
                     let owner = self.application_of_producer(key, client, &groups);
                     let samples = self.input.samples;
-                    self.application_builder_for(owner, key, client).add_write(&topic, stream, samples);
+                    self.application_builder_for(owner, key, client)
+                        .add_write(&topic, stream, samples);
                 }
                 TopicTrafficDirection::Writes => {}
-                TopicTrafficDirection::Reads => self.add_reads(key, client, &groups, &topic, stream),
+                TopicTrafficDirection::Reads => {
+                    self.add_reads(key, client, &groups, &topic, stream)
+                }
             }
         }
     }
@@ -330,7 +382,9 @@ impl<'a> PipelineGraphBuilder<'a> {
     ) {
         let reads = |name: &&Arc<str>| {
             let group = self.input.groups.iter().find(|group| group.name == **name);
-            group.is_some_and(|group| group.topics.contains(topic) || group.waiting.contains_key(topic))
+            group.is_some_and(|group| {
+                group.topics.contains(topic) || group.waiting.contains_key(topic)
+            })
         };
         let mut readers: Vec<Arc<str>> = groups.iter().filter(reads).cloned().collect();
         if readers.is_empty() && groups.len() == 1 {
@@ -341,8 +395,10 @@ impl<'a> PipelineGraphBuilder<'a> {
         let share = readers.len().max(1) as u64;
         let samples = self.input.samples;
         for group in &readers {
-            let owner = PipelineApplicationIdentity::from_known_name(&self.application_of_group[group]);
-            self.application_builder_for(owner, key, client).add_read(topic, stream, share, samples);
+            let owner =
+                PipelineApplicationIdentity::from_known_name(&self.application_of_group[group]);
+            self.application_builder_for(owner, key, client)
+                .add_read(topic, stream, share, samples);
         }
 
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
@@ -358,7 +414,10 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// The application of a client by a client id that its framework generated.
-    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<PipelineApplicationIdentity> {
+    fn application_from_generated_id(
+        &self,
+        key: &'a ObservedClientKey,
+    ) -> Option<PipelineApplicationIdentity> {
         if let Some(instance) = names::streams_instance_prefix(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
@@ -374,7 +433,8 @@ impl<'a> PipelineGraphBuilder<'a> {
                 ..PipelineApplicationIdentity::from_known_name(&Arc::from(worker))
             });
         }
-        names::application_of_client(&key.client_id).map(PipelineApplicationIdentity::from_detected_application)
+        names::application_of_client(&key.client_id)
+            .map(PipelineApplicationIdentity::from_detected_application)
     }
 
     /// The application of a client that writes.
@@ -397,19 +457,25 @@ impl<'a> PipelineGraphBuilder<'a> {
             _ => None,
         };
         // A transactional producer that commits offsets of a group belongs to it. A shared client id alone may belong to another program.
-        let read_for = groups.iter().filter(|group| self.is_group_reader(client, group)).cloned().collect();
-        if let Some(name) =
-            only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
-        {
+        let read_for =
+            groups.iter().filter(|group| self.is_group_reader(client, group)).cloned().collect();
+        if let Some(name) = only(&read_for).filter(|_| {
+            !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id)
+        }) {
             return PipelineApplicationIdentity::from_known_name(&name);
         }
 
         // Otherwise it is a guess: the only group that its process reads for, or else its client id.
-        let beside =
-            key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
+        let beside = key
+            .process
+            .as_ref()
+            .and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
         match beside {
             Some((process, name)) => PipelineApplicationIdentity {
-                guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
+                guessed: Some(format!(
+                    "it reads and writes in one process, {} ({})",
+                    process.name, process.pid
+                )),
                 ..PipelineApplicationIdentity::from_known_name(&name)
             },
             None => self.application_from_client_id(key, client),
@@ -428,17 +494,22 @@ impl<'a> PipelineGraphBuilder<'a> {
 
         let default = names::match_default_client_id(&key.client_id);
         // A Java producer without a client id gets one from its transactional id.
-        let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
+        let is_unnamed = default.is_some()
+            || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
-            return PipelineApplicationIdentity::from_known_name(&Arc::from(names::strip_counter_suffixes(
-                &key.transactional_id,
-            )));
+            return PipelineApplicationIdentity::from_known_name(&Arc::from(
+                names::strip_counter_suffixes(&key.transactional_id),
+            ));
         }
 
-        let Some(default) = default else { return PipelineApplicationIdentity::from_known_name(&key.client_id) };
+        let Some(default) = default else {
+            return PipelineApplicationIdentity::from_known_name(&key.client_id);
+        };
         let name = match &key.process {
             Some(process) => Arc::clone(&process.name),
-            None if default.is_empty() && !client.software.is_empty() => Arc::clone(&client.software),
+            None if default.is_empty() && !client.software.is_empty() => {
+                Arc::clone(&client.software)
+            }
             None if default.is_empty() => Arc::from("unnamed"),
             None => Arc::from(default),
         };
@@ -465,7 +536,9 @@ impl<'a> PipelineGraphBuilder<'a> {
         if !client.software.is_empty() && !draft.software.contains(&client.software) {
             draft.software.insert(Arc::clone(&client.software));
         }
-        if let Some(process) = key.process.as_ref().filter(|process| !draft.processes.contains(*process)) {
+        if let Some(process) =
+            key.process.as_ref().filter(|process| !draft.processes.contains(*process))
+        {
             draft.processes.insert(process.clone());
         }
 
@@ -477,8 +550,10 @@ impl<'a> PipelineGraphBuilder<'a> {
 
     fn finish(self) -> PipelineGraph {
         let input = self.input;
-        let drafts =
-            self.applications.into_iter().filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
+        let drafts = self
+            .applications
+            .into_iter()
+            .filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
         let mut applications: Vec<PipelineApplication> =
             drafts.map(|(name, draft)| draft.finish(name, input)).collect();
 
@@ -489,13 +564,17 @@ impl<'a> PipelineGraphBuilder<'a> {
 }
 
 /// The topics that the applications use, in the order of their names.
-fn collect_topics(applications: &[PipelineApplication], input: &PipelineGraphInput) -> Vec<PipelineTopic> {
+fn collect_topics(
+    applications: &[PipelineApplication],
+    input: &PipelineGraphInput,
+) -> Vec<PipelineTopic> {
     let mut topics: BTreeMap<Arc<str>, PipelineTopic> = BTreeMap::new();
     for application in applications {
         for edge in application.reads.iter().chain(&application.writes) {
             let name = Arc::clone(&edge.topic);
             topics.entry(Arc::clone(&name)).or_insert_with(|| {
-                let partitions = input.image.topic_by_name(&name).map_or(0, |topic| topic.partitions.len());
+                let partitions =
+                    input.image.topic_by_name(&name).map_or(0, |topic| topic.partitions.len());
                 let known = (input.topic)(&name).unwrap_or_default();
                 PipelineTopic { name, partitions, ..known }
             });
@@ -503,7 +582,9 @@ fn collect_topics(applications: &[PipelineApplication], input: &PipelineGraphInp
 
         // A topic without measurements of its own gets the sum of its writers' rates.
         for edge in &application.writes {
-            if let Some(topic) = topics.get_mut(&edge.topic).filter(|topic| topic.history.is_empty()) {
+            if let Some(topic) =
+                topics.get_mut(&edge.topic).filter(|topic| topic.history.is_empty())
+            {
                 topic.records_per_s += edge.records_per_s.unwrap_or(0);
             }
         }
@@ -531,18 +612,21 @@ fn mark_own_topics(applications: &mut [PipelineApplication], connect_topics: &BT
     }
 
     let is_state = |application: &PipelineApplication, topic: &Arc<str>| {
-        application.kind == ApplicationFramework::Streams && names::is_streams_internal_topic(topic, &application.name)
+        application.kind == ApplicationFramework::Streams
+            && names::is_streams_internal_topic(topic, &application.name)
     };
     let is_own = |application: &PipelineApplication, topic: &Arc<str>| {
         let Some(TopicUsers { writers, readers }) = users.get(topic) else { return false };
         // Changelog topics are read only to restore state.
-        let has_no_other_reader = writers == readers || is_state(application, topic) && readers.is_empty();
+        let has_no_other_reader =
+            writers == readers || is_state(application, topic) && readers.is_empty();
         writers.len() == 1 && has_no_other_reader || connect_topics.contains(topic)
     };
 
     for application in applications {
         let topics = || application.reads.iter().chain(&application.writes).map(|edge| &edge.topic);
-        let mut own: BTreeSet<Arc<str>> = topics().filter(|topic| is_own(application, topic)).cloned().collect();
+        let mut own: BTreeSet<Arc<str>> =
+            topics().filter(|topic| is_own(application, topic)).cloned().collect();
 
         // An application that uses no other topic would not be shown at all.
         if topics().all(|topic| own.contains(topic)) {
@@ -556,7 +640,13 @@ fn mark_own_topics(applications: &mut [PipelineApplication], connect_topics: &BT
 }
 
 impl<'a> PipelineApplicationBuilder<'a> {
-    fn add_read(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, share: u64, samples: usize) {
+    fn add_read(
+        &mut self,
+        topic: &Arc<str>,
+        stream: &'a ClientTopicTraffic,
+        share: u64,
+        samples: usize,
+    ) {
         add_to_edge(&mut self.reads, topic, stream, share);
         accumulate_rate_history(&mut self.read_history, stream, share, samples);
         self.inputs.push((Arc::clone(topic), stream));
@@ -576,27 +666,36 @@ impl<'a> PipelineApplicationBuilder<'a> {
         let read = |edge: PipelineEdge| {
             let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });
             let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
-            let last = of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
+            let last =
+                of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
             // Clients fetch ahead, so records of a group that lags are much older when it processes them.
             let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= BOTTLENECK_LAG_MS);
-            let fetched_ms =
-                last.and_then(|(at_ms, timestamp_ms)| age_from_timestamp_ms(input.moment, at_ms, timestamp_ms));
+            let fetched_ms = last.and_then(|(at_ms, timestamp_ms)| {
+                age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)
+            });
             PipelineEdge { records_per_s: rate, age_ms: behind_ms.or(fetched_ms), ..edge }
         };
 
         let written = |edge: PipelineEdge| {
             // The last written record was made from the last record that was read before it.
             let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
-            let last = inputs.iter().filter_map(|(_, stream)| stream.last_transfer_before(at_ms)).max();
+            let last =
+                inputs.iter().filter_map(|(_, stream)| stream.last_transfer_before(at_ms)).max();
             PipelineEdge {
-                age_ms: last.and_then(|(_, timestamp_ms)| age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)),
+                age_ms: last.and_then(|(_, timestamp_ms)| {
+                    age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)
+                }),
                 ..edge
             }
         };
 
         PipelineApplication {
             name,
-            history: if self.read_history.is_empty() { self.write_history } else { self.read_history },
+            history: if self.read_history.is_empty() {
+                self.write_history
+            } else {
+                self.read_history
+            },
             kind: self.kind,
             groups: self.groups.into_iter().collect(),
             members: self.members,
@@ -625,7 +724,12 @@ fn add_to_edge(
     *edge.bytes_per_s.get_or_insert(0) += stream.bytes_per_s() / share;
 }
 
-fn accumulate_rate_history(history: &mut Vec<u64>, stream: &ClientTopicTraffic, share: u64, samples: usize) {
+fn accumulate_rate_history(
+    history: &mut Vec<u64>,
+    stream: &ClientTopicTraffic,
+    share: u64,
+    samples: usize,
+) {
     if samples == 0 {
         return;
     }
@@ -642,8 +746,12 @@ fn age_from_timestamp_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Opt
 }
 
 /// The application with the longest delay that reads fewer records than are written.
-fn find_bottleneck(applications: &[PipelineApplication], topics: &[PipelineTopic]) -> Option<PipelineBottleneck> {
-    let candidates = applications.iter().flat_map(|one| one.reads.iter().map(move |edge| (one, edge)));
+fn find_bottleneck(
+    applications: &[PipelineApplication],
+    topics: &[PipelineTopic],
+) -> Option<PipelineBottleneck> {
+    let candidates =
+        applications.iter().flat_map(|one| one.reads.iter().map(move |edge| (one, edge)));
     let found = candidates.filter_map(|(one, edge)| {
         let offered_per_s = topics.iter().find(|topic| topic.name == edge.topic)?.records_per_s;
         // Clients fetch ahead, so the committed offsets show better what is processed.
@@ -656,11 +764,15 @@ fn find_bottleneck(applications: &[PipelineApplication], topics: &[PipelineTopic
             application: Arc::clone(&one.name),
             topic: Arc::clone(&edge.topic),
             waits,
-            behind_ms: edge.age_ms.filter(|age_ms| *age_ms >= BOTTLENECK_LAG_MS).unwrap_or(behind_ms),
+            behind_ms: edge
+                .age_ms
+                .filter(|age_ms| *age_ms >= BOTTLENECK_LAG_MS)
+                .unwrap_or(behind_ms),
             takes_per_s,
             offered_per_s,
         };
-        (is_slow && waits >= BOTTLENECK_LAG_MIN && behind_ms >= BOTTLENECK_LAG_MS).then_some((behind_ms, candidate))
+        (is_slow && waits >= BOTTLENECK_LAG_MIN && behind_ms >= BOTTLENECK_LAG_MS)
+            .then_some((behind_ms, candidate))
     });
     found.max_by_key(|(behind_ms, _)| *behind_ms).map(|(_, candidate)| candidate)
 }

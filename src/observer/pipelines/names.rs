@@ -35,7 +35,8 @@ fn split_at_uuid(text: &str) -> Option<(&str, &str)> {
         let end = at + 1 + UUID_LENGTH;
         let id = text.get(at + 1..end)?;
         let rest = text.get(end..)?;
-        (is_uuid(id) && (rest.is_empty() || rest.starts_with('-'))).then(|| (&text[..at], &text[end..]))
+        (is_uuid(id) && (rest.is_empty() || rest.starts_with('-')))
+            .then(|| (&text[..at], &text[end..]))
     })
 }
 
@@ -61,9 +62,13 @@ pub(crate) fn application_of_client(client_id: &str) -> Option<DetectedApplicati
     if let Some(rest) = client_id.strip_prefix("connector-") {
         let roles = ["producer-", "consumer-", "dlq-producer-", "adminclient-"];
         let task = roles.iter().find_map(|role| rest.strip_prefix(role));
-        return task.and_then(|task| application_if_nonempty(strip_number_suffix(task), ApplicationFramework::Connect));
+        return task.and_then(|task| {
+            application_if_nonempty(strip_number_suffix(task), ApplicationFramework::Connect)
+        });
     }
-    client_id.strip_prefix("kafkarium-").and_then(|name| application_if_nonempty(name, ApplicationFramework::Load))
+    client_id
+        .strip_prefix("kafkarium-")
+        .and_then(|name| application_if_nonempty(name, ApplicationFramework::Load))
 }
 
 /// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or `APP-UUID`.
@@ -75,28 +80,39 @@ pub(crate) fn streams_instance_prefix(client_id: &str) -> Option<&str> {
         let is_role = role.ends_with("consumer") || role.ends_with("producer");
         (is_number(number) && is_role).then_some(instance)
     });
-    of_thread.or_else(|| client_id.strip_suffix("-global-consumer")).filter(|instance| !instance.is_empty())
+    of_thread
+        .or_else(|| client_id.strip_suffix("-global-consumer"))
+        .filter(|instance| !instance.is_empty())
 }
 
 /// The worker of Kafka Connect that a client may belong to, and the internal topic that it is for; every worker has the first three.
 pub(crate) fn parse_connect_client_id(client_id: &str) -> Option<(&str, &'static str)> {
     const SUFFIXES: [&str; 4] = ["configs", "offsets", "statuses", "configs-leader"];
-    SUFFIXES.into_iter().find_map(|suffix| Some((client_id.strip_suffix(suffix)?.strip_suffix('-')?, suffix)))
+    SUFFIXES
+        .into_iter()
+        .find_map(|suffix| Some((client_id.strip_suffix(suffix)?.strip_suffix('-')?, suffix)))
 }
 
 /// The application that a transactional id names: `APP-UUID-1` of Kafka Streams.
 pub(crate) fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> {
     let (name, rest) = split_at_uuid(id)?;
     let number = rest.strip_prefix('-')?;
-    is_number(number).then(|| application_if_nonempty(name, ApplicationFramework::Streams)).flatten()
+    is_number(number)
+        .then(|| application_if_nonempty(name, ApplicationFramework::Streams))
+        .flatten()
 }
 
 /// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink appends the numbers of the subtask and of the
 /// transaction (`enrich-0-112`).
 pub(crate) fn strip_counter_suffixes(id: &str) -> &str {
-    let without_uuid = split_at_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
+    let without_uuid =
+        split_at_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
     let shorter = strip_number_suffix(without_uuid);
-    if shorter.len() == id.len() || shorter.is_empty() { id } else { strip_counter_suffixes(shorter) }
+    if shorter.len() == id.len() || shorter.is_empty() {
+        id
+    } else {
+        strip_counter_suffixes(shorter)
+    }
 }
 
 /// The application of a group, by its name and the client ids of its members.
@@ -114,7 +130,10 @@ pub(crate) fn application_of_group<'a>(
     let by_clients = client_ids.clone().find_map(application_of_client);
     let of_kind = |kind| DetectedApplication { name: group.to_owned(), kind };
     match by_clients {
-        Some(found) if found.kind == ApplicationFramework::Connect && group == format!("connect-{}", found.name) => {
+        Some(found)
+            if found.kind == ApplicationFramework::Connect
+                && group == format!("connect-{}", found.name) =>
+        {
             found
         }
         _ if client_ids.clone().any(|id| streams_instance_prefix(id).is_some()) => {
@@ -137,7 +156,8 @@ pub(crate) fn is_streams_internal_topic(topic: &str, application: &str) -> bool 
 
 /// The default client id of a client's software, if it has no other: it does not identify the client.
 pub(crate) fn match_default_client_id(client_id: &str) -> Option<&str> {
-    const DEFAULTS: [&str; 7] = ["", "rdkafka", "sarama", "kgo", "kafkajs", "console-producer", "console-consumer"];
+    const DEFAULTS: [&str; 7] =
+        ["", "rdkafka", "sarama", "kgo", "kafkajs", "console-producer", "console-consumer"];
     const NUMBERED: [&str; 7] = [
         "producer",
         "consumer",
@@ -151,7 +171,8 @@ pub(crate) fn match_default_client_id(client_id: &str) -> Option<&str> {
         let rest = client_id.strip_prefix(*name).and_then(|rest| rest.strip_prefix('-'));
         rest.is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
     };
-    let numbered = NUMBERED.into_iter().find(is_numbered).map(|name| name.trim_end_matches("-null"));
+    let numbered =
+        NUMBERED.into_iter().find(is_numbered).map(|name| name.trim_end_matches("-null"));
     numbered.or_else(|| DEFAULTS.contains(&client_id).then_some(client_id))
 }
 
@@ -167,7 +188,8 @@ pub(crate) fn is_shared_client_id(client_id: &str) -> bool {
 
 /// Whether a client only observes: the console, or the consumer that reads a load's records for the ledger.
 pub(crate) fn is_observer_client(client_id: &str) -> bool {
-    client_id == "kafkarium" || client_id.starts_with("kafkarium-") && client_id.ends_with("-reader")
+    client_id == "kafkarium"
+        || client_id.starts_with("kafkarium-") && client_id.ends_with("-reader")
 }
 
 #[cfg(test)]
@@ -196,7 +218,10 @@ mod tests {
                 "{role}"
             );
         }
-        assert_eq!(name_and_kind(application_of_client(&format!("a-{ID}-global-consumer"))), streams("a"));
+        assert_eq!(
+            name_and_kind(application_of_client(&format!("a-{ID}-global-consumer"))),
+            streams("a")
+        );
         assert_eq!(
             name_and_kind(application_of_transactional_id(&format!("big-orders-{ID}-3"))),
             streams("big-orders")
@@ -212,7 +237,14 @@ mod tests {
 
     #[test]
     fn other_names_are_left_as_they_are() {
-        for name in ["billing", "", "connector-", "kafkarium-", "big-orders-StreamThread-1", &format!("-{ID}-admin")] {
+        for name in [
+            "billing",
+            "",
+            "connector-",
+            "kafkarium-",
+            "big-orders-StreamThread-1",
+            &format!("-{ID}-admin"),
+        ] {
             assert_eq!(application_of_client(name), None, "{name}");
         }
         assert_eq!(application_of_transactional_id(&format!("a-{ID}")), None);
@@ -227,10 +259,19 @@ mod tests {
             let found = application_of_group(name, [client].into_iter());
             (found.name, found.kind)
         };
-        assert_eq!(group("connect-pg", "connector-consumer-pg-0"), ("pg".to_owned(), ApplicationFramework::Connect));
-        assert_eq!(group("connect-pg", "somebody"), ("connect-pg".to_owned(), ApplicationFramework::Clients));
+        assert_eq!(
+            group("connect-pg", "connector-consumer-pg-0"),
+            ("pg".to_owned(), ApplicationFramework::Connect)
+        );
+        assert_eq!(
+            group("connect-pg", "somebody"),
+            ("connect-pg".to_owned(), ApplicationFramework::Clients)
+        );
         let spark = format!("spark-kafka-source-{ID}--1234-driver-0");
-        assert_eq!(group(&spark, "consumer-1"), ("spark-4c1b2a3d".to_owned(), ApplicationFramework::Spark));
+        assert_eq!(
+            group(&spark, "consumer-1"),
+            ("spark-4c1b2a3d".to_owned(), ApplicationFramework::Spark)
+        );
     }
 
     #[test]
@@ -246,7 +287,10 @@ mod tests {
             assert_eq!(streams_instance_prefix(id), instance, "{id}");
         }
         assert_eq!(parse_connect_client_id("connect-configs"), Some(("connect", "configs")));
-        assert_eq!(parse_connect_client_id("connect-configs-leader"), Some(("connect", "configs-leader")));
+        assert_eq!(
+            parse_connect_client_id("connect-configs-leader"),
+            Some(("connect", "configs-leader"))
+        );
         assert_eq!(parse_connect_client_id("configs"), None);
         assert!(
             is_streams_internal_topic("shop-sums-changelog", "shop")

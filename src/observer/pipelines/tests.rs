@@ -9,7 +9,9 @@ use kafkarium_base::time::Instant;
 use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use kafkarium_protocol::ids::{ConnectionId, TopicId};
-use kafkarium_view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
+use kafkarium_view::{
+    ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -39,7 +41,10 @@ fn image() -> MetadataImage {
     for name in TOPICS {
         let id = id_of(name);
         image.topic_ids.insert(name.to_owned(), id);
-        image.topics.insert(id, Arc::new(TopicImage { name: name.to_owned(), id, partitions: BTreeMap::new() }));
+        image.topics.insert(
+            id,
+            Arc::new(TopicImage { name: name.to_owned(), id, partitions: BTreeMap::new() }),
+        );
     }
     image
 }
@@ -67,13 +72,24 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
         let at = Instant::from_millis(tick * 100);
         let account = |(number, client): (usize, &FakeClient)| {
             let flow = |(topic, rate): &(&str, u64), direction, timestamp_ms| {
-                let flow = ConnectionTopicTraffic { records: rate / 10, bytes: rate * 10, at: Some(at), timestamp_ms };
+                let flow = ConnectionTopicTraffic {
+                    records: rate / 10,
+                    bytes: rate * 10,
+                    at: Some(at),
+                    timestamp_ms,
+                };
                 ((id_of(topic), direction), flow)
             };
             // Records are read half a second after they are written.
             let wall_ms = START_MS + i64::try_from(tick * 100).expect("small");
-            let reads = client.reads.iter().map(|read| flow(read, TopicTrafficDirection::Reads, wall_ms - 500));
-            let writes = client.writes.iter().map(|written| flow(written, TopicTrafficDirection::Writes, wall_ms));
+            let reads = client
+                .reads
+                .iter()
+                .map(|read| flow(read, TopicTrafficDirection::Reads, wall_ms - 500));
+            let writes = client
+                .writes
+                .iter()
+                .map(|written| flow(written, TopicTrafficDirection::Writes, wall_ms));
             let caller = ConnectionIdentity {
                 client_id: Arc::from(client.id),
                 software: Arc::from("librdkafka 2"),
@@ -91,7 +107,8 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
                 read_replicas: Vec::new(),
             }
         };
-        let accounts: Vec<ConnectionTrafficReport> = clients.iter().enumerate().map(account).collect();
+        let accounts: Vec<ConnectionTrafficReport> =
+            clients.iter().enumerate().map(account).collect();
         moment = ClusterTime {
             at_ms: at.as_millis(),
             wall_ms: START_MS + i64::try_from(at.as_millis()).expect("small"),
@@ -114,7 +131,10 @@ fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsum
     let waiting = |(topic, records): &(&str, u64)| {
         (
             Arc::from(*topic),
-            GroupTopicLag { records: kafkarium_view::Measured::Current(*records), ..GroupTopicLag::default() },
+            GroupTopicLag {
+                records: kafkarium_view::Measured::Current(*records),
+                ..GroupTopicLag::default()
+            },
         )
     };
     PipelineConsumerGroup {
@@ -128,10 +148,13 @@ fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsum
 /// `billing: orders 300 > big-orders 100`.
 fn describe(pipelines: &PipelineGraph) -> Vec<String> {
     let edges = |edges: &[PipelineEdge]| -> String {
-        let parts = edges.iter().map(|edge| format!("{} {}", edge.topic, edge.records_per_s.unwrap_or(0)));
+        let parts =
+            edges.iter().map(|edge| format!("{} {}", edge.topic, edge.records_per_s.unwrap_or(0)));
         parts.collect::<Vec<_>>().join(", ")
     };
-    let one = |one: &PipelineApplication| format!("{}: {} > {}", one.name, edges(&one.reads), edges(&one.writes));
+    let one = |one: &PipelineApplication| {
+        format!("{}: {} > {}", one.name, edges(&one.reads), edges(&one.writes))
+    };
     pipelines.applications.iter().map(one).collect()
 }
 
@@ -149,7 +172,10 @@ fn writers_topics_and_groups_are_put_together() {
         (vec!["billing".to_owned()], vec!["shop".to_owned()])
     );
     let billing = found.application("billing").expect("it is there");
-    assert_eq!((billing.reads[0].waits.current(), billing.reads[0].age_ms, billing.members), (Some(7), Some(500), 1));
+    assert_eq!(
+        (billing.reads[0].waits.current(), billing.reads[0].age_ms, billing.members),
+        (Some(7), Some(500), 1)
+    );
     assert_eq!((billing.guessed.as_deref(), found.bottleneck.as_ref()), (None, None));
     assert_eq!(
         found.topics.iter().map(|topic| (&*topic.name, topic.records_per_s)).collect::<Vec<_>>(),
@@ -168,7 +194,12 @@ fn a_transactional_producer_belongs_to_the_group_whose_offsets_it_commits() {
             ..FakeClient::default()
         },
         // Another connection of the same producer, to the coordinator.
-        FakeClient { id: "rdkafka", transactional_id: "enrich-1", group: "enrich", ..FakeClient::default() },
+        FakeClient {
+            id: "rdkafka",
+            transactional_id: "enrich-1",
+            group: "enrich",
+            ..FakeClient::default()
+        },
     ];
     let found = graph_of(&clients, &[group("enrich", &["rdkafka"], &[("orders", 0)])]);
     assert_eq!(describe(&found), ["enrich: orders 600 > big-orders 200"]);
@@ -178,20 +209,42 @@ fn a_transactional_producer_belongs_to_the_group_whose_offsets_it_commits() {
 
 #[test]
 fn programs_that_share_a_name_are_distinguished_by_their_traffic() {
-    let reader = |pid| FakeClient { id: "kafkarium", pid, reads: &[("orders", 600)], ..FakeClient::default() };
-    let writer = |pid| FakeClient { id: "kafkarium", pid, writes: &[("orders", 600)], ..FakeClient::default() };
+    let reader = |pid| FakeClient {
+        id: "kafkarium",
+        pid,
+        reads: &[("orders", 600)],
+        ..FakeClient::default()
+    };
+    let writer = |pid| FakeClient {
+        id: "kafkarium",
+        pid,
+        writes: &[("orders", 600)],
+        ..FakeClient::default()
+    };
     let billing = || [group("billing", &["kafkarium"], &[("orders", 0)])];
     for pids in [[Some(7), Some(8)], [None, Some(8)], [None, None]] {
         let found = graph_of(&[reader(pids[0]), writer(pids[1])], &billing());
-        assert_eq!(describe_shared(&found), ["billing: orders 600 > ", "kafkarium:  > orders 600"], "{pids:?}");
+        assert_eq!(
+            describe_shared(&found),
+            ["billing: orders 600 > ", "kafkarium:  > orders 600"],
+            "{pids:?}"
+        );
     }
     let clients = [
         FakeClient { id: "app", pid: Some(7), reads: &[("orders", 600)], ..FakeClient::default() },
         FakeClient { id: "app", pid: Some(8), writes: &[("orders", 600)], ..FakeClient::default() },
     ];
     let groups = [group("billing", &["app"], &[("orders", 0)])];
-    assert_eq!(describe_shared(&graph_of(&clients, &groups)), ["app:  > orders 600", "billing: orders 600 > "]);
-    let both = FakeClient { id: "app", reads: &[("orders", 600)], writes: &[("returns", 10)], ..FakeClient::default() };
+    assert_eq!(
+        describe_shared(&graph_of(&clients, &groups)),
+        ["app:  > orders 600", "billing: orders 600 > "]
+    );
+    let both = FakeClient {
+        id: "app",
+        reads: &[("orders", 600)],
+        writes: &[("returns", 10)],
+        ..FakeClient::default()
+    };
     assert_eq!(
         describe_shared(&graph_of(&[both], &groups)),
         ["billing: orders 600 > returns 10"],
@@ -202,13 +255,29 @@ fn programs_that_share_a_name_are_distinguished_by_their_traffic() {
 #[test]
 fn one_process_is_one_application_and_that_is_a_guess() {
     let clients = [
-        FakeClient { id: "rdkafka", pid: Some(7), reads: &[("orders", 600)], ..FakeClient::default() },
-        FakeClient { id: "rdkafka", pid: Some(7), writes: &[("returns", 100)], ..FakeClient::default() },
-        FakeClient { id: "rdkafka", pid: Some(8), writes: &[("orders", 600)], ..FakeClient::default() },
+        FakeClient {
+            id: "rdkafka",
+            pid: Some(7),
+            reads: &[("orders", 600)],
+            ..FakeClient::default()
+        },
+        FakeClient {
+            id: "rdkafka",
+            pid: Some(7),
+            writes: &[("returns", 100)],
+            ..FakeClient::default()
+        },
+        FakeClient {
+            id: "rdkafka",
+            pid: Some(8),
+            writes: &[("orders", 600)],
+            ..FakeClient::default()
+        },
     ];
     let found = graph_of(&clients, &[group("mail", &["rdkafka"], &[("orders", 0)])]);
     assert_eq!(describe(&found), ["app-8.py:  > orders 600", "mail: orders 600 > returns 100"]);
-    let reason = found.application("mail").and_then(|one| one.guessed.clone()).expect("it is a guess");
+    let reason =
+        found.application("mail").and_then(|one| one.guessed.clone()).expect("it is a guess");
     assert!(reason.contains("one process"), "{reason}");
 }
 
@@ -218,7 +287,8 @@ fn groups_whose_clients_have_one_name_share_what_it_reads() {
         FakeClient { id: "rdkafka", reads: &[("orders", 600)], ..FakeClient::default() },
         FakeClient { id: "rdkafka", reads: &[("orders", 600)], ..FakeClient::default() },
     ];
-    let groups = [group("a", &["rdkafka"], &[("orders", 0)]), group("b", &["rdkafka"], &[("orders", 0)])];
+    let groups =
+        [group("a", &["rdkafka"], &[("orders", 0)]), group("b", &["rdkafka"], &[("orders", 0)])];
     assert_eq!(describe(&graph_of(&clients, &groups)), ["a: orders 600 > ", "b: orders 600 > "]);
 }
 
@@ -226,7 +296,8 @@ fn groups_whose_clients_have_one_name_share_what_it_reads() {
 fn internal_topics_of_streams_belong_to_its_application() {
     const CONSUMER: &str = "app-4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d-StreamThread-1-consumer";
     const PRODUCER: &str = "app-4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d-StreamThread-1-producer";
-    const RESTORER: &str = "app-4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d-StreamThread-1-restore-consumer";
+    const RESTORER: &str =
+        "app-4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d-StreamThread-1-restore-consumer";
     let clients = [
         FakeClient { id: CONSUMER, reads: &[("orders", 600)], ..FakeClient::default() },
         FakeClient {
@@ -262,7 +333,11 @@ fn describe_shared(pipelines: &PipelineGraph) -> Vec<String> {
 #[test]
 fn streams_with_client_ids_of_its_own_is_one_application() {
     let clients = [
-        FakeClient { id: "app-1-StreamThread-1-consumer", reads: &[("orders", 600)], ..FakeClient::default() },
+        FakeClient {
+            id: "app-1-StreamThread-1-consumer",
+            reads: &[("orders", 600)],
+            ..FakeClient::default()
+        },
         FakeClient {
             id: "app-1-StreamThread-1-producer",
             writes: &[("big-orders", 200), ("app-store-changelog", 600)],
@@ -292,18 +367,38 @@ fn a_producer_beside_streams_is_another() {
             reads: &[("orders", 600)],
             ..FakeClient::default()
         },
-        FakeClient { id: "shop", pid: Some(7), writes: &[("orders", 600)], ..FakeClient::default() },
+        FakeClient {
+            id: "shop",
+            pid: Some(7),
+            writes: &[("orders", 600)],
+            ..FakeClient::default()
+        },
     ];
     let groups = [group("app", &["app-1-StreamThread-1-consumer"], &[("orders", 0)])];
-    assert_eq!(describe_shared(&graph_of(&clients, &groups)), ["app: orders 600 > ", "shop:  > orders 600"]);
+    assert_eq!(
+        describe_shared(&graph_of(&clients, &groups)),
+        ["app: orders 600 > ", "shop:  > orders 600"]
+    );
 }
 
 #[test]
 fn internal_topics_of_connect_are_no_edges() {
     let clients = [
-        FakeClient { id: "connect-configs", reads: &[("connect-configs", 0)], ..FakeClient::default() },
-        FakeClient { id: "connect-configs-leader", writes: &[("connect-configs", 10)], ..FakeClient::default() },
-        FakeClient { id: "connect-offsets", reads: &[("connect-offsets", 0)], ..FakeClient::default() },
+        FakeClient {
+            id: "connect-configs",
+            reads: &[("connect-configs", 0)],
+            ..FakeClient::default()
+        },
+        FakeClient {
+            id: "connect-configs-leader",
+            writes: &[("connect-configs", 10)],
+            ..FakeClient::default()
+        },
+        FakeClient {
+            id: "connect-offsets",
+            reads: &[("connect-offsets", 0)],
+            ..FakeClient::default()
+        },
         FakeClient {
             id: "connect-statuses",
             reads: &[("connect-statuses", 0)],
@@ -319,17 +414,35 @@ fn internal_topics_of_connect_are_no_edges() {
     ];
     let found = graph_of(&clients, &[]);
     assert_eq!(describe_shared(&found), ["pg:  > orders 600"]);
-    assert_eq!(found.application("connect").map(|one| one.kind), Some(ApplicationFramework::Connect));
+    assert_eq!(
+        found.application("connect").map(|one| one.kind),
+        Some(ApplicationFramework::Connect)
+    );
     // The client id alone does not make it a worker.
-    assert_eq!(describe_shared(&graph_of(&clients[..1], &[])), ["connect-configs: connect-configs 0 > "]);
+    assert_eq!(
+        describe_shared(&graph_of(&clients[..1], &[])),
+        ["connect-configs: connect-configs 0 > "]
+    );
 }
 
 #[test]
 fn flink_is_one_application_wherever_it_runs_and_what_waits_for_it_is_known() {
     let clients = |pid| {
         [
-            FakeClient { id: "sums-0", group: "sums", pid, reads: &[("orders", 300)], ..FakeClient::default() },
-            FakeClient { id: "sums-1", group: "sums", pid, reads: &[("orders", 300)], ..FakeClient::default() },
+            FakeClient {
+                id: "sums-0",
+                group: "sums",
+                pid,
+                reads: &[("orders", 300)],
+                ..FakeClient::default()
+            },
+            FakeClient {
+                id: "sums-1",
+                group: "sums",
+                pid,
+                reads: &[("orders", 300)],
+                ..FakeClient::default()
+            },
             FakeClient {
                 id: "producer-totals-0-12",
                 transactional_id: "totals-0-12",
@@ -346,7 +459,8 @@ fn flink_is_one_application_wherever_it_runs_and_what_waits_for_it_is_known() {
             },
         ]
     };
-    let committed = PipelineConsumerGroup { topics: BTreeSet::new(), ..group("sums", &[], &[("orders", 70)]) };
+    let committed =
+        PipelineConsumerGroup { topics: BTreeSet::new(), ..group("sums", &[], &[("orders", 70)]) };
     let here = graph_of(&clients(Some(7)), std::slice::from_ref(&committed));
     assert_eq!(describe_shared(&here), ["sums: orders 600 > returns 20"]);
     let sums = here.application("sums").expect("it is there");
@@ -360,9 +474,17 @@ fn unnamed_clients_are_not_distinguished_by_numbers() {
     let clients = [
         FakeClient { id: "producer-1", writes: &[("orders", 100)], ..FakeClient::default() },
         FakeClient { id: "producer-2", writes: &[("orders", 100)], ..FakeClient::default() },
-        FakeClient { id: "rdkafka", transactional_id: "shop-7", writes: &[("returns", 100)], ..FakeClient::default() },
+        FakeClient {
+            id: "rdkafka",
+            transactional_id: "shop-7",
+            writes: &[("returns", 100)],
+            ..FakeClient::default()
+        },
     ];
-    assert_eq!(describe_shared(&graph_of(&clients, &[])), ["producer:  > orders 200", "shop:  > returns 100"]);
+    assert_eq!(
+        describe_shared(&graph_of(&clients, &[])),
+        ["producer:  > orders 200", "shop:  > returns 100"]
+    );
 }
 
 #[test]
@@ -372,10 +494,19 @@ fn the_application_that_reads_less_than_is_written_is_the_bottleneck() {
         FakeClient { id: "slow", reads: &[("orders", 400)], ..FakeClient::default() },
         FakeClient { id: "quick", reads: &[("orders", 600)], ..FakeClient::default() },
     ];
-    let groups = [group("slow", &["slow"], &[("orders", 12_000)]), group("quick", &["quick"], &[("orders", 3_000)])];
+    let groups = [
+        group("slow", &["slow"], &[("orders", 12_000)]),
+        group("quick", &["quick"], &[("orders", 3_000)]),
+    ];
     let slow = graph_of(&clients, &groups).bottleneck.expect("one is slow");
-    assert_eq!((&*slow.application, &*slow.topic, slow.waits, slow.behind_ms), ("slow", "orders", 12_000, 20_000));
-    let groups = [group("slow", &["slow"], &[("orders", 2_000)]), group("quick", &["quick"], &[("orders", 3_000)])];
+    assert_eq!(
+        (&*slow.application, &*slow.topic, slow.waits, slow.behind_ms),
+        ("slow", "orders", 12_000, 20_000)
+    );
+    let groups = [
+        group("slow", &["slow"], &[("orders", 2_000)]),
+        group("quick", &["quick"], &[("orders", 3_000)]),
+    ];
     assert_eq!(graph_of(&clients, &groups).bottleneck, None, "that is written in a few seconds");
 }
 
@@ -383,7 +514,11 @@ fn the_application_that_reads_less_than_is_written_is_the_bottleneck() {
 fn observers_and_inactive_groups_are_not_shown() {
     let clients = [
         FakeClient { id: "kafkarium", reads: &[("orders", 600)], ..FakeClient::default() },
-        FakeClient { id: "kafkarium-demo-reader", reads: &[("orders", 600)], ..FakeClient::default() },
+        FakeClient {
+            id: "kafkarium-demo-reader",
+            reads: &[("orders", 600)],
+            ..FakeClient::default()
+        },
         FakeClient { id: "kafkarium-demo", writes: &[("orders", 600)], ..FakeClient::default() },
         FakeClient { id: "x", writes: &[("__consumer_offsets", 600)], ..FakeClient::default() },
     ];
@@ -394,7 +529,13 @@ fn observers_and_inactive_groups_are_not_shown() {
 #[test]
 fn a_program_that_writes_and_reads_one_topic_is_shown() {
     let traffic = &[("__mine", 10)];
-    let script = FakeClient { id: "rdkafka", pid: Some(7), reads: traffic, writes: traffic, ..FakeClient::default() };
+    let script = FakeClient {
+        id: "rdkafka",
+        pid: Some(7),
+        reads: traffic,
+        writes: traffic,
+        ..FakeClient::default()
+    };
     let found = graph_of(&[script], &[group("my-app", &["rdkafka"], &[("__mine", 0)])]);
     assert_eq!(describe_shared(&found), ["my-app: __mine 10 > __mine 10"]);
 }

@@ -20,9 +20,15 @@ impl ElectionSafetyChecker {
     ///
     /// # Errors
     /// If another broker leads in the same epoch.
-    pub fn check_event(&mut self, broker: BrokerId, kind: &EventKind) -> Result<(), InvariantViolation> {
+    pub fn check_event(
+        &mut self,
+        broker: BrokerId,
+        kind: &EventKind,
+    ) -> Result<(), InvariantViolation> {
         let (partition, epoch) = match *kind {
-            EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => (PartitionId::METADATA, epoch),
+            EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => {
+                (PartitionId::METADATA, epoch)
+            }
             EventKind::BecameLeader { partition, leader_epoch, .. } => (partition, leader_epoch),
             _ => return Ok(()),
         };
@@ -65,7 +71,9 @@ mod tests {
     #[test]
     fn memory_is_bounded_however_often_leaders_change() {
         let mut leaders = ElectionSafetyChecker::default();
-        (0..10_000).for_each(|epoch| leaders.check_event(BrokerId(epoch % 3), &leads(epoch)).expect("one each"));
+        (0..10_000).for_each(|epoch| {
+            leaders.check_event(BrokerId(epoch % 3), &leads(epoch)).expect("one each")
+        });
         assert!(leaders.known.len() <= 65, "{}", leaders.known.len());
     }
 
@@ -73,8 +81,10 @@ mod tests {
     fn deleted_topics_are_forgotten_and_the_quorum_is_not() {
         let mut checker = ElectionSafetyChecker::default();
         checker.check_event(BrokerId(1), &leads(1)).expect("the first leader");
-        let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(100)), 0);
-        let led = EventKind::BecameLeader { partition, leader_epoch: 0, log_end: 0, high_watermark: 0 };
+        let partition =
+            PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(100)), 0);
+        let led =
+            EventKind::BecameLeader { partition, leader_epoch: 0, log_end: 0, high_watermark: 0 };
         checker.check_event(BrokerId(1), &led).expect("the first leader");
         checker.forget_deleted_topics(&MetadataImage::default());
         assert_eq!(checker.known.keys().collect::<Vec<_>>(), [&(PartitionId::METADATA, 1)]);

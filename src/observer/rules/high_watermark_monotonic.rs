@@ -29,7 +29,9 @@ impl HighWatermarkChecker {
     ) -> Result<(), InvariantViolation> {
         let last = self.last.entry((partition, leader_epoch)).or_insert(offset);
         if offset < *last {
-            let what = format!("{partition} in epoch {leader_epoch} on broker {leader}: from {last} back to {offset}");
+            let what = format!(
+                "{partition} in epoch {leader_epoch} on broker {leader}: from {last} back to {offset}"
+            );
             return Err(InvariantViolation { rule: RULE, what });
         }
         *last = offset;
@@ -41,7 +43,11 @@ impl HighWatermarkChecker {
     ///
     /// # Errors
     /// If its high watermark is beyond its log end, or lower than before in the same epoch.
-    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaStateReport) -> Result<(), InvariantViolation> {
+    pub fn check_replica(
+        &mut self,
+        broker: BrokerId,
+        replica: &ReplicaStateReport,
+    ) -> Result<(), InvariantViolation> {
         check_within_log(broker, replica)?;
         if replica.role != ReplicaRole::Leader {
             return Ok(());
@@ -58,7 +64,10 @@ impl HighWatermarkChecker {
 ///
 /// # Errors
 /// If it is.
-pub fn check_within_log(broker: BrokerId, replica: &ReplicaStateReport) -> Result<(), InvariantViolation> {
+pub fn check_within_log(
+    broker: BrokerId,
+    replica: &ReplicaStateReport,
+) -> Result<(), InvariantViolation> {
     let partition = replica.partition;
     let offset = replica.high_watermark;
     let end = replica.log_end;
@@ -75,7 +84,9 @@ pub fn check_within_log(broker: BrokerId, replica: &ReplicaStateReport) -> Resul
 /// If it does.
 pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), InvariantViolation> {
     match kind {
-        EventKind::BecameLeader { partition, leader_epoch, log_end, high_watermark } if high_watermark > log_end => {
+        EventKind::BecameLeader { partition, leader_epoch, log_end, high_watermark }
+            if high_watermark > log_end =>
+        {
             let what = format!(
                 "{partition} in epoch {leader_epoch} on broker {broker}: begins at {high_watermark}, beyond the log end {log_end}"
             );

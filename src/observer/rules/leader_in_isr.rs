@@ -17,8 +17,9 @@ pub fn check(
     before: Option<&PartitionState>,
     state: &PartitionState,
 ) -> Result<(), InvariantViolation> {
-    let wrong =
-        |what: String| Err(InvariantViolation { rule: RULE, what: format!("{topic}-{}: {what}", id.partition) });
+    let wrong = |what: String| {
+        Err(InvariantViolation { rule: RULE, what: format!("{topic}-{}: {what}", id.partition) })
+    };
     if let Some(leader) = state.leader.filter(|leader| !state.isr.contains(leader)) {
         return wrong(format!("broker {leader} leads and is not in the ISR {:?}", state.isr));
     }

@@ -60,9 +60,13 @@ impl ObservedInvariantCheckers {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), InvariantViolation> {
+    pub(crate) fn check_snapshot(
+        &mut self,
+        snapshot: &BrokerSnapshot,
+    ) -> Result<(), InvariantViolation> {
         let mut replicas = snapshot.replicas.iter();
-        replicas.try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
+        replicas
+            .try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
     }
 
     /// Drops the epochs of topics that the metadata does not have.
@@ -102,8 +106,13 @@ fn retain_existing_topics<V>(map: &mut BTreeMap<(PartitionId, i32), V>, image: &
 }
 
 /// Keeps only the newest epochs of a partition, after one was added.
-fn forget_old_epochs<V>(map: &mut BTreeMap<(PartitionId, i32), V>, (id, epoch): (PartitionId, i32)) {
-    while let Some((&oldest, _)) = map.range((id, i32::MIN)..(id, epoch.saturating_sub(EPOCHS_RETAINED))).next() {
+fn forget_old_epochs<V>(
+    map: &mut BTreeMap<(PartitionId, i32), V>,
+    (id, epoch): (PartitionId, i32),
+) {
+    while let Some((&oldest, _)) =
+        map.range((id, i32::MIN)..(id, epoch.saturating_sub(EPOCHS_RETAINED))).next()
+    {
         map.remove(&oldest);
     }
 }
@@ -114,8 +123,12 @@ mod tests {
 
     #[test]
     fn the_console_names_every_rule() {
-        let rules =
-            [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
+        let rules = [
+            election_safety::RULE,
+            high_watermark_monotonic::RULE,
+            leader_in_isr::RULE,
+            valid_isr_and_elr::RULE,
+        ];
         assert_eq!(rules, kafkarium_view::RULE_NAMES);
     }
 }

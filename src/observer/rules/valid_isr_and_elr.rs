@@ -29,10 +29,18 @@ pub fn check(
 }
 
 /// The violation of this rule by a partition.
-pub fn build_violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> InvariantViolation {
+pub fn build_violation(
+    topic: &str,
+    id: PartitionId,
+    state: &PartitionState,
+    wrong: &str,
+) -> InvariantViolation {
     let isr = &state.isr;
     let elr = &state.elr;
-    InvariantViolation { rule: RULE, what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition) }
+    InvariantViolation {
+        rule: RULE,
+        what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition),
+    }
 }
 
 fn describe_malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Option<String> {
@@ -49,7 +57,8 @@ fn describe_malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Opt
 
 /// Without eligible leader replicas the last member stays in the ISR, fenced or not.
 fn describe_fenced_member(image: &MetadataImage, state: &PartitionState) -> Option<String> {
-    let is_fenced = |member: &BrokerId| image.brokers.get(member).is_none_or(|broker| broker.fenced);
+    let is_fenced =
+        |member: &BrokerId| image.brokers.get(member).is_none_or(|broker| broker.fenced);
     let fenced = state.isr.iter().find(|member| is_fenced(member))?;
     (state.isr.len() > 1 || image.feature_level("eligible.leader.replicas.version") > 0)
         .then(|| format!("broker {fenced} is fenced"))

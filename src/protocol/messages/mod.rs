@@ -117,7 +117,10 @@ fn take_varint(from: &mut Bytes) -> Result<u32, String> {
 
 /// A compact length: 0 for null, otherwise the number plus one.
 fn put_compact_length(to: &mut BytesMut, length: Option<usize>) {
-    put_varint(to, length.map_or(0, |length| u32::try_from(length + 1).expect("a message is below 2 GiB")));
+    put_varint(
+        to,
+        length.map_or(0, |length| u32::try_from(length + 1).expect("a message is below 2 GiB")),
+    );
 }
 
 fn take_compact_length(from: &mut Bytes) -> Result<Option<usize>, String> {
@@ -264,7 +267,10 @@ mod tests {
         assert_eq!(&bytes[..], b"\0\0\0\x07\x07orders\0\x03\0\x01\0\x02\x01\x01\0\0");
         assert_eq!(Sample::read_from(&mut bytes.clone().freeze()), Ok(sample.clone()));
         for end in 0..bytes.len() {
-            assert!(Sample::read_from(&mut bytes.clone().freeze().slice(..end)).is_err(), "cut at {end}");
+            assert!(
+                Sample::read_from(&mut bytes.clone().freeze().slice(..end)).is_err(),
+                "cut at {end}"
+            );
         }
         let last = bytes.len() - 1;
         bytes.truncate(last);

@@ -5,7 +5,8 @@
 //! batch is compressed again with the codec's default level.
 
 use super::{
-    BatchBodyError, Record, decode_record, iter_records, put_length, put_varint, take_nullable_bytes, take_varint,
+    BatchBodyError, Record, decode_record, iter_records, put_length, put_varint,
+    take_nullable_bytes, take_varint,
 };
 use crate::batch::Batch;
 use bytes::{Buf, BufMut, BytesMut};
@@ -40,7 +41,8 @@ pub fn filter_batch(
     let mut count = 0;
     let mut max_timestamp = -1;
     for _ in 0..header.record_count.max(0) {
-        let mut bytes = take_nullable_bytes(&mut records.bytes)?.ok_or(BatchBodyError::Malformed)?;
+        let mut bytes =
+            take_nullable_bytes(&mut records.bytes)?.ok_or(BatchBodyError::Malformed)?;
         let record = decode_record(&batch.header, bytes.clone())?;
         if !should_retain(&record) {
             continue;
@@ -71,7 +73,8 @@ pub fn filter_batch(
     if !header.is_log_append_time() {
         header.max_timestamp = max_timestamp;
     }
-    let codec = Compression::from_number(header.compression_number()).expect("the batch was unpacked with it");
+    let codec = Compression::from_number(header.compression_number())
+        .expect("the batch was unpacked with it");
     Ok(BatchAfterFiltering::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))
 }
 
@@ -101,17 +104,27 @@ mod tests {
             assert_eq!(filter_batch(&batch, None, |_| true), Ok(BatchAfterFiltering::Unchanged));
             assert_eq!(filter_batch(&batch, None, |_| false), Ok(BatchAfterFiltering::Empty));
             for horizon in [None, Some(90_000_000), Some(0)] {
-                let filtered = filter_batch(&batch, horizon, |record| record.offset != 11).expect("readable");
+                let filtered =
+                    filter_batch(&batch, horizon, |record| record.offset != 11).expect("readable");
                 let BatchAfterFiltering::Partial(left) = filtered else { panic!("{filtered:?}") };
                 assert!(left.crc_is_valid());
-                assert_eq!(decode(&left).expect("records"), [original[0].clone(), original[2].clone()]);
+                assert_eq!(
+                    decode(&left).expect("records"),
+                    [original[0].clone(), original[2].clone()]
+                );
                 assert_eq!(
                     (left.header.base_offset, left.header.last_offset(), left.header.base_sequence),
                     (10, 12, 7)
                 );
-                assert_eq!((left.header.max_timestamp, left.header.delete_horizon_ms()), (1_000, horizon));
+                assert_eq!(
+                    (left.header.max_timestamp, left.header.delete_horizon_ms()),
+                    (1_000, horizon)
+                );
                 let theirs = decode_with_library(&left).expect("the crate reads it");
-                let theirs = theirs.iter().map(|record| (record.offset, record.timestamp)).collect::<Vec<_>>();
+                let theirs = theirs
+                    .iter()
+                    .map(|record| (record.offset, record.timestamp))
+                    .collect::<Vec<_>>();
                 assert_eq!(theirs, [(10, 1_000), (12, 900)]);
             }
             let empty = batch.without_records();

@@ -113,7 +113,8 @@ impl BatchBuilder {
         self.header.max_timestamp = self.header.max_timestamp.max(timestamp);
         self.header.record_count += 1;
         self.header.last_offset_delta += 1;
-        let mut record = BytesMut::with_capacity(16 + key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len));
+        let mut record =
+            BytesMut::with_capacity(16 + key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len));
         record.put_u8(0);
         put_varint(&mut record, timestamp.wrapping_sub(self.header.base_timestamp));
         put_varint(&mut record, i64::from(self.header.last_offset_delta));
@@ -176,7 +177,8 @@ pub fn decode(batch: &Batch) -> Result<Vec<Record>, BatchBodyError> {
 /// If the body cannot be decompressed.
 pub fn iter_records(batch: &Batch) -> Result<RecordIter, BatchBodyError> {
     let codec = batch.header.compression_number();
-    let compression = Compression::from_number(codec).ok_or(BatchBodyError::UnknownCompression(codec))?;
+    let compression =
+        Compression::from_number(codec).ok_or(BatchBodyError::UnknownCompression(codec))?;
     Ok(RecordIter {
         header: batch.header,
         remaining: batch.header.record_count.max(0),
@@ -221,13 +223,20 @@ fn decode_record(header: &BatchHeader, mut bytes: Bytes) -> Result<Record, Batch
     let mut headers = Vec::with_capacity(count.min(8));
     for _ in 0..count {
         let name = take_nullable_bytes(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
-        headers.push((String::from_utf8_lossy(&name).into_owned(), take_nullable_bytes(&mut bytes)?));
+        headers
+            .push((String::from_utf8_lossy(&name).into_owned(), take_nullable_bytes(&mut bytes)?));
     }
     let timestamp = match header.is_log_append_time() {
         true => header.max_timestamp,
         false => header.base_timestamp.wrapping_add(timestamp_delta),
     };
-    Ok(Record { offset: header.base_offset.wrapping_add(offset_delta), timestamp, key, value, headers })
+    Ok(Record {
+        offset: header.base_offset.wrapping_add(offset_delta),
+        timestamp,
+        key,
+        value,
+        headers,
+    })
 }
 
 fn put_length(to: &mut BytesMut, length: usize) {
@@ -277,7 +286,8 @@ pub(super) mod testing {
             let codec = Compression::from_number(codec as i16).expect("both have the same numbers");
             Ok(codec.decompress(compressed)?)
         };
-        let read = RecordBatchDecoder::decode_with_custom_compression(&mut batch.to_bytes(), Some(unpack));
+        let read =
+            RecordBatchDecoder::decode_with_custom_compression(&mut batch.to_bytes(), Some(unpack));
         read.map(|read| read.records).map_err(|error| format!("{error:#}"))
     }
 }
@@ -293,7 +303,12 @@ mod tests {
             .with_leader_epoch(3)
             .with_producer(5, 0, 2)
             .with_compression(compression);
-        builder.push(1_000, Some(b"k"), Some(b"v"), &[("h".to_owned(), Some(Bytes::from_static(b"x")))]);
+        builder.push(
+            1_000,
+            Some(b"k"),
+            Some(b"v"),
+            &[("h".to_owned(), Some(Bytes::from_static(b"x")))],
+        );
         builder.push(999, None, None, &[("n".to_owned(), None)]);
         builder.push(1_500, Some(b""), Some(&[7; 300]), &[]);
         builder.build().expect("a batch")
@@ -301,14 +316,21 @@ mod tests {
 
     #[test]
     fn every_codec_round_trips_and_the_crate_reads_the_same() {
-        for compression in
-            [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd]
-        {
+        for compression in [
+            Compression::None,
+            Compression::Gzip,
+            Compression::Snappy,
+            Compression::Lz4,
+            Compression::Zstd,
+        ] {
             let batch = build_batch(compression);
             assert!(batch.crc_is_valid());
             let ours = decode(&batch).expect("records");
             assert_eq!(ours.iter().map(|record| record.offset).collect::<Vec<_>>(), [10, 11, 12]);
-            assert_eq!(ours.iter().map(|record| record.timestamp).collect::<Vec<_>>(), [1_000, 999, 1_500]);
+            assert_eq!(
+                ours.iter().map(|record| record.timestamp).collect::<Vec<_>>(),
+                [1_000, 999, 1_500]
+            );
             let theirs = decode_with_library(&batch).expect("the crate reads it");
             assert_eq!(theirs.len(), 3);
             for (ours, theirs) in ours.iter().zip(&theirs) {
@@ -329,7 +351,10 @@ mod tests {
         }
         let mut header = batch.header;
         header.record_count = i32::MAX;
-        assert_eq!(decode(&Batch::from_parts(header, batch.body().clone())), Err(BatchBodyError::Malformed));
+        assert_eq!(
+            decode(&Batch::from_parts(header, batch.body().clone())),
+            Err(BatchBodyError::Malformed)
+        );
         header.attributes = 6;
         assert_eq!(
             decode(&Batch::from_parts(header, batch.body().clone())),

@@ -7,7 +7,10 @@
 //!
 //! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there, times 64.
 
-use super::{BatchBodyError, Compression, iter_records, put_length, put_varint, take_nullable_bytes, take_varint};
+use super::{
+    BatchBodyError, Compression, iter_records, put_length, put_varint, take_nullable_bytes,
+    take_varint,
+};
 use crate::batch::{Batch, BatchHeader};
 use crate::varint;
 use bytes::{Buf, BufMut, BytesMut};
@@ -33,7 +36,8 @@ pub fn scan_records(
     visit: impl FnMut(ValidatedRecordSummary) -> ControlFlow<()>,
 ) -> Result<(), BatchBodyError> {
     let codec = batch.header.compression_number();
-    let compression = Compression::from_number(codec).ok_or(BatchBodyError::UnknownCompression(codec))?;
+    let compression =
+        Compression::from_number(codec).ok_or(BatchBodyError::UnknownCompression(codec))?;
     compression.with_decompressed(batch.body(), |plain| scan_body(&batch.header, plain, visit))?
 }
 
@@ -56,7 +60,8 @@ pub fn renumber_offsets(batch: &Batch) -> Result<Batch, BatchBodyError> {
         body.put_slice(&start);
         body.put_slice(&rest);
     }
-    let codec = Compression::from_number(batch.header.compression_number()).expect("the batch was unpacked with it");
+    let codec = Compression::from_number(batch.header.compression_number())
+        .expect("the batch was unpacked with it");
     Ok(Batch::from_parts(batch.header, codec.compress(body.freeze())?))
 }
 
@@ -68,7 +73,8 @@ fn scan_body(
     let mut rest = RecordWireFormatReader(plain);
     for _ in 0..header.record_count {
         let length = rest.read_length()?.ok_or(BatchBodyError::Malformed)?;
-        let summary = scan_record(header.base_timestamp, RecordWireFormatReader(rest.read_bytes(length)?))?;
+        let summary =
+            scan_record(header.base_timestamp, RecordWireFormatReader(rest.read_bytes(length)?))?;
         if visit(summary).is_break() {
             return Ok(());
         }
@@ -83,8 +89,9 @@ fn scan_record(
     mut rest: RecordWireFormatReader<'_>,
 ) -> Result<ValidatedRecordSummary, BatchBodyError> {
     rest.read_bytes(1)?;
-    let timestamp =
-        base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(BatchBodyError::Malformed)?;
+    let timestamp = base_timestamp
+        .checked_add(rest.read_varint(varint::MAX_BYTES_64)?)
+        .ok_or(BatchBodyError::Malformed)?;
     let offset_delta = rest.read_varint_i32()?;
     let has_key = rest.skip_nullable_bytes()?;
     rest.skip_nullable_bytes()?;
@@ -120,7 +127,8 @@ impl<'a> RecordWireFormatReader<'a> {
 
     #[inline]
     fn read_varint_i32(&mut self) -> Result<i32, BatchBodyError> {
-        i32::try_from(self.read_varint(varint::MAX_BYTES_32)?).map_err(|_| BatchBodyError::Malformed)
+        i32::try_from(self.read_varint(varint::MAX_BYTES_32)?)
+            .map_err(|_| BatchBodyError::Malformed)
     }
 
     /// A length; `None` for −1.
@@ -157,7 +165,12 @@ mod tests {
 
     fn batch(codec: Compression) -> Batch {
         let mut builder = BatchBuilder::new().with_compression(codec);
-        builder.push(1_000, Some(b"k"), Some(&[7; 300]), &[("h".to_owned(), Some(Bytes::from_static(b"x")))]);
+        builder.push(
+            1_000,
+            Some(b"k"),
+            Some(&[7; 300]),
+            &[("h".to_owned(), Some(Bytes::from_static(b"x")))],
+        );
         builder.push(-1, None, None, &[("n".to_owned(), None)]);
         builder.push(1 << 40, Some(b""), Some(b"v"), &[]);
         builder.build().expect("a batch")
@@ -230,7 +243,9 @@ mod tests {
             // A client that gives every record the offset 7 sends this.
             let plain = body_with_offset_delta(&batch(Compression::None), 7);
             let odd = Batch::from_parts(good.header, codec.compress(plain).expect("packs"));
-            assert!(summaries(&odd).expect("readable").iter().all(|record| record.offset_delta == 7));
+            assert!(
+                summaries(&odd).expect("readable").iter().all(|record| record.offset_delta == 7)
+            );
             let renumbered = renumber_offsets(&odd).expect("readable");
             assert!(renumbered.crc_is_valid());
             assert_eq!(decode(&renumbered), decode(&good), "{codec:?}");

@@ -79,9 +79,11 @@ impl FieldType {
             FieldType::Int32 | FieldType::Uint32 => Some(4),
             FieldType::Int64 | FieldType::Float64 => Some(8),
             FieldType::Uuid => Some(16),
-            FieldType::String | FieldType::Bytes | FieldType::Records | FieldType::Struct(_) | FieldType::Array(_) => {
-                None
-            }
+            FieldType::String
+            | FieldType::Bytes
+            | FieldType::Records
+            | FieldType::Struct(_)
+            | FieldType::Array(_) => None,
         }
     }
 }

@@ -5,8 +5,19 @@ use super::super::json::Json;
 use super::{AvroSchema, full_name, namespace_of, primitive_type};
 
 /// The fields of a type that the specification defines, in their canonical order.
-const TYPE_ATTRIBUTES: [&str; 11] =
-    ["type", "name", "namespace", "doc", "fields", "symbols", "size", "items", "values", "aliases", "default"];
+const TYPE_ATTRIBUTES: [&str; 11] = [
+    "type",
+    "name",
+    "namespace",
+    "doc",
+    "fields",
+    "symbols",
+    "size",
+    "items",
+    "values",
+    "aliases",
+    "default",
+];
 /// The same for a record's field. A type has its aliases after unknown fields, a field before them.
 const FIELD_ATTRIBUTES: [&str; 6] = ["name", "type", "doc", "default", "order", "aliases"];
 
@@ -18,7 +29,11 @@ impl AvroSchema {
 }
 
 /// Fields that the specification does not define.
-fn custom_attributes<'a>(json: &'a Json, known: &'a [&str], normalize: bool) -> Vec<(String, Json)> {
+fn custom_attributes<'a>(
+    json: &'a Json,
+    known: &'a [&str],
+    normalize: bool,
+) -> Vec<(String, Json)> {
     let is_other = |(name, _): &&(String, Json)| !known.contains(&name.as_str());
     let mut others: Vec<(String, Json)> = json.fields().iter().filter(is_other).cloned().collect();
     if normalize {
@@ -35,18 +50,24 @@ fn canonical_name(name: &str, enclosing: &str) -> Json {
     }
     let qualified = full_name(name, None, enclosing);
     let is_inside = !enclosing.is_empty() && namespace_of(&qualified) == enclosing;
-    Json::from(if is_inside { qualified.rsplit('.').next().unwrap_or(&qualified) } else { qualified.as_str() })
+    Json::from(if is_inside {
+        qualified.rsplit('.').next().unwrap_or(&qualified)
+    } else {
+        qualified.as_str()
+    })
 }
 
 fn canonical_type(json: &Json, enclosing: &str, normalize: bool) -> Json {
     match json {
         Json::Text(named) => canonical_name(named, enclosing),
-        Json::List(branches) => {
-            Json::List(branches.iter().map(|branch| canonical_type(branch, enclosing, normalize)).collect())
-        }
+        Json::List(branches) => Json::List(
+            branches.iter().map(|branch| canonical_type(branch, enclosing, normalize)).collect(),
+        ),
         Json::Object(_) => match json.get("type") {
             Some(Json::Text(what)) => match what.as_str() {
-                "record" | "error" | "enum" | "fixed" => canonical_named_type(what, json, enclosing, normalize),
+                "record" | "error" | "enum" | "fixed" => {
+                    canonical_named_type(what, json, enclosing, normalize)
+                }
                 "array" => canonical_container(json, "items", enclosing, normalize),
                 "map" => canonical_container(json, "values", enclosing, normalize),
                 _ => {
@@ -67,7 +88,8 @@ fn canonical_type(json: &Json, enclosing: &str, normalize: bool) -> Json {
 }
 
 fn canonical_container(json: &Json, part: &str, enclosing: &str, normalize: bool) -> Json {
-    let inner = json.get(part).map_or(Json::Null, |inner| canonical_type(inner, enclosing, normalize));
+    let inner =
+        json.get(part).map_or(Json::Null, |inner| canonical_type(inner, enclosing, normalize));
     let mut fields = vec![("type".to_owned(), json.get("type").cloned().unwrap_or(Json::Null))];
     fields.push((part.to_owned(), inner));
     fields.extend(custom_attributes(json, &TYPE_ATTRIBUTES, normalize));
@@ -75,7 +97,8 @@ fn canonical_container(json: &Json, part: &str, enclosing: &str, normalize: bool
 }
 
 fn canonical_named_type(what: &str, json: &Json, enclosing: &str, normalize: bool) -> Json {
-    let qualified = full_name(json.get_str("name").unwrap_or_default(), json.get_str("namespace"), enclosing);
+    let qualified =
+        full_name(json.get_str("name").unwrap_or_default(), json.get_str("namespace"), enclosing);
     let namespace = namespace_of(&qualified);
     let mut fields = vec![("type".to_owned(), Json::from(what))];
     let mut put = |name: &str, value: Json| fields.push((name.to_owned(), value));
@@ -83,14 +106,20 @@ fn canonical_named_type(what: &str, json: &Json, enclosing: &str, normalize: boo
     if namespace != enclosing {
         put("namespace", Json::from(namespace));
     }
-    let mut copy = |name: &str| json.get(name).cloned().into_iter().for_each(|value| put(name, value));
+    let mut copy =
+        |name: &str| json.get(name).cloned().into_iter().for_each(|value| put(name, value));
     copy("doc");
     match what {
         "enum" => ["symbols", "default"].into_iter().for_each(copy),
         "fixed" => copy("size"),
         _ => {
             let each = json.get("fields").map_or(&[][..], Json::items);
-            put("fields", Json::List(each.iter().map(|one| canonical_field(one, namespace, normalize)).collect()));
+            put(
+                "fields",
+                Json::List(
+                    each.iter().map(|one| canonical_field(one, namespace, normalize)).collect(),
+                ),
+            );
         }
     }
     fields.extend(custom_attributes(json, &TYPE_ATTRIBUTES, normalize));

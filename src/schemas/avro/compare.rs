@@ -86,7 +86,11 @@ impl<'a> AvroCompatChecker<'a> {
     fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
         let at = if at.is_empty() { "/" } else { at };
         if self.add_work(at.len() + reason.len()) {
-            self.incompatibilities.push(SchemaIncompatibility { kind, path: at.to_owned(), reason });
+            self.incompatibilities.push(SchemaIncompatibility {
+                kind,
+                path: at.to_owned(),
+                reason,
+            });
         }
     }
 
@@ -116,7 +120,8 @@ impl<'a> AvroCompatChecker<'a> {
         };
         for name in names {
             for position in 0.. {
-                let found = self.unions[&branches.as_ptr()].get(name).and_then(|found| found.get(position));
+                let found =
+                    self.unions[&branches.as_ptr()].get(name).and_then(|found| found.get(position));
                 let Some(&branch) = found else { break };
                 if self.is_compatible((branch, writer)) {
                     return true;
@@ -163,8 +168,12 @@ impl<'a> AvroCompatChecker<'a> {
             (AvroType::Array(reader), AvroType::Array(writer)) => {
                 self.compare((reader, writer), &format!("{at}/items"))
             }
-            (AvroType::Map(reader), AvroType::Map(writer)) => self.compare((reader, writer), &format!("{at}/values")),
-            (AvroType::Named(reader), AvroType::Named(writer)) => self.compare_named(*reader, *writer, at),
+            (AvroType::Map(reader), AvroType::Map(writer)) => {
+                self.compare((reader, writer), &format!("{at}/values"))
+            }
+            (AvroType::Named(reader), AvroType::Named(writer)) => {
+                self.compare_named(*reader, *writer, at)
+            }
             (AvroType::Long, AvroType::Int)
             | (AvroType::Float, AvroType::Int | AvroType::Long)
             | (AvroType::Double, AvroType::Int | AvroType::Long | AvroType::Float)
@@ -219,24 +228,49 @@ impl<'a> AvroCompatChecker<'a> {
         let other = self.writer.named_type(written);
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if std::mem::discriminant(&one.kind) != std::mem::discriminant(&other.kind) {
-            return self.report_type_mismatch(&AvroType::Named(read), &AvroType::Named(written), at);
+            return self.report_type_mismatch(
+                &AvroType::Named(read),
+                &AvroType::Named(written),
+                at,
+            );
         }
         self.work += one.aliases.len() + one.positions.len() + other.positions.len();
-        if simple_name(&one.name) != simple_name(&other.name) && !one.aliases.contains(&other.name) {
-            let reason = format!("{writer} calls this {}, and {reader} {}, without an alias", other.name, one.name);
+        if simple_name(&one.name) != simple_name(&other.name) && !one.aliases.contains(&other.name)
+        {
+            let reason = format!(
+                "{writer} calls this {}, and {reader} {}, without an alias",
+                other.name, one.name
+            );
             self.add_incompatibility("NAME_MISMATCH", &format!("{at}/name"), reason);
         }
         match (&one.kind, &other.kind) {
-            (AvroNamedKind::Record(read), AvroNamedKind::Record(written)) => self.compare_fields(read, written, at),
-            (AvroNamedKind::Enum { default: None, .. }, AvroNamedKind::Enum { symbols: written, .. }) => {
-                let missing: Vec<&str> =
-                    written.iter().filter(|symbol| !one.positions.contains_key(*symbol)).map(String::as_str).collect();
+            (AvroNamedKind::Record(read), AvroNamedKind::Record(written)) => {
+                self.compare_fields(read, written, at)
+            }
+            (
+                AvroNamedKind::Enum { default: None, .. },
+                AvroNamedKind::Enum { symbols: written, .. },
+            ) => {
+                let missing: Vec<&str> = written
+                    .iter()
+                    .filter(|symbol| !one.positions.contains_key(*symbol))
+                    .map(String::as_str)
+                    .collect();
                 if !missing.is_empty() {
-                    let reason = format!("{reader} has no {}, which {writer} has, and no default", missing.join(", "));
-                    self.add_incompatibility("MISSING_ENUM_SYMBOLS", &format!("{at}/symbols"), reason);
+                    let reason = format!(
+                        "{reader} has no {}, which {writer} has, and no default",
+                        missing.join(", ")
+                    );
+                    self.add_incompatibility(
+                        "MISSING_ENUM_SYMBOLS",
+                        &format!("{at}/symbols"),
+                        reason,
+                    );
                 }
             }
-            (AvroNamedKind::Fixed { size, .. }, AvroNamedKind::Fixed { size: written, .. }) if size != written => {
+            (AvroNamedKind::Fixed { size, .. }, AvroNamedKind::Fixed { size: written, .. })
+                if size != written =>
+            {
                 let reason = format!("{writer} has {written} bytes here, and {reader} {size}");
                 self.add_incompatibility("FIXED_SIZE_MISMATCH", &format!("{at}/size"), reason);
             }
@@ -246,14 +280,17 @@ impl<'a> AvroCompatChecker<'a> {
 
     fn compare_fields(&mut self, read: &'a [AvroField], written: &'a [AvroField], at: &str) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
-        let by_name: HashMap<&str, &AvroField> = written.iter().map(|field| (field.name.as_str(), field)).collect();
+        let by_name: HashMap<&str, &AvroField> =
+            written.iter().map(|field| (field.name.as_str(), field)).collect();
         for (index, field) in read.iter().enumerate() {
             if !self.add_work(field.aliases.len()) {
                 return;
             }
             let names = std::iter::once(&field.name).chain(&field.aliases);
             match names.filter_map(|name| by_name.get(name.as_str())).next() {
-                Some(written) => self.compare((&field.kind, &written.kind), &format!("{at}/fields/{index}/type")),
+                Some(written) => {
+                    self.compare((&field.kind, &written.kind), &format!("{at}/fields/{index}/type"))
+                }
                 None if field.default.is_some() => {}
                 None => {
                     let reason = format!(

@@ -21,8 +21,13 @@ impl AvroSchema {
     /// What does not fit, and why.
     pub fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let text_max = limits::DECODED_SIZE.for_record(bytes.len());
-        let mut reader =
-            AvroDecoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
+        let mut reader = AvroDecoder {
+            avro: self,
+            rest: bytes,
+            text: String::with_capacity(bytes.len() * 2),
+            text_max,
+            depth: 0,
+        };
         reader.decode_value(&self.root)?;
         match reader.rest.len() {
             0 => Ok(reader.text),
@@ -62,21 +67,25 @@ impl<'a> AvroDecoder<'a> {
     /// An int or a long: seven bits per byte, the lowest first, in zigzag encoding.
     fn read_long(&mut self) -> Result<i64, SchemaMismatchError> {
         varint::take_i64(&mut self.rest, varint::MAX_BYTES_64).map_err(|error| match error {
-            VarintError::Truncated => SchemaMismatchError::new("it needs 1 byte, and 0 are left".to_owned()),
+            VarintError::Truncated => {
+                SchemaMismatchError::new("it needs 1 byte, and 0 are left".to_owned())
+            }
             VarintError::TooLong => SchemaMismatchError::new("a number has no end".to_owned()),
         })
     }
 
     fn read_int(&mut self) -> Result<i64, SchemaMismatchError> {
         let value = self.read_long()?;
-        i32::try_from(value)
-            .map_or_else(|_| Err(SchemaMismatchError::new(format!("{value} is not an int"))), |_| Ok(value))
+        i32::try_from(value).map_or_else(
+            |_| Err(SchemaMismatchError::new(format!("{value} is not an int"))),
+            |_| Ok(value),
+        )
     }
 
     fn read_bytes(&mut self) -> Result<&'a [u8], SchemaMismatchError> {
         let length = self.read_long()?;
-        let length =
-            usize::try_from(length).map_err(|_| SchemaMismatchError::new(format!("{length} is not a length")))?;
+        let length = usize::try_from(length)
+            .map_err(|_| SchemaMismatchError::new(format!("{length} is not a length")))?;
         self.read_exact(length)
     }
 
@@ -87,7 +96,11 @@ impl<'a> AvroDecoder<'a> {
 
     fn write_json_float(&mut self, value: f64, shown: String) {
         // JSON has no numbers for these: they are text.
-        if value.is_finite() { self.text.push_str(&shown) } else { write_quoted(&shown, &mut self.text) }
+        if value.is_finite() {
+            self.text.push_str(&shown)
+        } else {
+            write_quoted(&shown, &mut self.text)
+        }
     }
 
     fn decode_value(&mut self, kind: &AvroType) -> DecodeResult {
@@ -108,12 +121,15 @@ impl<'a> AvroDecoder<'a> {
                 self.write_json_float(value.into(), format!("{value:?}"));
             }
             AvroType::Double => {
-                let value = f64::from_le_bytes(self.read_exact(8)?.try_into().expect("eight bytes"));
+                let value =
+                    f64::from_le_bytes(self.read_exact(8)?.try_into().expect("eight bytes"));
                 self.write_json_float(value, format!("{value:?}"));
             }
             AvroType::Bytes => write_quoted_bytes(self.read_bytes()?, &mut self.text),
             AvroType::String => write_quoted(self.read_string()?, &mut self.text),
-            AvroType::Array(items) => self.decode_blocks(['[', ']'], |reader| reader.decode_value(items))?,
+            AvroType::Array(items) => {
+                self.decode_blocks(['[', ']'], |reader| reader.decode_value(items))?
+            }
             AvroType::Map(values) => self.decode_blocks(['{', '}'], |reader| {
                 let key = reader.read_string()?;
                 write_quoted(key, &mut reader.text);
@@ -128,14 +144,21 @@ impl<'a> AvroDecoder<'a> {
         Ok(())
     }
 
-    fn decode_integer(&mut self, read: impl FnOnce(&mut Self) -> Result<i64, SchemaMismatchError>) -> DecodeResult {
+    fn decode_integer(
+        &mut self,
+        read: impl FnOnce(&mut Self) -> Result<i64, SchemaMismatchError>,
+    ) -> DecodeResult {
         let value = read(self)?;
         let _ = write!(self.text, "{value}");
         Ok(())
     }
 
     /// Arrays and maps come in blocks, each after its count; a negative count is followed by the size of the block.
-    fn decode_blocks(&mut self, [open, close]: [char; 2], item: impl Fn(&mut Self) -> DecodeResult) -> DecodeResult {
+    fn decode_blocks(
+        &mut self,
+        [open, close]: [char; 2],
+        item: impl Fn(&mut Self) -> DecodeResult,
+    ) -> DecodeResult {
         self.text.push(open);
         let mut index = 0_usize;
         loop {
@@ -145,15 +168,17 @@ impl<'a> AvroDecoder<'a> {
             }
             if count < 0 {
                 self.read_long()?;
-                count =
-                    count.checked_neg().ok_or_else(|| SchemaMismatchError::new(format!("{count} is not a count")))?;
+                count = count
+                    .checked_neg()
+                    .ok_or_else(|| SchemaMismatchError::new(format!("{count} is not a count")))?;
             }
             for _ in 0..count {
                 if index > 0 {
                     self.text.push(',');
                 }
-                item(self)
-                    .map_err(|error| if open == '[' { error.with_parent_field(&index.to_string()) } else { error })?;
+                item(self).map_err(|error| {
+                    if open == '[' { error.with_parent_field(&index.to_string()) } else { error }
+                })?;
                 index += 1;
             }
         }
@@ -164,8 +189,12 @@ impl<'a> AvroDecoder<'a> {
     fn decode_union(&mut self, branches: &[AvroType]) -> DecodeResult {
         let chosen = self.read_long()?;
         let branch = usize::try_from(chosen).ok().and_then(|chosen| branches.get(chosen));
-        let branch = branch
-            .ok_or_else(|| SchemaMismatchError::new(format!("type {chosen} of a union that has {}", branches.len())))?;
+        let branch = branch.ok_or_else(|| {
+            SchemaMismatchError::new(format!(
+                "type {chosen} of a union that has {}",
+                branches.len()
+            ))
+        })?;
         if *branch == AvroType::Null || !self.avro.is_ambiguous_union(branches) {
             return self.decode_value(branch);
         }
@@ -187,15 +216,17 @@ impl<'a> AvroDecoder<'a> {
                     }
                     write_quoted(&field.name, &mut self.text);
                     self.text.push(':');
-                    self.decode_value(&field.kind).map_err(|error| error.with_parent_field(&field.name))?;
+                    self.decode_value(&field.kind)
+                        .map_err(|error| error.with_parent_field(&field.name))?;
                 }
                 self.text.push('}');
             }
             AvroNamedKind::Enum { symbols, .. } => {
                 let chosen = self.read_long()?;
                 let symbol = usize::try_from(chosen).ok().and_then(|chosen| symbols.get(chosen));
-                let symbol =
-                    symbol.ok_or_else(|| SchemaMismatchError::new(format!("symbol {chosen} of {}", symbols.len())))?;
+                let symbol = symbol.ok_or_else(|| {
+                    SchemaMismatchError::new(format!("symbol {chosen} of {}", symbols.len()))
+                })?;
                 write_quoted(symbol, &mut self.text);
             }
             AvroNamedKind::Fixed { size, logical_type } => {
@@ -218,7 +249,11 @@ impl<'a> AvroDecoder<'a> {
             }
             return Ok(());
         }
-        let value = if *logical.underlying_type() == AvroType::Int { self.read_int()? } else { self.read_long()? };
+        let value = if *logical.underlying_type() == AvroType::Int {
+            self.read_int()?
+        } else {
+            self.read_long()?
+        };
         match logical.format(value) {
             Some(shown) => write_quoted(&shown, &mut self.text),
             None => {

@@ -31,7 +31,8 @@ impl AvroSchema {
     /// # Errors
     /// If the defaults are too large when they are expanded.
     pub(crate) fn find_invalid_default(&self) -> Result<Option<String>, String> {
-        let mut writer = AvroEncoder { is_default: true, is_expanding: true, ..AvroEncoder::new(self) };
+        let mut writer =
+            AvroEncoder { is_default: true, is_expanding: true, ..AvroEncoder::new(self) };
         let mut first = None;
         for named in &self.names {
             let AvroNamedKind::Record(fields) = &named.kind else { continue };
@@ -41,7 +42,10 @@ impl AvroSchema {
                 let Err(error) = writer.encode_value(&field.kind, default) else { continue };
                 writer.work_limit.check(writer.work)?;
                 first.get_or_insert_with(|| {
-                    format!("Invalid default for field {}.{}: {default}: {error}", named.name, field.name)
+                    format!(
+                        "Invalid default for field {}.{}: {default}: {error}",
+                        named.name, field.name
+                    )
                 });
             }
         }
@@ -66,7 +70,9 @@ type EncodeResult = Result<(), SchemaMismatchError>;
 
 /// Checks that each field is there once: otherwise a value would be lost.
 fn check_unique_fields(value: &Json) -> EncodeResult {
-    value.find_duplicate_key().map_or(Ok(()), |name| Err(SchemaMismatchError::new(format!("{name} is there twice"))))
+    value
+        .find_duplicate_key()
+        .map_or(Ok(()), |name| Err(SchemaMismatchError::new(format!("{name} is there twice"))))
 }
 
 /// The first names of a list, for an error.
@@ -92,7 +98,10 @@ fn latin1_bytes(text: &str) -> Option<Vec<u8>> {
 /// A number, or a text for values without a JSON number. `is_plain`: only a number.
 fn parse_float(value: &Json, is_plain: bool) -> Option<f64> {
     match value {
-        Json::Text(text) if !is_plain && matches!(text.as_str(), "NaN" | "inf" | "-inf" | "Infinity" | "-Infinity") => {
+        Json::Text(text)
+            if !is_plain
+                && matches!(text.as_str(), "NaN" | "inf" | "-inf" | "Infinity" | "-Infinity") =>
+        {
             text.parse().ok()
         }
         value => value.as_number().map(Decimal::to_f64),
@@ -103,7 +112,15 @@ impl<'a> AvroEncoder<'a> {
     fn new(avro: &'a AvroSchema) -> AvroEncoder<'a> {
         let bytes = BytesMut::new();
         let work_limit = limits::DEFAULTS_WORK;
-        AvroEncoder { avro, bytes, depth: 0, is_default: false, is_expanding: false, work: 0, work_limit }
+        AvroEncoder {
+            avro,
+            bytes,
+            depth: 0,
+            is_default: false,
+            is_expanding: false,
+            work: 0,
+            work_limit,
+        }
     }
 
     /// Counts steps if they are for a default.
@@ -130,12 +147,16 @@ impl<'a> AvroEncoder<'a> {
     /// Whether a value can have a type, judged by its JSON type.
     fn matches_type(&self, kind: &AvroType, value: &Json) -> bool {
         match (kind, value) {
-            (AvroType::Null, Json::Null) | (AvroType::Boolean, Json::Bool(_)) | (AvroType::Array(_), Json::List(_)) => {
-                true
+            (AvroType::Null, Json::Null)
+            | (AvroType::Boolean, Json::Bool(_))
+            | (AvroType::Array(_), Json::List(_)) => true,
+            (AvroType::Int, value) => {
+                value.as_i64().is_some_and(|value| i32::try_from(value).is_ok())
             }
-            (AvroType::Int, value) => value.as_i64().is_some_and(|value| i32::try_from(value).is_ok()),
             (AvroType::Long, value) => value.as_i64().is_some(),
-            (AvroType::Float | AvroType::Double, value) => parse_float(value, self.is_default).is_some(),
+            (AvroType::Float | AvroType::Double, value) => {
+                parse_float(value, self.is_default).is_some()
+            }
             (AvroType::String, Json::Text(_)) | (AvroType::Map(_), Json::Object(_)) => true,
             (AvroType::Bytes, Json::Text(text)) => latin1_bytes(text).is_some(),
             (AvroType::Logical(logical), value) if self.is_default => {
@@ -145,12 +166,19 @@ impl<'a> AvroEncoder<'a> {
                 parse_decimal(text, *scale).is_some()
             }
             (AvroType::Logical(logical), Json::Text(text)) => logical.parse(text).is_some(),
-            (AvroType::Logical(logical), value) => self.matches_type(logical.underlying_type(), value),
+            (AvroType::Logical(logical), value) => {
+                self.matches_type(logical.underlying_type(), value)
+            }
             (AvroType::Named(index), value) => match (&self.avro.named_type(*index).kind, value) {
                 (AvroNamedKind::Record(fields), Json::Object(given)) => {
                     let named = self.avro.named_type(*index);
                     let required = given.iter().try_fold(0, |count, (name, _)| {
-                        Some(count + usize::from(fields[*named.positions.get(name)?].default.is_none()))
+                        Some(
+                            count
+                                + usize::from(
+                                    fields[*named.positions.get(name)?].default.is_none(),
+                                ),
+                        )
                     });
                     required.is_some_and(|count| count >= named.required_fields)
                 }
@@ -166,8 +194,13 @@ impl<'a> AvroEncoder<'a> {
 
     fn encode_value(&mut self, kind: &AvroType, value: &Json) -> EncodeResult {
         let avro = self.avro;
-        let error =
-            || SchemaMismatchError::new(format!("found {}, expected {}", value.type_name(), avro.type_name(kind)));
+        let error = || {
+            SchemaMismatchError::new(format!(
+                "found {}, expected {}",
+                value.type_name(),
+                avro.type_name(kind)
+            ))
+        };
         self.depth += 1;
         limits::VALUE_DEPTH.check(self.depth).map_err(SchemaMismatchError::new)?;
         if self.is_expanding {
@@ -179,7 +212,12 @@ impl<'a> AvroEncoder<'a> {
             (AvroType::Null, Json::Null) => {}
             (AvroType::Boolean, Json::Bool(value)) => self.bytes.put_u8((*value).into()),
             (AvroType::Int, _) => {
-                self.write_long(value.as_i64().filter(|value| i32::try_from(*value).is_ok()).ok_or_else(error)?);
+                self.write_long(
+                    value
+                        .as_i64()
+                        .filter(|value| i32::try_from(*value).is_ok())
+                        .ok_or_else(error)?,
+                );
             }
             (AvroType::Long, _) => self.write_long(value.as_i64().ok_or_else(error)?),
             (AvroType::Float, _) => {
@@ -191,8 +229,9 @@ impl<'a> AvroEncoder<'a> {
                 self.bytes.extend_from_slice(&value.to_le_bytes());
             }
             (AvroType::Bytes, Json::Text(text)) => {
-                let bytes = latin1_bytes(text)
-                    .ok_or_else(|| SchemaMismatchError::new("bytes have characters up to ÿ alone".to_owned()))?;
+                let bytes = latin1_bytes(text).ok_or_else(|| {
+                    SchemaMismatchError::new("bytes have characters up to ÿ alone".to_owned())
+                })?;
                 self.write_bytes(&bytes);
             }
             (AvroType::String, Json::Text(text)) => self.write_bytes(text.as_bytes()),
@@ -201,7 +240,8 @@ impl<'a> AvroEncoder<'a> {
                     self.write_count(values.len());
                 }
                 for (index, value) in values.iter().enumerate() {
-                    self.encode_value(items, value).map_err(|error| error.with_parent_field(&index.to_string()))?;
+                    self.encode_value(items, value)
+                        .map_err(|error| error.with_parent_field(&index.to_string()))?;
                 }
                 self.write_long(0);
             }
@@ -212,7 +252,8 @@ impl<'a> AvroEncoder<'a> {
                 }
                 for (name, value) in fields {
                     self.write_bytes(name.as_bytes());
-                    self.encode_value(values, value).map_err(|error| error.with_parent_field(name))?;
+                    self.encode_value(values, value)
+                        .map_err(|error| error.with_parent_field(name))?;
                 }
                 self.write_long(0);
             }
@@ -231,7 +272,8 @@ impl<'a> AvroEncoder<'a> {
     fn encode_union(&mut self, branches: &[AvroType], value: &Json) -> EncodeResult {
         if let [(name, inner)] = value.fields()
             && !self.is_default
-            && let Some(index) = branches.iter().position(|branch| self.avro.type_name(branch) == name)
+            && let Some(index) =
+                branches.iter().position(|branch| self.avro.type_name(branch) == name)
         {
             self.write_count(index);
             return self.encode_value(&branches[index], inner);
@@ -240,12 +282,19 @@ impl<'a> AvroEncoder<'a> {
         self.add_work(index.unwrap_or(branches.len()).saturating_mul(1 + shallow_size(value)))?;
         // If only one type is possible, its error is the most useful.
         let index = index.or_else(|| {
-            let mut others = branches.iter().enumerate().filter(|(_, branch)| **branch != AvroType::Null);
-            others.next().filter(|_| others.next().is_none() && *value != Json::Null).map(|(index, _)| index)
+            let mut others =
+                branches.iter().enumerate().filter(|(_, branch)| **branch != AvroType::Null);
+            others
+                .next()
+                .filter(|_| others.next().is_none() && *value != Json::Null)
+                .map(|(index, _)| index)
         });
         let Some(index) = index else {
             let names = format_names(branches.iter().map(|branch| self.avro.type_name(branch)));
-            return Err(SchemaMismatchError::new(format!("{} is none of {names}", value.type_name())));
+            return Err(SchemaMismatchError::new(format!(
+                "{} is none of {names}",
+                value.type_name()
+            )));
         };
         self.write_count(index);
         self.encode_value(&branches[index], value)
@@ -259,8 +308,12 @@ impl<'a> AvroEncoder<'a> {
                 self.add_work(fields.len())?;
                 let mut values = vec![None; fields.len()];
                 for (name, value) in given {
-                    let unknown = || SchemaMismatchError::new(format!("{} has no field {name}", named.name));
-                    if values[*named.positions.get(name).ok_or_else(unknown)?].replace(value).is_some() {
+                    let unknown =
+                        || SchemaMismatchError::new(format!("{} has no field {name}", named.name));
+                    if values[*named.positions.get(name).ok_or_else(unknown)?]
+                        .replace(value)
+                        .is_some()
+                    {
                         return Err(SchemaMismatchError::new(format!("{name} is there twice")));
                     }
                 }
@@ -301,7 +354,11 @@ impl<'a> AvroEncoder<'a> {
                 self.bytes.extend(logical.or_else(plain).ok_or_else(wrong)?);
                 Ok(())
             }
-            _ => Err(SchemaMismatchError::new(format!("found {}, expected {}", value.type_name(), named.name))),
+            _ => Err(SchemaMismatchError::new(format!(
+                "found {}, expected {}",
+                value.type_name(),
+                named.name
+            ))),
         }
     }
 
@@ -325,23 +382,34 @@ impl<'a> AvroEncoder<'a> {
 
     fn encode_logical(&mut self, logical: AvroLogicalType, value: &Json) -> EncodeResult {
         match (logical, value) {
-            (AvroLogicalType::Decimal { scale }, Json::Text(text)) => match parse_decimal(text, scale) {
-                Some(bytes) => self.write_bytes(&bytes),
-                None => {
-                    let reason = format!("{text} is not a decimal with up to {scale} digits behind the point");
-                    return Err(SchemaMismatchError::new(reason));
+            (AvroLogicalType::Decimal { scale }, Json::Text(text)) => {
+                match parse_decimal(text, scale) {
+                    Some(bytes) => self.write_bytes(&bytes),
+                    None => {
+                        let reason = format!(
+                            "{text} is not a decimal with up to {scale} digits behind the point"
+                        );
+                        return Err(SchemaMismatchError::new(reason));
+                    }
                 }
-            },
-            (AvroLogicalType::Decimal { scale }, Json::Number(number)) => match parse_decimal(number.as_str(), scale) {
-                Some(bytes) => self.write_bytes(&bytes),
-                None => {
-                    return Err(SchemaMismatchError::new(format!(
-                        "{number} has more than {scale} digits behind the point"
-                    )));
+            }
+            (AvroLogicalType::Decimal { scale }, Json::Number(number)) => {
+                match parse_decimal(number.as_str(), scale) {
+                    Some(bytes) => self.write_bytes(&bytes),
+                    None => {
+                        return Err(SchemaMismatchError::new(format!(
+                            "{number} has more than {scale} digits behind the point"
+                        )));
+                    }
                 }
-            },
+            }
             (_, Json::Text(text)) => {
-                let wrong = || SchemaMismatchError::new(format!("{text} is not a {}", logical.expected_format()));
+                let wrong = || {
+                    SchemaMismatchError::new(format!(
+                        "{text} is not a {}",
+                        logical.expected_format()
+                    ))
+                };
                 let value = logical.parse(text).ok_or_else(wrong)?;
                 self.write_long(value);
             }

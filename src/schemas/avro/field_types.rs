@@ -21,12 +21,17 @@ impl AvroSchema {
 
     fn field_types_in(&self, kind: &AvroType, name: &str) -> Option<FieldTypes> {
         match kind {
-            AvroType::Map(values) => Some(FieldTypes { types: self.types_of(values), is_named: false }),
-            AvroType::Union(branches) => {
-                branches.iter().filter_map(|branch| self.field_types_in(branch, name)).reduce(FieldTypes::or)
+            AvroType::Map(values) => {
+                Some(FieldTypes { types: self.types_of(values), is_named: false })
             }
+            AvroType::Union(branches) => branches
+                .iter()
+                .filter_map(|branch| self.field_types_in(branch, name))
+                .reduce(FieldTypes::or),
             AvroType::Named(index) => {
-                let AvroNamedKind::Record(fields) = &self.named_type(*index).kind else { return None };
+                let AvroNamedKind::Record(fields) = &self.named_type(*index).kind else {
+                    return None;
+                };
                 let field = fields.iter().find(|field| field.name == name)?;
                 Some(FieldTypes { types: self.types_of(&field.kind), is_named: true })
             }
@@ -43,15 +48,19 @@ impl AvroSchema {
             AvroType::Bytes | AvroType::String => ValueTypes::TEXT,
             AvroType::Array(_) => ValueTypes::LIST,
             AvroType::Map(_) => ValueTypes::OBJECT,
-            AvroType::Union(branches) => {
-                branches.iter().fold(ValueTypes::NONE, |types, branch| types | self.types_of(branch))
-            }
+            AvroType::Union(branches) => branches
+                .iter()
+                .fold(ValueTypes::NONE, |types, branch| types | self.types_of(branch)),
             AvroType::Logical(AvroLogicalType::Decimal { .. }) => ValueTypes::DECIMAL,
             AvroType::Logical(_) => ValueTypes::FORMATTED_TEXT | ValueTypes::INTEGER,
             AvroType::Named(index) => match &self.named_type(*index).kind {
                 AvroNamedKind::Record(_) => ValueTypes::OBJECT,
-                AvroNamedKind::Fixed { logical_type: AvroFixedLogicalType::Decimal { .. }, .. } => ValueTypes::DECIMAL,
-                AvroNamedKind::Enum { .. } | AvroNamedKind::Fixed { .. } => ValueTypes::FORMATTED_TEXT,
+                AvroNamedKind::Fixed {
+                    logical_type: AvroFixedLogicalType::Decimal { .. }, ..
+                } => ValueTypes::DECIMAL,
+                AvroNamedKind::Enum { .. } | AvroNamedKind::Fixed { .. } => {
+                    ValueTypes::FORMATTED_TEXT
+                }
             },
         }
     }

@@ -49,7 +49,9 @@ impl AvroSchema {
 /// The full name of a type that is declared here.
 fn declared_name(json: &Json, enclosing: &str) -> Option<String> {
     let is_declared = matches!(json.get_str("type"), Some("record" | "error" | "enum" | "fixed"));
-    is_declared.then(|| full_name(json.get_str("name").unwrap_or_default(), json.get_str("namespace"), enclosing))
+    is_declared.then(|| {
+        full_name(json.get_str("name").unwrap_or_default(), json.get_str("namespace"), enclosing)
+    })
 }
 
 /// The fields of a type that contain types.
@@ -79,7 +81,9 @@ impl<'a> ReferencedAvroTypes<'a> {
             Json::Text(name) if primitive_type(name).is_none() => {
                 let qualified = full_name(name, None, enclosing);
                 let found = self.declarations.remove(&qualified).map(|found| (qualified, found));
-                match found.or_else(|| self.declarations.remove(name).map(|found| (name.clone(), found))) {
+                match found
+                    .or_else(|| self.declarations.remove(name).map(|found| (name.clone(), found)))
+                {
                     // Later uses keep the name.
                     Some((qualified, (declaration, namespace))) => {
                         self.inline_declaration(declaration, &qualified, &namespace)
@@ -92,7 +96,9 @@ impl<'a> ReferencedAvroTypes<'a> {
                     }
                 }
             }
-            Json::List(branches) => Json::List(branches.iter().map(|branch| self.inline(branch, enclosing)).collect()),
+            Json::List(branches) => {
+                Json::List(branches.iter().map(|branch| self.inline(branch, enclosing)).collect())
+            }
             Json::Object(fields) => match declared_name(json, enclosing) {
                 // Two files can contain the same type.
                 Some(name) if self.declared.contains(&name) => name.into(),
@@ -125,17 +131,26 @@ impl<'a> ReferencedAvroTypes<'a> {
         Json::Object(fields)
     }
 
-    fn inline_attributes(&mut self, fields: &[(String, Json)], namespace: &str) -> Vec<(String, Json)> {
+    fn inline_attributes(
+        &mut self,
+        fields: &[(String, Json)],
+        namespace: &str,
+    ) -> Vec<(String, Json)> {
         let part = |(name, value): &(String, Json)| {
             let value = match (name.as_str(), value) {
                 // The kind of a type, not the name of one.
                 ("type", Json::Text(kind))
-                    if matches!(kind.as_str(), "record" | "error" | "enum" | "fixed" | "array" | "map") =>
+                    if matches!(
+                        kind.as_str(),
+                        "record" | "error" | "enum" | "fixed" | "array" | "map"
+                    ) =>
                 {
                     value.clone()
                 }
                 ("fields", Json::List(each)) => Json::List(
-                    each.iter().map(|one| Json::Object(self.inline_attributes(one.fields(), namespace))).collect(),
+                    each.iter()
+                        .map(|one| Json::Object(self.inline_attributes(one.fields(), namespace)))
+                        .collect(),
                 ),
                 (name, value) if may_contain_types(name) => self.inline(value, namespace),
                 (_, value) => value.clone(),

@@ -42,7 +42,8 @@ pub(super) fn decimal_scale(json: &Json) -> Option<u32> {
 impl AvroLogicalType {
     /// A type with the logical type of its schema. An unknown or invalid one is ignored, as the specification says.
     pub(super) fn wrap_if_declared(kind: AvroType, json: &Json) -> AvroType {
-        let timestamp = |per_second, is_local| Some(AvroLogicalType::Timestamp { per_second, is_local });
+        let timestamp =
+            |per_second, is_local| Some(AvroLogicalType::Timestamp { per_second, is_local });
         let logical = match (&kind, json.get_str("logicalType").unwrap_or_default()) {
             (AvroType::Int, "date") => Some(AvroLogicalType::Date),
             (AvroType::Int, "time-millis") => Some(AvroLogicalType::TimeMillis),
@@ -53,7 +54,9 @@ impl AvroLogicalType {
             (AvroType::Long, "local-timestamp-millis") => timestamp(1_000, true),
             (AvroType::Long, "local-timestamp-micros") => timestamp(1_000_000, true),
             (AvroType::Long, "local-timestamp-nanos") => timestamp(1_000_000_000, true),
-            (AvroType::Bytes, "decimal") => decimal_scale(json).map(|scale| AvroLogicalType::Decimal { scale }),
+            (AvroType::Bytes, "decimal") => {
+                decimal_scale(json).map(|scale| AvroLogicalType::Decimal { scale })
+            }
             _ => None,
         };
         logical.map_or(kind, AvroType::Logical)
@@ -73,7 +76,9 @@ impl AvroLogicalType {
         match self {
             AvroLogicalType::Date => "date, as 2026-01-31",
             AvroLogicalType::TimeMillis | AvroLogicalType::TimeMicros => "time, as 12:00:00",
-            AvroLogicalType::Timestamp { is_local: true, .. } => "local time, as 2026-01-31T12:00:00",
+            AvroLogicalType::Timestamp { is_local: true, .. } => {
+                "local time, as 2026-01-31T12:00:00"
+            }
             AvroLogicalType::Timestamp { .. } => "time, as 2026-01-31T12:00:00Z",
             AvroLogicalType::Decimal { .. } => "decimal",
         }
@@ -113,7 +118,8 @@ impl AvroLogicalType {
                 } else {
                     text.parse::<Timestamp>().ok()?
                 };
-                i64::try_from(at.as_nanosecond().div_euclid(i128::from(1_000_000_000 / per_second))).ok()
+                i64::try_from(at.as_nanosecond().div_euclid(i128::from(1_000_000_000 / per_second)))
+                    .ok()
             }
             AvroLogicalType::Decimal { .. } => None,
         }
@@ -151,7 +157,8 @@ pub(super) fn parse_decimal(text: &str, scale: u32) -> Option<Vec<u8>> {
     let scale = usize::try_from(scale).expect("a small number");
     // Zeros at the end can be removed without loss.
     let rest = if rest.len() > scale { rest.trim_end_matches('0') } else { rest };
-    let is_number = !integer.is_empty() && integer.bytes().chain(rest.bytes()).all(|sign| sign.is_ascii_digit());
+    let is_number = !integer.is_empty()
+        && integer.bytes().chain(rest.bytes()).all(|sign| sign.is_ascii_digit());
     if !is_number || rest.len() > scale || integer.len() > 3 * DECIMAL_BYTES_MAX {
         return None;
     }
@@ -182,7 +189,10 @@ mod tests {
             );
         }
         assert_eq!(at(1_000, false).format(i64::MAX), None, "no calendar goes so far");
-        assert_eq!((AvroLogicalType::TimeMillis.format(-1), AvroLogicalType::Date.format(i64::MAX)), (None, None));
+        assert_eq!(
+            (AvroLogicalType::TimeMillis.format(-1), AvroLogicalType::Date.format(i64::MAX)),
+            (None, None)
+        );
     }
 
     #[test]

@@ -95,7 +95,8 @@ impl AvroSchema {
 
     /// Why a new schema is refused: a limit, or with `checks_defaults` a default that does not fit its field.
     pub(crate) fn registration_error(&self, checks_defaults: bool) -> Option<String> {
-        let invalid_default = limits::TYPES.check(self.names.len()).and_then(|()| self.find_invalid_default());
+        let invalid_default =
+            limits::TYPES.check(self.names.len()).and_then(|()| self.find_invalid_default());
         invalid_default.map_or_else(Some, |invalid| invalid.filter(|_| checks_defaults))
     }
 
@@ -127,7 +128,9 @@ impl AvroSchema {
         match kind {
             AvroType::Null => AvroJsonValueKind::Null,
             AvroType::Boolean => AvroJsonValueKind::Bool,
-            AvroType::Int | AvroType::Long | AvroType::Float | AvroType::Double => AvroJsonValueKind::Number,
+            AvroType::Int | AvroType::Long | AvroType::Float | AvroType::Double => {
+                AvroJsonValueKind::Number
+            }
             AvroType::Bytes | AvroType::String | AvroType::Logical(_) => AvroJsonValueKind::Text,
             AvroType::Array(_) => AvroJsonValueKind::List,
             AvroType::Map(_) | AvroType::Union(_) => AvroJsonValueKind::Object,
@@ -141,10 +144,9 @@ impl AvroSchema {
     /// Whether two types of a union have the same JSON type.
     fn is_ambiguous_union(&self, branches: &[AvroType]) -> bool {
         let json_kind = |branch| self.json_kind(branch);
-        branches
-            .iter()
-            .enumerate()
-            .any(|(index, one)| branches[..index].iter().any(|other| json_kind(other) == json_kind(one)))
+        branches.iter().enumerate().any(|(index, one)| {
+            branches[..index].iter().any(|other| json_kind(other) == json_kind(one))
+        })
     }
 }
 
@@ -161,7 +163,11 @@ enum AvroJsonValueKind {
 /// A name with its namespace: its own, the given one, or that of the enclosing type.
 fn full_name(name: &str, explicit: Option<&str>, enclosing: &str) -> String {
     let namespace = explicit.unwrap_or(enclosing);
-    if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") }
+    if name.contains('.') || namespace.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{namespace}.{name}")
+    }
 }
 
 /// The namespace of a full name.
@@ -205,12 +211,23 @@ impl AvroSchemaParser {
             Json::List(branches) => self.parse_union(branches, namespace),
             Json::Object(_) => match json.get("type") {
                 Some(Json::Text(name)) => match name.as_str() {
-                    "record" | "error" | "enum" | "fixed" => self.parse_named(name, json, namespace),
-                    "array" => Ok(AvroType::Array(Box::new(self.parse_child_type(json, "items", namespace)?))),
-                    "map" => Ok(AvroType::Map(Box::new(self.parse_child_type(json, "values", namespace)?))),
-                    name => Ok(AvroLogicalType::wrap_if_declared(self.resolve_name(name, namespace)?, json)),
+                    "record" | "error" | "enum" | "fixed" => {
+                        self.parse_named(name, json, namespace)
+                    }
+                    "array" => Ok(AvroType::Array(Box::new(
+                        self.parse_child_type(json, "items", namespace)?,
+                    ))),
+                    "map" => Ok(AvroType::Map(Box::new(
+                        self.parse_child_type(json, "values", namespace)?,
+                    ))),
+                    name => Ok(AvroLogicalType::wrap_if_declared(
+                        self.resolve_name(name, namespace)?,
+                        json,
+                    )),
                 },
-                Some(nested) => Ok(AvroLogicalType::wrap_if_declared(self.parse_type(nested, namespace)?, json)),
+                Some(nested) => {
+                    Ok(AvroLogicalType::wrap_if_declared(self.parse_type(nested, namespace)?, json))
+                }
                 None => Err(format!("No type: {json}")),
             },
             other => Err(format!("{} is not a type: {other}", other.type_name())),
@@ -222,14 +239,21 @@ impl AvroSchemaParser {
         limits::PARSING_WORK.check(self.work)
     }
 
-    fn parse_child_type(&mut self, json: &Json, name: &str, namespace: &str) -> Result<AvroType, String> {
+    fn parse_child_type(
+        &mut self,
+        json: &Json,
+        name: &str,
+        namespace: &str,
+    ) -> Result<AvroType, String> {
         let part = json.get(name).ok_or_else(|| format!("`{name}` is missing: {json}"))?;
         self.parse_type(part, namespace)
     }
 
     fn resolve_name(&self, name: &str, namespace: &str) -> Result<AvroType, String> {
         let known = |name: &str| self.indexes.get(name).map(|index| AvroType::Named(*index));
-        let found = primitive_type(name).or_else(|| known(&full_name(name, None, namespace))).or_else(|| known(name));
+        let found = primitive_type(name)
+            .or_else(|| known(&full_name(name, None, namespace)))
+            .or_else(|| known(name));
         found.ok_or_else(|| format!("Undefined name: \"{}\"", full_name(name, None, namespace)))
     }
 
@@ -241,7 +265,9 @@ impl AvroSchemaParser {
             let name = match &kind {
                 AvroType::Union(_) => return Err(format!("Nested union: {branch}")),
                 AvroType::Named(index) => self.names[*index].name.clone(),
-                AvroType::Logical(logical) => format!("{:?}", logical.underlying_type()).to_lowercase(),
+                AvroType::Logical(logical) => {
+                    format!("{:?}", logical.underlying_type()).to_lowercase()
+                }
                 AvroType::Array(_) => "array".to_owned(),
                 AvroType::Map(_) => "map".to_owned(),
                 simple => format!("{simple:?}").to_lowercase(),
@@ -255,7 +281,12 @@ impl AvroSchemaParser {
     }
 
     /// Reads a record, an enum or a fixed.
-    fn parse_named(&mut self, what: &str, json: &Json, enclosing: &str) -> Result<AvroType, String> {
+    fn parse_named(
+        &mut self,
+        what: &str,
+        json: &Json,
+        enclosing: &str,
+    ) -> Result<AvroType, String> {
         let short = json.get_str("name").ok_or_else(|| format!("No name in schema: {json}"))?;
         let name = full_name(short, json.get_str("namespace"), enclosing);
         limits::NAME_LENGTH.check(name.len())?;
@@ -274,7 +305,13 @@ impl AvroSchemaParser {
         let aliases = aliases(json).map(|alias| full_name(alias, None, &namespace)).collect();
         // A record may contain itself.
         let kind = AvroNamedKind::Record(Vec::new());
-        self.names.push(AvroNamedType { name, aliases, kind, positions: HashMap::new(), required_fields: 0 });
+        self.names.push(AvroNamedType {
+            name,
+            aliases,
+            kind,
+            positions: HashMap::new(),
+            required_fields: 0,
+        });
         let kind = match what {
             "enum" => parse_enum(json)?,
             "fixed" => parse_fixed(json)?,
@@ -284,9 +321,12 @@ impl AvroSchemaParser {
         match &kind {
             AvroNamedKind::Record(fields) => {
                 named.positions = fields.iter().map(|field| field.name.clone()).zip(0..).collect();
-                named.required_fields = fields.iter().filter(|field| field.default.is_none()).count();
+                named.required_fields =
+                    fields.iter().filter(|field| field.default.is_none()).count();
             }
-            AvroNamedKind::Enum { symbols, .. } => named.positions = symbols.iter().cloned().zip(0..).collect(),
+            AvroNamedKind::Enum { symbols, .. } => {
+                named.positions = symbols.iter().cloned().zip(0..).collect()
+            }
             AvroNamedKind::Fixed { .. } => {}
         }
         named.kind = kind;
@@ -306,12 +346,21 @@ impl AvroSchemaParser {
                 return Err(format!("Illegal character in: {name:?}"));
             }
             if names.insert(name.to_owned(), ()).is_some() {
-                return Err(format!("Duplicate field {name} in record {}", json.get_str("name").unwrap_or_default()));
+                return Err(format!(
+                    "Duplicate field {name} in record {}",
+                    json.get_str("name").unwrap_or_default()
+                ));
             }
             let kind = field.get("type").ok_or_else(|| format!("No field type: {field}"))?;
-            let kind = self.parse_type(kind, namespace).map_err(|reason| format!("{name}: {reason}"))?;
+            let kind =
+                self.parse_type(kind, namespace).map_err(|reason| format!("{name}: {reason}"))?;
             let aliases = aliases(field).map(str::to_owned).collect();
-            read.push(AvroField { name: name.to_owned(), aliases, kind, default: field.get("default").cloned() });
+            read.push(AvroField {
+                name: name.to_owned(),
+                aliases,
+                kind,
+                default: field.get("default").cloned(),
+            });
         }
         Ok(read)
     }
@@ -328,8 +377,10 @@ fn parse_enum(json: &Json) -> Result<AvroNamedKind, String> {
     let mut read: Vec<String> = Vec::with_capacity(symbols.len());
     let mut seen = BTreeMap::new();
     for symbol in symbols {
-        let symbol =
-            symbol.as_str().filter(|text| is_valid_name(text)).ok_or_else(|| format!("Illegal symbol: {symbol}"))?;
+        let symbol = symbol
+            .as_str()
+            .filter(|text| is_valid_name(text))
+            .ok_or_else(|| format!("Illegal symbol: {symbol}"))?;
         limits::NAME_LENGTH.check(symbol.len())?;
         if seen.insert(symbol, ()).is_some() {
             return Err(format!("Duplicate enum symbol: {symbol}"));

@@ -15,7 +15,13 @@ impl AvroSchema {
         Json::parse(&self.decode_to_json(&bytes)?).map_err(SchemaMismatchError::new)
     }
 
-    fn write_sample(&self, kind: &AvroType, depth: usize, budget: &mut usize, to: &mut BytesMut) -> Option<()> {
+    fn write_sample(
+        &self,
+        kind: &AvroType,
+        depth: usize,
+        budget: &mut usize,
+        to: &mut BytesMut,
+    ) -> Option<()> {
         *budget = budget.checked_sub(1).filter(|_| depth <= DEPTH_MAX)?;
         let has_optional_parts = depth < OPTIONAL_DEPTH_MAX;
         match kind {
@@ -33,15 +39,21 @@ impl AvroSchema {
             }
             AvroType::Array(_) | AvroType::Map(_) => put_i64(to, 0),
             AvroType::Union(branches) => {
-                let index =
-                    branches.iter().position(|branch| (*branch != AvroType::Null) == has_optional_parts).unwrap_or(0);
+                let index = branches
+                    .iter()
+                    .position(|branch| (*branch != AvroType::Null) == has_optional_parts)
+                    .unwrap_or(0);
                 put_i64(to, i64::try_from(index).ok()?);
                 self.write_sample(branches.get(index)?, depth + 1, budget, to)?;
             }
-            AvroType::Logical(logical) => self.write_sample(logical.underlying_type(), depth, budget, to)?,
+            AvroType::Logical(logical) => {
+                self.write_sample(logical.underlying_type(), depth, budget, to)?
+            }
             AvroType::Named(index) => match &self.named_type(*index).kind {
                 AvroNamedKind::Record(fields) => {
-                    fields.iter().try_for_each(|field| self.write_sample(&field.kind, depth + 1, budget, to))?;
+                    fields.iter().try_for_each(|field| {
+                        self.write_sample(&field.kind, depth + 1, budget, to)
+                    })?;
                 }
                 AvroNamedKind::Enum { .. } => put_i64(to, 0),
                 AvroNamedKind::Fixed { size, .. } => {

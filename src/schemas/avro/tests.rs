@@ -12,7 +12,8 @@ fn schema(text: &str) -> ParsedSchema {
         metadata: None,
         rule_set: None,
     };
-    ParsedSchema::parse(&mut text, &[], false).unwrap_or_else(|reason| panic!("{}: {reason}", text.schema))
+    ParsedSchema::parse(&mut text, &[], false)
+        .unwrap_or_else(|reason| panic!("{}: {reason}", text.schema))
 }
 
 fn canonical(text: &str, normalize: bool) -> String {
@@ -28,18 +29,30 @@ fn record(fields: &str) -> String {
 fn compatibility_follows_the_avro_rules() {
     const ID: &str = r#"{"name":"id","type":"long"}"#;
     let of = |more: &str| record(&format!("{ID},{more}"));
-    let enumeration =
-        |symbols: &str, more: &str| format!(r#"{{"type":"enum","name":"E","symbols":[{symbols}]{more}}}"#);
-    let fixed = |name: &str, size: u8| format!(r#"{{"type":"fixed","name":"{name}","size":{size}}}"#);
+    let enumeration = |symbols: &str, more: &str| {
+        format!(r#"{{"type":"enum","name":"E","symbols":[{symbols}]{more}}}"#)
+    };
+    let fixed =
+        |name: &str, size: u8| format!(r#"{{"type":"fixed","name":"{name}","size":{size}}}"#);
     let plain = |text: &str| text.to_owned();
     let list = |kind: &str| {
-        record(&format!(r#"{{"name":"value","type":"{kind}"}},{{"name":"next","type":["null","Order"]}}"#))
+        record(&format!(
+            r#"{{"name":"value","type":"{kind}"}},{{"name":"next","type":["null","Order"]}}"#
+        ))
     };
     for (written, read, kinds) in [
-        (record(ID), of(r#"{"name":"note","type":"string"}"#), &["READER_FIELD_MISSING_DEFAULT_VALUE"][..]),
+        (
+            record(ID),
+            of(r#"{"name":"note","type":"string"}"#),
+            &["READER_FIELD_MISSING_DEFAULT_VALUE"][..],
+        ),
         (record(ID), of(r#"{"name":"note","type":"string","default":""}"#), &[]),
         (of(r#"{"name":"note","type":"string"}"#), record(ID), &[]),
-        (record(r#"{"name":"number","type":"long"}"#), record(ID), &["READER_FIELD_MISSING_DEFAULT_VALUE"]),
+        (
+            record(r#"{"name":"number","type":"long"}"#),
+            record(ID),
+            &["READER_FIELD_MISSING_DEFAULT_VALUE"],
+        ),
         (
             record(r#"{"name":"number","type":"long"}"#),
             record(r#"{"name":"id","aliases":["number"],"type":"long"}"#),
@@ -68,22 +81,46 @@ fn compatibility_follows_the_avro_rules() {
         (fixed("F", 4), fixed("F", 4), &[]),
         (fixed("F", 4), fixed("F", 8), &["FIXED_SIZE_MISMATCH"]),
         (fixed("F", 4), fixed("G", 8), &["NAME_MISMATCH", "FIXED_SIZE_MISMATCH"]),
-        (plain(r#"{"type":"array","items":"int"}"#), plain(r#"{"type":"array","items":"long"}"#), &[]),
-        (plain(r#"{"type":"map","values":"long"}"#), plain(r#"{"type":"map","values":"int"}"#), &["TYPE_MISMATCH"]),
-        (plain(r#"{"type":"map","values":"int"}"#), plain(r#"{"type":"array","items":"int"}"#), &["TYPE_MISMATCH"]),
+        (
+            plain(r#"{"type":"array","items":"int"}"#),
+            plain(r#"{"type":"array","items":"long"}"#),
+            &[],
+        ),
+        (
+            plain(r#"{"type":"map","values":"long"}"#),
+            plain(r#"{"type":"map","values":"int"}"#),
+            &["TYPE_MISMATCH"],
+        ),
+        (
+            plain(r#"{"type":"map","values":"int"}"#),
+            plain(r#"{"type":"array","items":"int"}"#),
+            &["TYPE_MISMATCH"],
+        ),
         (list("int"), list("long"), &[]),
         (list("long"), list("int"), &["TYPE_MISMATCH"]),
     ] {
-        let found =
-            CompatibilityLevel::Backward.find_incompatibilities(&schema(&read), &schema(&written), "version 1", false);
+        let found = CompatibilityLevel::Backward.find_incompatibilities(
+            &schema(&read),
+            &schema(&written),
+            "version 1",
+            false,
+        );
         let found: Vec<&str> = found.iter().map(|difference| difference.kind).collect();
         assert_eq!(found, kinds, "{written} read as {read}");
         // In the other direction the same pair has the same result.
-        let forward =
-            CompatibilityLevel::Forward.find_incompatibilities(&schema(&written), &schema(&read), "version 1", false);
+        let forward = CompatibilityLevel::Forward.find_incompatibilities(
+            &schema(&written),
+            &schema(&read),
+            "version 1",
+            false,
+        );
         assert_eq!(forward.len(), kinds.len(), "{written} read as {read}");
-        let full =
-            CompatibilityLevel::Full.find_incompatibilities(&schema(&read), &schema(&written), "version 1", false);
+        let full = CompatibilityLevel::Full.find_incompatibilities(
+            &schema(&read),
+            &schema(&written),
+            "version 1",
+            false,
+        );
         assert!(full.len() >= kinds.len());
         assert!(
             CompatibilityLevel::None
@@ -97,7 +134,12 @@ fn compatibility_follows_the_avro_rules() {
 fn an_incompatibility_names_its_path_and_schemas() {
     let old = record(r#"{"name":"total","type":"double"}"#);
     let new = record(r#"{"name":"sum","type":"double"}"#);
-    let found = CompatibilityLevel::Backward.find_incompatibilities(&schema(&new), &schema(&old), "version 3", false);
+    let found = CompatibilityLevel::Backward.find_incompatibilities(
+        &schema(&new),
+        &schema(&old),
+        "version 3",
+        false,
+    );
     assert_eq!(
         found.iter().map(ToString::to_string).collect::<Vec<_>>(),
         [
@@ -113,8 +155,11 @@ fn hostile_schemas_are_compared_in_time() {
     const LENGTH: usize = 100;
     let chain = |last: &str| {
         let record = |name: usize, kind: &str| {
-            let fields = format!(r#"{{"name":"a","type":["null",{kind}]}},{{"name":"b","type":["null",{kind}]}}"#);
-            Json::parse(&format!(r#"{{"type":"record","name":"R{name}","fields":[{fields}]}}"#)).expect("JSON")
+            let fields = format!(
+                r#"{{"name":"a","type":["null",{kind}]}},{{"name":"b","type":["null",{kind}]}}"#
+            );
+            Json::parse(&format!(r#"{{"type":"record","name":"R{name}","fields":[{fields}]}}"#))
+                .expect("JSON")
         };
         let mut records = vec![record(0, last)];
         records.extend((1..LENGTH).map(|name| record(name, &format!("\"R{}\"", name - 1))));
@@ -128,7 +173,8 @@ fn hostile_schemas_are_compared_in_time() {
 
 #[test]
 fn an_invalid_schema_is_rejected_with_a_reason() {
-    let error_of = |text: &str| AvroSchema::parse(&Json::parse(text).expect("JSON"), &[]).expect_err(text);
+    let error_of =
+        |text: &str| AvroSchema::parse(&Json::parse(text).expect("JSON"), &[]).expect_err(text);
     for (text, expected) in [
         ("\"text\"", "Undefined name"),
         ("7", "is not a type"),
@@ -155,8 +201,7 @@ fn an_invalid_schema_is_rejected_with_a_reason() {
 fn the_same_schema_has_one_text() {
     let one = r#" { "fields": [ {"type": {"type": "string"}, "name": "a", "order": "ascending"} ],
                     "name": "shop.Order", "doc": "d", "type": "record" } "#;
-    let expected =
-        r#"{"type":"record","name":"Order","namespace":"shop","doc":"d","fields":[{"name":"a","type":"string"}]}"#;
+    let expected = r#"{"type":"record","name":"Order","namespace":"shop","doc":"d","fields":[{"name":"a","type":"string"}]}"#;
     assert_eq!(canonical(one, false), expected);
     assert_eq!(canonical(expected, false), expected);
     // Unknown fields keep their order, unless `normalize` ignores it.
@@ -169,8 +214,7 @@ fn the_same_schema_has_one_text() {
     let field = r#"{"type":"record","name":"R","fields":[{"name":"a","type":"int","aliases":["b"],"own":{"d":1,"c":2}}],"own":1,"aliases":["S"]}"#;
     assert_eq!(canonical(field, false), field);
     assert_eq!(canonical(field, true), field.replace(r#"{"d":1,"c":2}"#, r#"{"c":2,"d":1}"#));
-    let inner =
-        r#"{"type":"record","name":"a.A","fields":[{"name":"x","type":["null","a.A"]},{"name":"y","type":"b.B"}]}"#;
+    let inner = r#"{"type":"record","name":"a.A","fields":[{"name":"x","type":["null","a.A"]},{"name":"y","type":"b.B"}]}"#;
     let short = r#"{"type":"record","name":"A","namespace":"a","fields":[{"name":"x","type":["null","A"]},{"name":"y","type":"b.B"}]}"#;
     assert_eq!(canonical(inner, false), short);
 }
@@ -188,7 +232,8 @@ fn values_are_decoded_to_readable_json() {
     );
     let order = schema(&order);
     let text = r#"{"id":-7,"city":"Bern","at":"2026-01-31T12:00:00Z","total":"12.34","paid":{"Card":{"no":1}},"tags":{"a":[true,false],"b":[]}}"#;
-    let bytes = order.encode(&Json::parse(text).expect("JSON")).unwrap_or_else(|error| panic!("{error}"));
+    let bytes =
+        order.encode(&Json::parse(text).expect("JSON")).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(order.decode_to_json(&bytes).as_deref(), Ok(text));
     // Avro's own JSON names the type of each value of a union.
     let own = text.replace("\"Bern\"", r#"{"string":"Bern"}"#);
@@ -201,7 +246,8 @@ fn a_schema_error_names_the_field_path() {
         r#"{"name":"id","type":"long"},{"name":"lines","type":{"type":"array","items":{"type":"record","name":"Line",
            "fields":[{"name":"count","type":"int"}]}},"default":[]}"#,
     ));
-    let error_of = |text: &str| order.encode(&Json::parse(text).expect("JSON")).expect_err(text).to_string();
+    let error_of =
+        |text: &str| order.encode(&Json::parse(text).expect("JSON")).expect_err(text).to_string();
     assert_eq!(
         error_of(r#"{"id":1,"lines":[{"count":1},{"count":"x"}]}"#),
         "lines.1.count: found a string, expected int"
@@ -209,7 +255,8 @@ fn a_schema_error_names_the_field_path() {
     assert_eq!(error_of(r#"{"id":1,"number":2}"#), "Order has no field number");
     assert_eq!(error_of("{}"), "Order requires the field id");
     assert_eq!(error_of(r#"{"id":1.5}"#), "id: found a number, expected long");
-    let bytes = order.encode(&Json::parse(r#"{"id":1}"#).expect("JSON")).expect("the default fills in");
+    let bytes =
+        order.encode(&Json::parse(r#"{"id":1}"#).expect("JSON")).expect("the default fills in");
     assert_eq!(bytes, [2, 0]);
     let wrong = |bytes: &[u8]| order.decode_to_json(bytes).expect_err("no order").to_string();
     assert_eq!(wrong(&[2]), "lines: it needs 1 byte, and 0 are left");
@@ -224,15 +271,23 @@ fn defaults_come_from_the_schema_and_nothing_is_lost() {
     let id = r#"{"name":"u","type":{"type":"fixed","name":"U","size":16,"logicalType":"uuid"},"default":"0123456789abcdef"}"#;
     let schema = schema(&record(&format!("{paid},{day},{id}")));
     let round_trip = |text: &str| {
-        let bytes =
-            schema.encode(&Json::parse_with_duplicates(text).expect("JSON")).map_err(|error| error.to_string())?;
+        let bytes = schema
+            .encode(&Json::parse_with_duplicates(text).expect("JSON"))
+            .map_err(|error| error.to_string())?;
         schema.decode_to_json(&bytes).map_err(|error| error.to_string())
     };
     let uuid = "30313233-3435-3637-3839-616263646566";
-    assert_eq!(round_trip("{}"), Ok(format!(r#"{{"paid":"2.56","day":"1970-01-02","u":"{uuid}"}}"#)));
+    assert_eq!(
+        round_trip("{}"),
+        Ok(format!(r#"{{"paid":"2.56","day":"1970-01-02","u":"{uuid}"}}"#))
+    );
     let own = format!(r#"{{"paid":"10.50","day":null,"u":"{uuid}"}}"#);
     assert_eq!(round_trip(&own), Ok(own.clone()));
-    assert_eq!(round_trip(&own.replace("\"10.50\"", "10.500")), Ok(own), "a number keeps its digits");
+    assert_eq!(
+        round_trip(&own.replace("\"10.50\"", "10.500")),
+        Ok(own),
+        "a number keeps its digits"
+    );
     assert_eq!(round_trip(r#"{"paid":"1","paid":"2"}"#), Err("paid is there twice".to_owned()));
 }
 
@@ -240,9 +295,16 @@ fn defaults_come_from_the_schema_and_nothing_is_lost() {
 #[test]
 fn decoding_hostile_records_terminates() {
     let nulls = schema(r#"{"type":"array","items":"null"}"#);
-    assert!(nulls.decode_to_json(&[0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err());
+    assert!(
+        nulls.decode_to_json(&[0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err()
+    );
     let list = schema(&record(r#"{"name":"next","type":["null","Order"]}"#));
-    assert!(list.decode_to_json(&[2; 100_000]).expect_err("too deep").to_string().contains("value depth"));
+    assert!(
+        list.decode_to_json(&[2; 100_000])
+            .expect_err("too deep")
+            .to_string()
+            .contains("value depth")
+    );
     let never = schema(&record(r#"{"name":"self","type":"Order"}"#));
     assert!(never.decode_to_json(&[]).is_err() && never.encode(&Json::Null).is_err());
 }

@@ -28,7 +28,11 @@ impl JsonSchema {
     }
 
     fn search_types(&self) -> Option<TypeSearch<'_>> {
-        Some(TypeSearch { nodes: &self.graph.as_ref().ok()?.nodes, visits: 0, pattern_steps_left: BACKTRACKING.max })
+        Some(TypeSearch {
+            nodes: &self.graph.as_ref().ok()?.nodes,
+            visits: 0,
+            pattern_steps_left: BACKTRACKING.max,
+        })
     }
 }
 
@@ -57,31 +61,49 @@ impl<'a> TypeSearch<'a> {
             types = types & self.value_types(part, depth + 1);
         }
         for keyword in [["anyOf"], ["oneOf"]] {
-            let alternatives = subschemas(node, &keyword).map(|part| self.value_types(part, depth + 1));
-            types = types & alternatives.reduce(|one, other| one | other).unwrap_or(ValueTypes::ANY);
+            let alternatives =
+                subschemas(node, &keyword).map(|part| self.value_types(part, depth + 1));
+            types =
+                types & alternatives.reduce(|one, other| one | other).unwrap_or(ValueTypes::ANY);
         }
         types
     }
 
     fn field_types(&mut self, id: NodeId, name: &str, depth: usize) -> Option<FieldTypes> {
         let node = self.visit(id, depth)?;
-        let mut rules: Vec<FieldTypes> = self.own_field_types(node, name, depth).into_iter().collect();
-        rules.extend(subschemas(node, &["$ref", "allOf"]).filter_map(|part| self.field_types(part, name, depth + 1)));
+        let mut rules: Vec<FieldTypes> =
+            self.own_field_types(node, name, depth).into_iter().collect();
+        rules.extend(
+            subschemas(node, &["$ref", "allOf"])
+                .filter_map(|part| self.field_types(part, name, depth + 1)),
+        );
         let mut in_one_of = |keywords: &[&str]| {
-            subschemas(node, keywords).filter_map(|part| self.field_types(part, name, depth + 1)).reduce(FieldTypes::or)
+            subschemas(node, keywords)
+                .filter_map(|part| self.field_types(part, name, depth + 1))
+                .reduce(FieldTypes::or)
         };
         rules.extend(in_one_of(&["anyOf"]).into_iter().chain(in_one_of(&["oneOf"])));
-        let both = |one: FieldTypes, other: FieldTypes| FieldTypes { types: one.types & other.types, ..one.or(other) };
+        let both = |one: FieldTypes, other: FieldTypes| FieldTypes {
+            types: one.types & other.types,
+            ..one.or(other)
+        };
         // A condition applies only to some values, so it does not narrow other rules.
         rules.into_iter().reduce(both).or_else(|| in_one_of(&["then", "else", "dependentSchemas"]))
     }
 
-    fn own_field_types(&mut self, node: &Subschema, name: &str, depth: usize) -> Option<FieldTypes> {
-        let named = node.named_children("properties").and_then(|properties| properties.get(name)).copied();
+    fn own_field_types(
+        &mut self,
+        node: &Subschema,
+        name: &str,
+        depth: usize,
+    ) -> Option<FieldTypes> {
+        let named =
+            node.named_children("properties").and_then(|properties| properties.get(name)).copied();
         let by_pattern = || {
             let mut rules = node.name_patterns.iter().zip(node.children("patternProperties"));
-            let found =
-                rules.find(|(pattern, _)| matches!(pattern.is_match(name, &mut self.pattern_steps_left), Ok(true)));
+            let found = rules.find(|(pattern, _)| {
+                matches!(pattern.is_match(name, &mut self.pattern_steps_left), Ok(true))
+            });
             found.map(|(_, (_, rule))| rule)
         };
         let rule = named.or_else(by_pattern).or_else(|| node.child("additionalProperties"))?;
@@ -113,6 +135,7 @@ fn own_types(node: &Subschema) -> ValueTypes {
     let implied = KEYWORDS_BY_TYPE.into_iter().filter(|(_, keywords)| keywords.iter().any(has));
     let implied = implied.map(|(types, _)| types | ValueTypes::NULL);
     let declared = node.types.iter().map(by_name).reduce(union).or_else(|| implied.reduce(union));
-    let listed = node.values.as_ref().and_then(|values| values.values().map(ValueTypes::of).reduce(union));
+    let listed =
+        node.values.as_ref().and_then(|values| values.values().map(ValueTypes::of).reduce(union));
     declared.unwrap_or(ValueTypes::ANY) & listed.unwrap_or(ValueTypes::ANY)
 }

@@ -24,11 +24,29 @@ const TYPES: [&str; 7] = ["null", "boolean", "integer", "number", "string", "arr
 /// The keywords that restrict the value of a number.
 pub(super) const NUMBER_LIMITS: [&str; 5] =
     ["minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"];
-const COUNT_LIMITS: [&str; 8] =
-    ["minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains", "maxContains"];
+const COUNT_LIMITS: [&str; 8] = [
+    "minLength",
+    "maxLength",
+    "minItems",
+    "maxItems",
+    "minProperties",
+    "maxProperties",
+    "minContains",
+    "maxContains",
+];
 /// The keywords whose subschemas apply to the same value as their schema.
-pub(super) const IN_PLACE: [&str; 10] =
-    ["$ref", "allOf", "anyOf", "oneOf", "not", "if", "then", "else", "dependentSchemas", "dependencies"];
+pub(super) const IN_PLACE: [&str; 10] = [
+    "$ref",
+    "allOf",
+    "anyOf",
+    "oneOf",
+    "not",
+    "if",
+    "then",
+    "else",
+    "dependentSchemas",
+    "dependencies",
+];
 
 /// The keywords of one subschema that restrict values.
 #[derive(Debug, Default)]
@@ -88,13 +106,17 @@ impl Subschema {
             Ok(types) => self.types = types,
             Err(reason) => self.error = Some(reason),
         }
-        let by_text = |values: &[Json]| values.iter().map(|value| (canonical_text(value), value.clone())).collect();
+        let by_text = |values: &[Json]| {
+            values.iter().map(|value| (canonical_text(value), value.clone())).collect()
+        };
         if let Some(Json::List(values)) = schema.get("enum") {
             self.values = Some(by_text(values));
         }
         if let Some(value) = schema.get("const") {
             let text = canonical_text(value);
-            self.values.get_or_insert_with(|| by_text(std::slice::from_ref(value))).retain(|other, _| *other == text);
+            self.values
+                .get_or_insert_with(|| by_text(std::slice::from_ref(value)))
+                .retain(|other, _| *other == text);
         }
         let is_true = |keyword: &str| schema.get(keyword) == Some(&Json::Bool(true));
         let counts_contained = draft >= Draft::Draft201909 && schema.get("contains").is_some();
@@ -113,10 +135,14 @@ impl Subschema {
         if schema.get("contains").is_some() && self.limit("minContains").is_none() {
             self.limits.push(("minContains", 1.into()));
         }
-        let names = |list: &Json| list.items().iter().filter_map(Json::as_str).map(str::to_owned).collect::<Vec<_>>();
+        let names = |list: &Json| {
+            list.items().iter().filter_map(Json::as_str).map(str::to_owned).collect::<Vec<_>>()
+        };
         self.required.extend(schema.get("required").map(names).unwrap_or_default());
         let modern = schema.get("dependentRequired").filter(|_| draft >= Draft::Draft201909);
-        for (name, needed) in schema.get("dependencies").into_iter().chain(modern).flat_map(Json::fields) {
+        for (name, needed) in
+            schema.get("dependencies").into_iter().chain(modern).flat_map(Json::fields)
+        {
             if !needed.items().is_empty() {
                 self.dependent_required.entry(name.clone()).or_default().extend(names(needed));
             }
@@ -129,7 +155,11 @@ impl Subschema {
         let names = (self.children.iter().flat_map(|(_, children)| children.keys()))
             .chain(self.values.iter().flat_map(IndexMap::keys))
             .chain(&self.required)
-            .chain(self.dependent_required.iter().flat_map(|(name, needed)| needed.iter().chain([name])));
+            .chain(
+                self.dependent_required
+                    .iter()
+                    .flat_map(|(name, needed)| needed.iter().chain([name])),
+            );
         let texts = (names.map(String::as_str))
             .chain(self.limits.iter().map(|(_, limit)| limit.as_str()))
             .chain(self.pattern.iter().map(|pattern| pattern.source.as_str()));
@@ -170,7 +200,8 @@ impl SchemaGraph {
 
     /// The first subschema or pattern that no value can be checked against.
     pub(crate) fn first_error(&self) -> Option<String> {
-        let patterns = || self.nodes.iter().flat_map(|node| node.pattern.iter().chain(&node.name_patterns));
+        let patterns =
+            || self.nodes.iter().flat_map(|node| node.pattern.iter().chain(&node.name_patterns));
         (self.nodes.iter().find_map(|node| node.error.clone()))
             .or_else(|| patterns().find_map(|pattern| pattern.early_error()))
             .or_else(|| patterns().find_map(|pattern| pattern.error()))
@@ -202,7 +233,10 @@ impl SchemaGraph {
             return Ok(known);
         }
         if path.contains(&id) {
-            return Err("it has a reference cycle that passes no field or item, so a check never ends".to_owned());
+            return Err(
+                "it has a reference cycle that passes no field or item, so a check never ends"
+                    .to_owned(),
+            );
         }
         path.push(id);
         REFERENCE_DEPTH.check(path.len())?;
@@ -210,7 +244,8 @@ impl SchemaGraph {
         let mut extent = InPlaceExtent { depth: 1, size: 1 + node.size_bytes / 16, path_bytes: 0 };
         for (name, child) in IN_PLACE.into_iter().flat_map(|keyword| node.children(keyword)) {
             let inner = self.in_place_extent(child, path, extents)?;
-            let path_bytes = inner.size.saturating_mul(name.len() + 16).saturating_add(inner.path_bytes);
+            let path_bytes =
+                inner.size.saturating_mul(name.len() + 16).saturating_add(inner.path_bytes);
             extent.depth = extent.depth.max(inner.depth + 1);
             extent.size = extent.size.saturating_add(inner.size);
             extent.path_bytes = extent.path_bytes.saturating_add(path_bytes);
@@ -277,25 +312,37 @@ impl<'a> GraphBuilder<'a> {
                 Some(other) => node.error = Some(format!("{} is not a pattern", other.type_name())),
                 None => {}
             }
-            node.name_patterns =
-                node.children("patternProperties").map(|(source, _)| self.patterns.add(source, true)).collect();
+            node.name_patterns = node
+                .children("patternProperties")
+                .map(|(source, _)| self.patterns.add(source, true))
+                .collect();
         }
         node.size_bytes = node.measure();
         Ok(node)
     }
 
-    fn read_references(&mut self, node: &mut Subschema, from: LocatedSchema<'a>, scope: usize) -> Result<(), String> {
+    fn read_references(
+        &mut self,
+        node: &mut Subschema,
+        from: LocatedSchema<'a>,
+        scope: usize,
+    ) -> Result<(), String> {
         let mut targets = IndexMap::new();
         for keyword in ["$ref", "$dynamicRef", "$recursiveRef"] {
             let target = match from.schema.get_str(keyword) {
-                Some(reference) if keyword == "$ref" => self.resolver.resolve(reference, from).ok_or(reference),
-                Some(reference) if from.draft >= Draft::Draft201909 => {
-                    self.resolver.resolve_dynamic(reference, from, &self.scopes[scope]).ok_or(reference)
+                Some(reference) if keyword == "$ref" => {
+                    self.resolver.resolve(reference, from).ok_or(reference)
                 }
+                Some(reference) if from.draft >= Draft::Draft201909 => self
+                    .resolver
+                    .resolve_dynamic(reference, from, &self.scopes[scope])
+                    .ok_or(reference),
                 _ => continue,
             };
             match target {
-                Ok(target) => drop(targets.insert(targets.len().to_string(), self.node_id(target, scope)?)),
+                Ok(target) => {
+                    drop(targets.insert(targets.len().to_string(), self.node_id(target, scope)?))
+                }
                 Err(reference) => node.error = Some(unresolved(reference)),
             }
         }
@@ -303,18 +350,33 @@ impl<'a> GraphBuilder<'a> {
         Ok(())
     }
 
-    fn read_subschemas(&mut self, node: &mut Subschema, parent: LocatedSchema<'a>, scope: usize) -> Result<(), String> {
+    fn read_subschemas(
+        &mut self,
+        node: &mut Subschema,
+        parent: LocatedSchema<'a>,
+        scope: usize,
+    ) -> Result<(), String> {
         let has_item_list = matches!(parent.schema.get("items"), Some(Json::List(_)));
         for (keyword, value) in parent.schema.fields() {
-            let Some(keyword) = applicator_keyword(keyword, value, parent.draft, has_item_list) else { continue };
+            let Some(keyword) = applicator_keyword(keyword, value, parent.draft, has_item_list)
+            else {
+                continue;
+            };
             let mut schemas: Vec<(String, &Json)> = match keyword {
                 "properties" | "patternProperties" | "dependentSchemas" | "dependencies" => {
-                    let fields = value.fields().iter().filter(|(_, inner)| !matches!(inner, Json::List(_)));
+                    let fields =
+                        value.fields().iter().filter(|(_, inner)| !matches!(inner, Json::List(_)));
                     fields.map(|(name, inner)| (name.clone(), inner)).collect()
                 }
                 "allOf" | "anyOf" | "oneOf" | "prefixItems" => {
-                    node.is_never |= value.items().is_empty() && matches!(keyword, "anyOf" | "oneOf");
-                    value.items().iter().enumerate().map(|(index, inner)| (index.to_string(), inner)).collect()
+                    node.is_never |=
+                        value.items().is_empty() && matches!(keyword, "anyOf" | "oneOf");
+                    value
+                        .items()
+                        .iter()
+                        .enumerate()
+                        .map(|(index, inner)| (index.to_string(), inner))
+                        .collect()
                 }
                 _ => vec![(String::new(), value)],
             };
@@ -337,7 +399,12 @@ impl<'a> GraphBuilder<'a> {
 }
 
 /// The name in draft 2020-12 of a keyword with subschemas. `None`: it has none, or is newer than the draft.
-fn applicator_keyword(keyword: &str, value: &Json, draft: Draft, has_item_list: bool) -> Option<&'static str> {
+fn applicator_keyword(
+    keyword: &str,
+    value: &Json,
+    draft: Draft,
+    has_item_list: bool,
+) -> Option<&'static str> {
     const ALL_DRAFTS: [&str; 16] = [
         "allOf",
         "anyOf",
@@ -378,7 +445,8 @@ fn declared_types(schema: &Json) -> Result<Vec<&'static str>, String> {
     let mut types = Vec::new();
     for name in names {
         let known = TYPES.into_iter().find(|known| name.as_str() == Some(known));
-        let known = known.ok_or_else(|| format!("{} is not a type", abbreviated(&name.to_string())))?;
+        let known =
+            known.ok_or_else(|| format!("{} is not a type", abbreviated(&name.to_string())))?;
         types.extend((!types.contains(&known)).then_some(known));
     }
     Ok(types)
@@ -392,10 +460,17 @@ fn unresolved(reference: &str) -> String {
 ///
 /// # Errors
 /// If something is not a schema, a type is unknown, or a reference has no target.
-pub(super) fn check_syntax<'a>(located: LocatedSchema<'a>, resolver: &mut ReferenceResolver<'a>) -> Result<(), String> {
+pub(super) fn check_syntax<'a>(
+    located: LocatedSchema<'a>,
+    resolver: &mut ReferenceResolver<'a>,
+) -> Result<(), String> {
     let schema = located.schema;
     if !matches!(schema, Json::Bool(_) | Json::Object(_)) {
-        return Err(format!("{} is not a schema: {}", schema.type_name(), abbreviated(&schema.to_string())));
+        return Err(format!(
+            "{} is not a schema: {}",
+            schema.type_name(),
+            abbreviated(&schema.to_string())
+        ));
     }
     declared_types(schema)?;
     if let Some(reference) = schema.get_str("$ref") {
@@ -403,15 +478,24 @@ pub(super) fn check_syntax<'a>(located: LocatedSchema<'a>, resolver: &mut Refere
     }
     let mut check = |inner: &'a Json| check_syntax(resolver.locate(inner, located), resolver);
     schema.fields().iter().try_for_each(|(keyword, value)| match (keyword.as_str(), value) {
-        ("properties" | "patternProperties" | "definitions" | "$defs" | "dependentSchemas", Json::Object(parts)) => {
-            parts.iter().try_for_each(|(_, part)| check(part))
-        }
+        (
+            "properties" | "patternProperties" | "definitions" | "$defs" | "dependentSchemas",
+            Json::Object(parts),
+        ) => parts.iter().try_for_each(|(_, part)| check(part)),
         ("allOf" | "anyOf" | "oneOf" | "prefixItems" | "items", Json::List(parts)) => {
             parts.iter().try_for_each(&mut check)
         }
-        ("items" | "additionalProperties" | "additionalItems" | "contains" | "not" | "if" | "then" | "else", part) => {
-            check(part)
-        }
+        (
+            "items"
+            | "additionalProperties"
+            | "additionalItems"
+            | "contains"
+            | "not"
+            | "if"
+            | "then"
+            | "else",
+            part,
+        ) => check(part),
         _ => Ok(()),
     })
 }

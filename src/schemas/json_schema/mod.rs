@@ -57,12 +57,17 @@ impl JsonSchema {
     }
 
     fn validator(&self) -> Result<&RecordValidator, String> {
-        self.validator.get_or_init(|| RecordValidator::new(&self.graph.clone()?)).as_ref().map_err(String::clone)
+        self.validator
+            .get_or_init(|| RecordValidator::new(&self.graph.clone()?))
+            .as_ref()
+            .map_err(String::clone)
     }
 
     /// Checks a value whose text has `size_bytes`.
     fn validate(&self, value: &Json, size_bytes: usize) -> Result<(), SchemaMismatchError> {
-        self.validator().map_err(|reason| validator::unchecked_error(&reason))?.validate(value, size_bytes)
+        self.validator()
+            .map_err(|reason| validator::unchecked_error(&reason))?
+            .validate(value, size_bytes)
     }
 
     /// The record's text, if it is valid.
@@ -70,9 +75,10 @@ impl JsonSchema {
     /// # Errors
     /// What is invalid, and why.
     pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
-        let text =
-            std::str::from_utf8(bytes).map_err(|_| SchemaMismatchError::new("it is not UTF-8 text".to_owned()))?;
-        let json = Json::parse(text).map_err(|reason| SchemaMismatchError::new(format!("it is not JSON: {reason}")))?;
+        let text = std::str::from_utf8(bytes)
+            .map_err(|_| SchemaMismatchError::new("it is not UTF-8 text".to_owned()))?;
+        let json = Json::parse(text)
+            .map_err(|reason| SchemaMismatchError::new(format!("it is not JSON: {reason}")))?;
         self.validate(&json, text.len())?;
         Ok(text.to_owned())
     }

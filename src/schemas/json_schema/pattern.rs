@@ -79,9 +79,12 @@ impl PatternSet {
         PATTERNS.check(self.patterns.len() + 1)?;
         PATTERN_LENGTH.check(source.len())?;
         // The translation reads the pattern again for each of these escapes.
-        let passes: usize = [r"\c", r"\0", r"\b", r"\k"].iter().map(|escape| source.matches(escape).count()).sum();
+        let passes: usize =
+            [r"\c", r"\0", r"\b", r"\k"].iter().map(|escape| source.matches(escape).count()).sum();
         self.reserve(8 * passes * source.len())?;
-        let mut text = jsonschema_regex::to_rust_regex(source).map_err(|()| not_understood(source))?.into_owned();
+        let mut text = jsonschema_regex::to_rust_regex(source)
+            .map_err(|()| not_understood(source))?
+            .into_owned();
         let parse = |text: &str| Expr::parse_tree(text).map_err(|_| not_understood(source));
         let mut estimator = CostEstimator { classes: HashMap::new(), patterns: self };
         let mut cost = estimator.estimate_pattern(&parse(&text)?.expr, source)?;
@@ -118,10 +121,16 @@ impl Pattern {
     /// # Errors
     /// Why that is not known.
     pub(crate) fn is_match(&self, text: &str, steps_left: &mut usize) -> Result<bool, MatchError> {
-        let mut spend =
-            |steps: usize| steps_left.checked_sub(steps).map(|left| *steps_left = left).ok_or(MatchError::OutOfSteps);
+        let mut spend = |steps: usize| {
+            steps_left
+                .checked_sub(steps)
+                .map(|left| *steps_left = left)
+                .ok_or(MatchError::OutOfSteps)
+        };
         let (translated, cost, compiled) = match &self.matcher {
-            Ok(Matcher::Counted(class)) => return spend(1 + text.len() / 8).map(|()| class.is_match(text)),
+            Ok(Matcher::Counted(class)) => {
+                return spend(1 + text.len() / 8).map(|()| class.is_match(text));
+            }
             Ok(Matcher::Engine { text, cost, compiled }) => (text, cost, compiled),
             Err(reason) => return Err(MatchError::Pattern(reason.clone())),
         };
@@ -136,9 +145,14 @@ impl Pattern {
             let regex = regex.get_or_init(|| {
                 let mut builder = RegexBuilder::new(translated);
                 builder.backtrack_limit(limit).delegate_size_limit(PATTERN_MEMORY.max);
-                builder.delegate_dfa_size_limit(DFA_CACHE_BYTES).build().map_err(|_| not_understood(&self.source))
+                builder
+                    .delegate_dfa_size_limit(DFA_CACHE_BYTES)
+                    .build()
+                    .map_err(|_| not_understood(&self.source))
             });
-            if let Ok(is_match) = regex.as_ref().map_err(|reason| MatchError::Pattern(reason.clone()))?.is_match(text) {
+            if let Ok(is_match) =
+                regex.as_ref().map_err(|reason| MatchError::Pattern(reason.clone()))?.is_match(text)
+            {
                 return Ok(is_match);
             }
         }
@@ -148,7 +162,9 @@ impl Pattern {
 
 /// Escapes the `-` in `[\w-.]`, and a `{` that starts no count. Browsers read both as characters, so schemas have them.
 fn escape_annex_b(source: &str) -> String {
-    let is_class_escape = |text: &str| [r"\d", r"\D", r"\s", r"\S", r"\w", r"\W"].iter().any(|it| text.starts_with(it));
+    let is_class_escape = |text: &str| {
+        [r"\d", r"\D", r"\s", r"\S", r"\w", r"\W"].iter().any(|it| text.starts_with(it))
+    };
     let mut strict = String::with_capacity(source.len());
     let mut rest = source;
     let mut previous = "";
@@ -159,7 +175,8 @@ fn escape_annex_b(source: &str) -> String {
         let is_literal = match token {
             "-" => is_in_class && (is_class_escape(previous) || is_class_escape(after)),
             "{" if !is_in_class && !matches!(previous, r"\p" | r"\P" | r"\u" | r"\x") => {
-                let end = after.trim_start_matches(|it: char| it.is_ascii_digit() || it == ',' || it == ' ');
+                let end = after
+                    .trim_start_matches(|it: char| it.is_ascii_digit() || it == ',' || it == ' ');
                 !(after.starts_with(|it: char| it.is_ascii_digit()) && end.starts_with('}'))
             }
             _ => false,
@@ -192,7 +209,9 @@ struct PatternCost {
 impl PatternCost {
     /// Two automata, forward and backward, and for a small pattern a table of transitions.
     fn memory_bytes(self) -> usize {
-        self.states.saturating_mul(32).saturating_add(16_000 + self.states.saturating_mul(128).min(1 << 20))
+        self.states
+            .saturating_mul(32)
+            .saturating_add(16_000 + self.states.saturating_mul(128).min(1 << 20))
     }
 
     fn add(&mut self, other: PatternCost) {
@@ -215,13 +234,15 @@ impl CostEstimator<'_> {
         if pattern.has_descendant_or_self(|part| matches!(part, Expr::SubroutineCall(_))) {
             return Err(not_understood(source));
         }
-        let is_anchored = matches!(pattern.children_iter().next(), Some(Expr::Assertion(Assertion::StartText)));
+        let is_anchored =
+            matches!(pattern.children_iter().next(), Some(Expr::Assertion(Assertion::StartText)));
         self.estimate(pattern, is_anchored && matches!(pattern, Expr::Concat(_)))
     }
 
     /// `has_fixed_start`: the part can start at only one place in the text.
     fn estimate(&mut self, part: &Expr, has_fixed_start: bool) -> Result<PatternCost, String> {
-        let leaf = |states: usize| PatternCost { states, active_positions: 1, ..PatternCost::default() };
+        let leaf =
+            |states: usize| PatternCost { states, active_positions: 1, ..PatternCost::default() };
         Ok(match part {
             Expr::Literal { val, casei } => leaf(val.len() * if *casei { 4 } else { 1 }),
             Expr::Any { .. } => leaf(30),
@@ -239,9 +260,11 @@ impl CostEstimator<'_> {
             }
             _ => {
                 let backtracks = !matches!(part, Expr::Concat(_) | Expr::Alt(_) | Expr::Group(_));
-                let mut cost = PatternCost { states: if backtracks { 50 } else { 2 }, backtracks, ..leaf(0) };
+                let mut cost =
+                    PatternCost { states: if backtracks { 50 } else { 2 }, backtracks, ..leaf(0) };
                 for child in part.children_iter() {
-                    let follows_variable = matches!(part, Expr::Concat(_)) && cost.has_variable_length;
+                    let follows_variable =
+                        matches!(part, Expr::Concat(_)) && cost.has_variable_length;
                     cost.add(self.estimate(child, has_fixed_start && !follows_variable)?);
                 }
                 cost.has_variable_length |= backtracks || matches!(part, Expr::Alt(_));
@@ -255,10 +278,14 @@ impl CostEstimator<'_> {
         let key = (class.to_owned(), ignores_case);
         let states = *self.classes.entry(key).or_insert_with(|| {
             let parsed = regex_syntax::parse(class);
-            let Ok(HirKind::Class(Class::Unicode(ranges))) = parsed.as_ref().map(|hir| hir.kind()) else { return 4 };
+            let Ok(HirKind::Class(Class::Unicode(ranges))) = parsed.as_ref().map(|hir| hir.kind())
+            else {
+                return 4;
+            };
             // Case folding reads the whole table of Unicode.
             let folded = if ignores_case && !ranges.is_ascii() { 20_000 } else { 0 };
-            let sequences = ranges.iter().flat_map(|range| Utf8Sequences::new(range.start(), range.end()));
+            let sequences =
+                ranges.iter().flat_map(|range| Utf8Sequences::new(range.start(), range.end()));
             folded + sequences.map(|sequence| sequence.len()).sum::<usize>()
         });
         self.patterns.reserve(8 * states)?;

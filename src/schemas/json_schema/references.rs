@@ -42,7 +42,9 @@ static META_SCHEMAS: LazyLock<Vec<Json>> = LazyLock::new(|| {
         &meta::DRAFT202012_UNEVALUATED,
         &meta::DRAFT202012_VALIDATION,
     ];
-    all.iter().map(|schema| Json::parse(&schema.to_string()).expect("serde_json writes JSON")).collect()
+    all.iter()
+        .map(|schema| Json::parse(&schema.to_string()).expect("serde_json writes JSON"))
+        .collect()
 });
 
 /// The dynamic anchors in effect: for each name, the schema in the outermost resource that has it.
@@ -90,7 +92,10 @@ impl<'a> ReferenceResolver<'a> {
     ///
     /// # Errors
     /// If a URI exceeds its limit.
-    pub(crate) fn new(root: &'a Json, others: &'a [(String, Json)]) -> Result<ReferenceResolver<'a>, String> {
+    pub(crate) fn new(
+        root: &'a Json,
+        others: &'a [(String, Json)],
+    ) -> Result<ReferenceResolver<'a>, String> {
         let mut resolver = ReferenceResolver::default();
         resolver.add_document(root, "", Draft::default())?;
         let base = resolver.resources[0].uri.clone();
@@ -99,7 +104,8 @@ impl<'a> ReferenceResolver<'a> {
             let uri = resolve_uri(&base, name.trim_end_matches('#'));
             // An `$id` that repeats the name is relative to the same base.
             let is_named_by_id = other.get_str("$id") == Some(name.as_str());
-            let document = resolver.add_document(other, if is_named_by_id { &base } else { &uri }, draft)?;
+            let document =
+                resolver.add_document(other, if is_named_by_id { &base } else { &uri }, draft)?;
             resolver.resources_by_uri.insert(uri, document);
             resolver.resources_by_name.insert(name, document);
             resolver.names.push((name, document));
@@ -113,7 +119,10 @@ impl<'a> ReferenceResolver<'a> {
 
     /// A schema inside another one.
     pub(crate) fn locate(&self, schema: &'a Json, parent: LocatedSchema<'a>) -> LocatedSchema<'a> {
-        self.located.get(&std::ptr::from_ref(schema)).copied().unwrap_or(LocatedSchema { schema, ..parent })
+        self.located
+            .get(&std::ptr::from_ref(schema))
+            .copied()
+            .unwrap_or(LocatedSchema { schema, ..parent })
     }
 
     pub(crate) fn dynamic_anchors(&self, resource: usize) -> &[(&'a str, *const Json)] {
@@ -149,17 +158,22 @@ impl<'a> ReferenceResolver<'a> {
         self.located.insert(schema, located);
         let document = self.resources[resource].document;
         let dynamic = schema.get_str("$dynamicAnchor");
-        for anchor in [split_id(schema).1, schema.get_str("$anchor"), dynamic].into_iter().flatten() {
+        for anchor in [split_id(schema).1, schema.get_str("$anchor"), dynamic].into_iter().flatten()
+        {
             self.anchors_by_resource.entry((resource, anchor)).or_insert(located);
             self.anchors_by_document.entry((document, anchor)).or_insert(located);
         }
-        let is_recursive = is_recursive_anchor(schema) && std::ptr::eq(self.resources[resource].root.schema, schema);
+        let is_recursive = is_recursive_anchor(schema)
+            && std::ptr::eq(self.resources[resource].root.schema, schema);
         for anchor in dynamic.into_iter().chain(is_recursive.then_some(RECURSIVE_ANCHOR)) {
             self.resources[resource].dynamic_anchors.push((anchor, schema));
         }
         for (keyword, value) in schema.fields() {
             if SCHEMA_MAPS.contains(&keyword.as_str()) {
-                value.fields().iter().try_for_each(|(_, inner)| self.index_inner(inner, located))?;
+                value
+                    .fields()
+                    .iter()
+                    .try_for_each(|(_, inner)| self.index_inner(inner, located))?;
             } else if !DATA_KEYWORDS.contains(&keyword.as_str()) {
                 self.index_inner(value, located)?;
             }
@@ -171,7 +185,11 @@ impl<'a> ReferenceResolver<'a> {
         if !matches!(schema, Json::Object(_)) {
             return schema.items().iter().try_for_each(|item| self.index_inner(item, parent));
         }
-        let mut located = LocatedSchema { schema, resource: parent.resource, draft: draft_of(schema, parent.draft) };
+        let mut located = LocatedSchema {
+            schema,
+            resource: parent.resource,
+            draft: draft_of(schema, parent.draft),
+        };
         let id = split_id(schema).0;
         if !id.is_empty() && !located.is_only_reference() {
             located.resource = self.resources.len();
@@ -182,7 +200,11 @@ impl<'a> ReferenceResolver<'a> {
     }
 
     /// The target of `$ref`.
-    pub(crate) fn resolve(&mut self, reference: &str, from: LocatedSchema<'a>) -> Option<LocatedSchema<'a>> {
+    pub(crate) fn resolve(
+        &mut self,
+        reference: &str,
+        from: LocatedSchema<'a>,
+    ) -> Option<LocatedSchema<'a>> {
         let (name, fragment) = reference.split_once('#').unwrap_or((reference, ""));
         let document = self.resources[from.resource].document;
         [from.resource, document].into_iter().find_map(|base| {
@@ -202,15 +224,24 @@ impl<'a> ReferenceResolver<'a> {
         let anchor = reference.split_once('#').map_or("", |(_, fragment)| fragment);
         let is_dynamic = target.schema.get_str("$dynamicAnchor") == Some(anchor)
             || anchor == RECURSIVE_ANCHOR && is_recursive_anchor(target.schema);
-        Some(scope.get(anchor).filter(|_| is_dynamic).map_or(target, |outermost| self.located[outermost]))
+        Some(
+            scope
+                .get(anchor)
+                .filter(|_| is_dynamic)
+                .map_or(target, |outermost| self.located[outermost]),
+        )
     }
 
     fn find_resource(&mut self, name: &str, from: usize) -> Option<usize> {
         let uri = resolve_uri(&self.resources[from].uri, name);
-        if let Some(found) = self.resources_by_uri.get(&uri).or_else(|| self.resources_by_name.get(name)) {
+        if let Some(found) =
+            self.resources_by_uri.get(&uri).or_else(|| self.resources_by_name.get(name))
+        {
             return Some(*found);
         }
-        if uri.contains("//json-schema.org/") && !std::mem::replace(&mut self.has_meta_schemas, true) {
+        if uri.contains("//json-schema.org/")
+            && !std::mem::replace(&mut self.has_meta_schemas, true)
+        {
             for schema in META_SCHEMAS.iter() {
                 self.add_document(schema, "", Draft::default()).ok()?;
             }
@@ -233,11 +264,16 @@ impl<'a> ReferenceResolver<'a> {
         }
         fragment.split('/').skip(1).try_fold(root, |at, segment| {
             // RFC 6901, in a URI.
-            let segment = percent_decode_str(segment).decode_utf8_lossy().replace("~1", "/").replace("~0", "~");
+            let segment = percent_decode_str(segment)
+                .decode_utf8_lossy()
+                .replace("~1", "/")
+                .replace("~0", "~");
             let inner = if let Json::List(items) = at.schema {
                 items.get(segment.parse::<usize>().ok()?)?
             } else {
-                let by_name = || at.schema.fields().iter().map(|(name, value)| (name.as_str(), value)).collect();
+                let by_name = || {
+                    at.schema.fields().iter().map(|(name, value)| (name.as_str(), value)).collect()
+                };
                 *self.fields.entry(at.schema).or_insert_with(by_name).get(segment.as_str())?
             };
             Some(self.locate(inner, at))
@@ -278,9 +314,15 @@ pub(crate) fn resolve_uri(base: &str, name: &str) -> String {
     if let Some((scheme, _)) = base.split_once("://").filter(|_| name.starts_with("//")) {
         return format!("{scheme}:{name}");
     }
-    let root = base.find("://").map_or(0, |at| base[at + 3..].find('/').map_or(base.len(), |slash| at + 3 + slash));
+    let root = base
+        .find("://")
+        .map_or(0, |at| base[at + 3..].find('/').map_or(base.len(), |slash| at + 3 + slash));
     let (host, path) = base.split_at(root);
-    let folder = if name.starts_with('/') { "" } else { path.rsplit_once('/').map_or("", |(folder, _)| folder) };
+    let folder = if name.starts_with('/') {
+        ""
+    } else {
+        path.rsplit_once('/').map_or("", |(folder, _)| folder)
+    };
     let mut parts = Vec::new();
     for part in folder.split('/').chain(name.split('/')) {
         match part {

@@ -17,7 +17,8 @@ fn write_canonical(value: &Json, out: &mut String) {
         Json::Text(text) => write_quoted(text, out),
         Json::Number(number) => {
             let (digits, exponent) = digits_and_exponent(number);
-            let sign = if number.as_str().starts_with('-') && !digits.is_empty() { "-" } else { "" };
+            let sign =
+                if number.as_str().starts_with('-') && !digits.is_empty() { "-" } else { "" };
             out.extend([sign, &digits, "e", &exponent.to_string()]);
         }
         Json::List(items) => {
@@ -46,7 +47,8 @@ fn write_canonical(value: &Json, out: &mut String) {
 fn digits_and_exponent(number: &Decimal) -> (String, i128) {
     let text = number.as_str().trim_start_matches('-');
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let exponent = exponent.parse().unwrap_or(if exponent.starts_with('-') { i64::MIN } else { i64::MAX });
+    let exponent =
+        exponent.parse().unwrap_or(if exponent.starts_with('-') { i64::MIN } else { i64::MAX });
     let (integer, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let all = [integer, fraction].concat();
     let digits = all.trim_end_matches('0');
@@ -58,7 +60,9 @@ fn digits_and_exponent(number: &Decimal) -> (String, i128) {
 pub(super) fn is_multiple_of(value: &Decimal, step: &Decimal) -> bool {
     let (value, value_exponent) = digits_and_exponent(value);
     let (step, step_exponent) = digits_and_exponent(step);
-    let (Ok(value), Ok(step)) = (value.parse::<BigUint>(), step.parse::<BigUint>()) else { return value.is_empty() };
+    let (Ok(value), Ok(step)) = (value.parse::<BigUint>(), step.parse::<BigUint>()) else {
+        return value.is_empty();
+    };
     // The last digit of the value is not 0, so it cannot be in a lower place than that of the step.
     let Ok(zeros) = BigUint::try_from(value_exponent - step_exponent) else { return false };
     (value * BigUint::from(10_u8).modpow(&zeros, &step) % step) == BigUint::ZERO
@@ -71,5 +75,7 @@ pub(super) fn division_steps(value: &Decimal, step: &Decimal) -> usize {
 
 /// A text for a message: at most 200 characters of it.
 pub(super) fn abbreviated(text: &str) -> String {
-    text.char_indices().nth(200).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+    text.char_indices()
+        .nth(200)
+        .map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }

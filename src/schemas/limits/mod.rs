@@ -64,7 +64,11 @@ impl SchemaLimit {
 
     /// The result of a comparison that this limit has ended.
     pub(crate) fn to_incompatibility(self) -> crate::SchemaIncompatibility {
-        crate::SchemaIncompatibility { kind: "LIMIT_EXCEEDED", path: "/".to_owned(), reason: self.to_string() }
+        crate::SchemaIncompatibility {
+            kind: "LIMIT_EXCEEDED",
+            path: "/".to_owned(),
+            reason: self.to_string(),
+        }
     }
 }
 

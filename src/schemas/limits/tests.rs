@@ -7,7 +7,13 @@ use proptest::sample::Index;
 use std::sync::Arc;
 
 fn raw(kind: SchemaType, schema: &str) -> RawSchema {
-    RawSchema { kind, schema: schema.to_owned(), references: Vec::new(), metadata: None, rule_set: None }
+    RawSchema {
+        kind,
+        schema: schema.to_owned(),
+        references: Vec::new(),
+        metadata: None,
+        rule_set: None,
+    }
 }
 
 fn parse(kind: SchemaType, schema: &str) -> Result<ParsedSchema, String> {
@@ -32,10 +38,13 @@ fn assert_exceeds<T>(result: Result<T, impl ToString>, name: &str) {
 fn register(kind: SchemaType, schema: &str) -> Result<(), String> {
     let body = Json::from_fields([("schemaType", kind.name().into()), ("schema", schema.into())]);
     let request = RegisterSchemaRequest::from_json(&body, false);
-    request.and_then(|request| RegistryState::default().plan_register("a", request)).map(drop).map_err(|error| {
-        assert!(matches!(error.code, 413 | 42201), "{}", error.code);
-        error.message
-    })
+    request
+        .and_then(|request| RegistryState::default().plan_register("a", request))
+        .map(drop)
+        .map_err(|error| {
+            assert!(matches!(error.code, 413 | 42201), "{}", error.code);
+            error.message
+        })
 }
 
 fn record(name: &str, fields: &str) -> String {
@@ -44,9 +53,11 @@ fn record(name: &str, fields: &str) -> String {
 
 #[test]
 fn a_new_schema_beyond_a_limit_is_refused_with_its_name() {
-    for (kind, bytes) in
-        [(SchemaType::Avro, 2_000_001), (SchemaType::Json, 2_000_001), (SchemaType::Protobuf, 6_000_001)]
-    {
+    for (kind, bytes) in [
+        (SchemaType::Avro, 2_000_001),
+        (SchemaType::Json, 2_000_001),
+        (SchemaType::Protobuf, 6_000_001),
+    ] {
         assert_exceeds(register(kind, &"x".repeat(bytes)), "schema size");
     }
     let reserved = join(3_000, ",", |n| (n + 20_000).to_string());
@@ -70,8 +81,11 @@ fn a_new_schema_beyond_a_limit_is_refused_with_its_name() {
 #[ignore = "slow"]
 fn a_stored_schema_with_too_many_types_is_still_used() {
     let avro = format!("[{}]", join(10_001, ",", |n| record(&format!("R{n}"), "")));
-    let chain = join(10_001, "", |n| format!("message M{n} {{ optional M{} next = 1; }}", n + 1)) + "message M10001 {}";
-    for (kind, text, decoded) in [(SchemaType::Avro, avro, r#"{"R0":{}}"#), (SchemaType::Protobuf, chain, "{}")] {
+    let chain = join(10_001, "", |n| format!("message M{n} {{ optional M{} next = 1; }}", n + 1))
+        + "message M10001 {}";
+    for (kind, text, decoded) in
+        [(SchemaType::Avro, avro, r#"{"R0":{}}"#), (SchemaType::Protobuf, chain, "{}")]
+    {
         let schema = parse(kind, &text).expect("it loads");
         assert_exceeds(schema.registration_error(false).map_or(Ok(()), Err), "number of types");
         assert_eq!(schema.decode_to_json(&[0]).as_deref(), Ok(decoded));
@@ -82,8 +96,12 @@ fn a_stored_schema_with_too_many_types_is_still_used() {
 #[test]
 fn defaults_that_double_at_each_level_are_not_expanded() {
     let text = (1..36).fold(record("R0", ""), |inner, level| {
-        let field = |name, kind: &str| format!(r#"{{"name":"{name}","type":{kind},"default":{{}}}}"#);
-        record(&format!("R{level}"), &format!("{},{}", field("a", &inner), field("b", &format!("\"R{}\"", level - 1))))
+        let field =
+            |name, kind: &str| format!(r#"{{"name":"{name}","type":{kind},"default":{{}}}}"#);
+        record(
+            &format!("R{level}"),
+            &format!("{},{}", field("a", &inner), field("b", &format!("\"R{}\"", level - 1))),
+        )
     });
     assert_exceeds(register(SchemaType::Avro, &text), "work for defaults");
     let stored = parse(SchemaType::Avro, &text).expect("it loads");
@@ -94,17 +112,23 @@ fn defaults_that_double_at_each_level_are_not_expanded() {
 fn avro_chain(length: usize, arrays: usize) -> String {
     let open = r#"{"type":"array","items":"#.repeat(arrays);
     let close = "}".repeat(arrays);
-    let link = |n: usize| record(&format!("R{}", n + 1), &format!(r#"{{"name":"a","type":{open}"R{n}"{close}}}"#));
+    let link = |n: usize| {
+        record(&format!("R{}", n + 1), &format!(r#"{{"name":"a","type":{open}"R{n}"{close}}}"#))
+    };
     format!("[{},{}]", record("R0", ""), join(length, ",", link))
 }
 
 #[test]
 fn a_chain_of_referenced_avro_types_does_not_overflow_the_stack() {
     for (length, arrays) in [(5_000, 0), (190, 100)] {
-        let others = [("chain".to_owned(), Arc::new(raw(SchemaType::Avro, &avro_chain(length, arrays))))];
+        let others =
+            [("chain".to_owned(), Arc::new(raw(SchemaType::Avro, &avro_chain(length, arrays))))];
         let mut last = raw(SchemaType::Avro, &format!("\"R{length}\""));
         let schema = ParsedSchema::parse(&mut last, &others, false).expect("it loads");
-        assert_exceeds(Err::<(), _>(incompatibilities(&schema, &schema).concat()), "comparison depth");
+        assert_exceeds(
+            Err::<(), _>(incompatibilities(&schema, &schema).concat()),
+            "comparison depth",
+        );
         assert!(ParsedSchema::inline_references(&last, &others, false).is_some());
     }
 }
@@ -113,7 +137,8 @@ fn a_chain_of_referenced_avro_types_does_not_overflow_the_stack() {
 fn a_comparison_ends_at_its_limit() {
     // All have the same simple name, and none can read another.
     let union = |namespace: &str, kind: &str| {
-        let one = |n| record(&format!("{namespace}{n}.R"), &format!(r#"{{"name":"a","type":"{kind}"}}"#));
+        let one =
+            |n| record(&format!("{namespace}{n}.R"), &format!(r#"{{"name":"a","type":"{kind}"}}"#));
         parse(SchemaType::Avro, &format!("[{}]", join(400, ",", one))).expect("a union")
     };
     assert_exceeds(
@@ -125,8 +150,10 @@ fn a_comparison_ends_at_its_limit() {
 #[test]
 fn a_short_record_does_not_decode_to_endless_text() {
     let fields = join(200, "", |n| format!("bool {}{n} = {};", "f".repeat(500), n + 2));
-    let schema =
-        parse(SchemaType::Protobuf, &format!("syntax = 'proto3'; message A {{ repeated A all = 1; {fields} }}"));
+    let schema = parse(
+        SchemaType::Protobuf,
+        &format!("syntax = 'proto3'; message A {{ repeated A all = 1; {fields} }}"),
+    );
     let bytes = [vec![0], [10, 0].repeat(1_000)].concat();
     assert_exceeds(schema.expect("a schema").decode_to_json(&bytes), "decoded size");
 }
@@ -134,11 +161,18 @@ fn a_short_record_does_not_decode_to_endless_text() {
 #[test]
 fn the_references_of_a_foreign_registry_are_limited() {
     let linked = |version: i32, bytes: usize| RawSchema {
-        references: vec![crate::SchemaReference { name: "a".to_owned(), subject: "a".to_owned(), version }],
+        references: vec![crate::SchemaReference {
+            name: "a".to_owned(),
+            subject: "a".to_owned(),
+            version,
+        }],
         ..raw(SchemaType::Avro, &" ".repeat(bytes))
     };
     for (bytes, name) in [(1, "number of references"), (1 << 20, "size with references")] {
-        assert_exceeds(linked(1, 1).resolve_references(|it| Ok(Arc::new(linked(it.version + 1, bytes)))), name);
+        assert_exceeds(
+            linked(1, 1).resolve_references(|it| Ok(Arc::new(linked(it.version + 1, bytes)))),
+            name,
+        );
     }
 }
 

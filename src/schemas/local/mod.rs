@@ -10,8 +10,8 @@ mod neighbours;
 
 use super::protobuf::{self, ProtobufMessageType};
 use super::{
-    FieldTypes, Json, ParsedSchema, RawSchema, SchemaMismatchError, SchemaReference, SchemaType, ValueTypes, limits,
-    wire,
+    FieldTypes, Json, ParsedSchema, RawSchema, SchemaMismatchError, SchemaReference, SchemaType,
+    ValueTypes, limits, wire,
 };
 use kafkarium_text::{BomDecodingReader, FileSizeLimit, TextFile, read_file, read_whole};
 use std::collections::BTreeMap;
@@ -54,7 +54,8 @@ impl SchemaFileError {
 }
 
 fn read_schema_bytes(path: &Path) -> Result<Vec<u8>, SchemaFileError> {
-    read_file(path, FileSizeLimit::SCHEMA).map_err(|error| SchemaFileError::from_read_error(path, error))
+    read_file(path, FileSizeLimit::SCHEMA)
+        .map_err(|error| SchemaFileError::from_read_error(path, error))
 }
 
 /// The text of a file in any usual encoding.
@@ -96,9 +97,15 @@ impl LocalSchema {
     ///
     /// # Errors
     /// If a file cannot be read or is invalid, or `message` is unknown, or missing where the file has several messages.
-    pub fn load(path: &Path, message: Option<&str>, import_paths: &[PathBuf]) -> Result<LocalSchema, SchemaFileError> {
+    pub fn load(
+        path: &Path,
+        message: Option<&str>,
+        import_paths: &[PathBuf],
+    ) -> Result<LocalSchema, SchemaFileError> {
         let invalid = |reason: String| SchemaFileError::invalid(path, reason);
-        let parsed = |schema: Result<_, _>| schema.map(Box::new).map(LocalSchemaFormat::Parsed).map_err(invalid);
+        let parsed = |schema: Result<_, _>| {
+            schema.map(Box::new).map(LocalSchemaFormat::Parsed).map_err(invalid)
+        };
         let format = match (type_of_file(path), message) {
             (Some(SchemaType::Protobuf), _) => {
                 LocalSchemaFormat::Protobuf(protobuf::load_source(path, message, import_paths)?)
@@ -113,10 +120,14 @@ impl LocalSchema {
                 return Err(invalid(format!("a JSON schema has no messages: leave :{name} out")));
             }
             (None, _) => LocalSchemaFormat::Protobuf(
-                protobuf::load_descriptor_set(&read_schema_bytes(path)?, message).map_err(invalid)?,
+                protobuf::load_descriptor_set(&read_schema_bytes(path)?, message)
+                    .map_err(invalid)?,
             ),
         };
-        Ok(LocalSchema { name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(), format })
+        Ok(LocalSchema {
+            name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            format,
+        })
     }
 
     /// The file's name without its folder.
@@ -133,9 +144,13 @@ impl LocalSchema {
     }
 
     /// A value with a prefix, as JSON. `None`: it has no prefix.
-    pub(crate) fn decode_prefixed(&self, bytes: &[u8]) -> Option<Result<String, SchemaMismatchError>> {
+    pub(crate) fn decode_prefixed(
+        &self,
+        bytes: &[u8],
+    ) -> Option<Result<String, SchemaMismatchError>> {
         let may_be_avro = matches!(self.format, LocalSchemaFormat::Parsed(_));
-        let after_fingerprint = || bytes.strip_prefix(&AVRO_SINGLE_OBJECT_MARKER).filter(|_| may_be_avro)?.get(8..);
+        let after_fingerprint =
+            || bytes.strip_prefix(&AVRO_SINGLE_OBJECT_MARKER).filter(|_| may_be_avro)?.get(8..);
         let after_id = wire::split_schema_id(bytes).map(|(_, value)| value);
         Some(self.decode_after_id(after_id.or_else(after_fingerprint)?))
     }
@@ -149,7 +164,11 @@ impl LocalSchema {
     }
 
     /// The bytes of a value with this JSON text, without a prefix.
-    pub(crate) fn encode_json_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
+    pub(crate) fn encode_json_text(
+        &self,
+        text: &str,
+        value: &Json,
+    ) -> Result<Vec<u8>, SchemaMismatchError> {
         match &self.format {
             LocalSchemaFormat::Parsed(schema) => schema.encode_json_text(text, value),
             LocalSchemaFormat::Protobuf(message) => message.encode(value),
@@ -182,12 +201,16 @@ impl UnorderedFiles {
     /// Parses the JSON schema. A file is found by its path from the root's folder, and by each name that references have for it.
     fn parse_json_schema(&self) -> Result<ParsedSchema, String> {
         let references = self.files.values().flat_map(|file| &file.references);
-        let names: BTreeMap<&str, &str> = references.clone().map(|one| (&*one.name, &*one.subject)).collect();
-        let paths: BTreeMap<&str, &str> = references.map(|one| (&*one.subject, &*one.subject)).collect();
+        let names: BTreeMap<&str, &str> =
+            references.clone().map(|one| (&*one.name, &*one.subject)).collect();
+        let paths: BTreeMap<&str, &str> =
+            references.map(|one| (&*one.subject, &*one.subject)).collect();
         let all = names.iter().filter(|(name, _)| !paths.contains_key(*name)).chain(&paths);
-        limits::TOTAL_SIZE.check(all.clone().map(|(_, subject)| self.files[*subject].schema.len()).sum())?;
-        let others: Vec<_> =
-            all.map(|(name, subject)| ((*name).to_owned(), Arc::new(self.files[*subject].clone()))).collect();
+        limits::TOTAL_SIZE
+            .check(all.clone().map(|(_, subject)| self.files[*subject].schema.len()).sum())?;
+        let others: Vec<_> = all
+            .map(|(name, subject)| ((*name).to_owned(), Arc::new(self.files[*subject].clone())))
+            .collect();
         ParsedSchema::parse(&mut self.files[&self.root].clone(), &others, false)
     }
 }
@@ -213,29 +236,46 @@ impl SchemaFiles {
         import_paths: &[PathBuf],
     ) -> Result<SchemaFiles, SchemaFileError> {
         let invalid = |reason: &str| SchemaFileError::invalid(path, reason);
-        let (UnorderedFiles { root, mut files }, removed_imports) = match kind.or_else(|| type_of_file(path)) {
+        let (UnorderedFiles { root, mut files }, removed_imports) = match kind
+            .or_else(|| type_of_file(path))
+        {
             Some(SchemaType::Protobuf) => protobuf::read_files(path, import_paths)?,
-            Some(SchemaType::Json) => (neighbours::read_json_schema(path, import_paths)?, Vec::new()),
+            Some(SchemaType::Json) => {
+                (neighbours::read_json_schema(path, import_paths)?, Vec::new())
+            }
             Some(SchemaType::Avro) => {
-                let root =
-                    RawSchema::from_text(SchemaType::Avro, neighbours::read_avro(path, import_paths)?.to_string());
+                let root = RawSchema::from_text(
+                    SchemaType::Avro,
+                    neighbours::read_avro(path, import_paths)?.to_string(),
+                );
                 return Ok(SchemaFiles { imports: Vec::new(), root, removed_imports: Vec::new() });
             }
             None => return Err(invalid("a schema's file ends with .avsc, .proto or .json")),
         };
         let mut subjects = BTreeMap::new();
-        for SchemaReference { name, subject, .. } in files.values().flat_map(|file| &file.references) {
+        for SchemaReference { name, subject, .. } in
+            files.values().flat_map(|file| &file.references)
+        {
             if subjects.insert(name, subject).is_some_and(|other| other != subject) {
-                return Err(invalid(&format!("{name} stands for two files, which a registry confuses: rename one")));
+                return Err(invalid(&format!(
+                    "{name} stands for two files, which a registry confuses: rename one"
+                )));
             }
         }
         let mut imports = Vec::new();
         loop {
-            let is_ready = |file: &RawSchema| file.references.iter().all(|one| !files.contains_key(&one.subject));
-            let next = files.iter().find(|(_, file)| is_ready(file)).map(|(subject, _)| subject.clone());
-            let cycle =
-                || invalid("its references form a cycle, which a registry cannot store: use it with --schema-file");
-            let (subject, file) = files.remove_entry(&next.ok_or_else(cycle)?).expect("it was found");
+            let is_ready = |file: &RawSchema| {
+                file.references.iter().all(|one| !files.contains_key(&one.subject))
+            };
+            let next =
+                files.iter().find(|(_, file)| is_ready(file)).map(|(subject, _)| subject.clone());
+            let cycle = || {
+                invalid(
+                    "its references form a cycle, which a registry cannot store: use it with --schema-file",
+                )
+            };
+            let (subject, file) =
+                files.remove_entry(&next.ok_or_else(cycle)?).expect("it was found");
             if subject == root {
                 return Ok(SchemaFiles { imports, root: file, removed_imports });
             }
@@ -250,7 +290,9 @@ impl SchemaFiles {
     pub fn parse(&self) -> Result<ParsedSchema, String> {
         let find = |reference: &SchemaReference| {
             let found = self.imports.iter().find(|(subject, _)| *subject == reference.subject);
-            found.map(|(_, import)| Arc::new(import.clone())).ok_or_else(|| "its file is missing".to_owned())
+            found
+                .map(|(_, import)| Arc::new(import.clone()))
+                .ok_or_else(|| "its file is missing".to_owned())
         };
         ParsedSchema::parse(&mut self.root.clone(), &self.root.resolve_references(find)?, false)
     }
@@ -272,7 +314,8 @@ fn parse_avro(text: String, type_name: Option<&str>) -> Result<ParsedSchema, Str
     let whole = ParsedSchema::parse(&mut raw(text.clone()), &[], false)?;
     let (Some(name), ParsedSchema::Avro(avro)) = (type_name, &whole) else { return Ok(whole) };
     let suffix = format!(".{name}");
-    let mut found: Vec<&str> = avro.type_names().filter(|full| *full == name || full.ends_with(&suffix)).collect();
+    let mut found: Vec<&str> =
+        avro.type_names().filter(|full| *full == name || full.ends_with(&suffix)).collect();
     if found.contains(&name) {
         found = vec![name];
     }
@@ -283,7 +326,9 @@ fn parse_avro(text: String, type_name: Option<&str>) -> Result<ParsedSchema, Str
             &[(name.to_owned(), Arc::new(raw(text)))],
             false,
         ),
-        [] if avro.type_names().next().is_none() => Err(format!("it has no named types: leave :{name} out")),
+        [] if avro.type_names().next().is_none() => {
+            Err(format!("it has no named types: leave :{name} out"))
+        }
         [] => Err(format!("it has no type {name}, but {}", format_choices(avro.type_names()))),
         _ => Err(format!("choose a type by its full name: {}", format_choices(found.into_iter()))),
     }

@@ -32,11 +32,17 @@ impl Documents {
     /// Where the neighbours of a file are searched, in this order: in the folders of the option, beside the file, below its folder,
     /// and below the parent of that.
     fn around(path: &Path, folders: &[PathBuf], extension: &'static str) -> Vec<Documents> {
-        let own = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let own =
+            path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let near = [(own.to_owned(), false), (own.to_owned(), true), (own.join(".."), true)];
         let places = folders.iter().map(|folder| (folder.clone(), true)).chain(near);
         places
-            .map(|(folder, is_recursive)| Documents { folder, is_recursive, extension, read: OnceCell::new() })
+            .map(|(folder, is_recursive)| Documents {
+                folder,
+                is_recursive,
+                extension,
+                read: OnceCell::new(),
+            })
             .collect()
     }
 
@@ -71,7 +77,10 @@ impl Documents {
                 }
                 if self.is_recursive && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                     folders.push_back(path);
-                } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(self.extension)) {
+                } else if path
+                    .extension()
+                    .is_some_and(|extension| extension.eq_ignore_ascii_case(self.extension))
+                {
                     paths.extend(path.is_file().then_some(path));
                 }
             }
@@ -103,13 +112,18 @@ pub(super) fn read_avro(path: &Path, folders: &[PathBuf]) -> Result<Json, Schema
                 let index: &AvroIndex = index.get_or_init(|| index_avro(place));
                 names.iter().find_map(|name| Some((name.clone(), index.get(name)?.clone())))
             };
-            let Some((name, candidates)) = places.iter().zip(&indexes).find_map(in_place) else { continue };
-            declarations.insert(name.clone(), choose_declaration(&name, candidates).map_err(invalid)?);
+            let Some((name, candidates)) = places.iter().zip(&indexes).find_map(in_place) else {
+                continue;
+            };
+            declarations
+                .insert(name.clone(), choose_declaration(&name, candidates).map_err(invalid)?);
         }
         limits::TYPES.check(declarations.len()).map_err(invalid)?;
         if declarations.len() == known {
             let name = &undefined[0][0];
-            let reason = format!("no .avsc beside it declares {name}: name the folder that has it with --schema-path");
+            let reason = format!(
+                "no .avsc beside it declares {name}: name the folder that has it with --schema-path"
+            );
             return Err(invalid(format!("Undefined name: {reason}")));
         }
     }
@@ -131,8 +145,12 @@ fn index_avro(place: &Documents) -> AvroIndex<'_> {
 }
 
 /// A type's own file counts before those that contain a copy of it.
-fn choose_declaration<'a>(name: &str, mut candidates: Vec<AvroCandidate<'a>>) -> Result<(&'a Json, String), String> {
-    let is_own_file = |(declaration, _, (_, document)): &AvroCandidate| std::ptr::eq(*declaration, document);
+fn choose_declaration<'a>(
+    name: &str,
+    mut candidates: Vec<AvroCandidate<'a>>,
+) -> Result<(&'a Json, String), String> {
+    let is_own_file =
+        |(declaration, _, (_, document)): &AvroCandidate| std::ptr::eq(*declaration, document);
     if candidates.iter().any(is_own_file) {
         candidates.retain(is_own_file);
     }
@@ -148,7 +166,10 @@ fn choose_declaration<'a>(name: &str, mut candidates: Vec<AvroCandidate<'a>>) ->
 }
 
 /// A JSON schema and the files that its `$ref` name, by their paths from its folder. Any other reference stays for the parser.
-pub(super) fn read_json_schema(path: &Path, folders: &[PathBuf]) -> Result<UnorderedFiles, SchemaFileError> {
+pub(super) fn read_json_schema(
+    path: &Path,
+    folders: &[PathBuf],
+) -> Result<UnorderedFiles, SchemaFileError> {
     let root = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let places = Documents::around(path, folders, "json");
     let mut files = BTreeMap::new();
@@ -161,7 +182,10 @@ pub(super) fn read_json_schema(path: &Path, folders: &[PathBuf]) -> Result<Unord
         let invalid = |reason| SchemaFileError::invalid(&path, reason);
         let text = read_schema_text(&path)?;
         size_bytes += text.len();
-        limits::REFERENCES.check(files.len()).and_then(|()| limits::TOTAL_SIZE.check(size_bytes)).map_err(invalid)?;
+        limits::REFERENCES
+            .check(files.len())
+            .and_then(|()| limits::TOTAL_SIZE.check(size_bytes))
+            .map_err(invalid)?;
         let json = Json::parse(&text).map_err(invalid)?;
         let mut names = BTreeSet::new();
         let mut ids = Vec::new();
@@ -169,13 +193,18 @@ pub(super) fn read_json_schema(path: &Path, folders: &[PathBuf]) -> Result<Unord
         collect_references(&json, &mut names, &mut ids);
         let base = id_of(&json).unwrap_or_default();
         let own: BTreeSet<String> = ids.iter().map(|id| resolve_uri(base, id)).collect();
-        names.retain(|name| !own.contains(&resolve_uri(base, name)) && !name.contains("//json-schema.org/"));
+        names.retain(|name| {
+            !own.contains(&resolve_uri(base, name)) && !name.contains("//json-schema.org/")
+        });
         limits::REFERENCES.check(names.len()).map_err(invalid)?;
         for name in names {
             let relative = percent_decode_str(name.trim_start_matches("file:")).decode_utf8_lossy();
-            let beside = Some(path.with_file_name(&*relative)).filter(|found| !name.contains("://") && found.is_file());
+            let beside = Some(path.with_file_name(&*relative))
+                .filter(|found| !name.contains("://") && found.is_file());
             let uri = resolve_uri(base, name);
-            let by_id = || places.iter().flat_map(Documents::all).find(|(_, other)| id_of(other) == Some(&uri));
+            let by_id = || {
+                places.iter().flat_map(Documents::all).find(|(_, other)| id_of(other) == Some(&uri))
+            };
             let found = match beside {
                 Some(found) => Some((resolve_uri(&subject, &relative), found)),
                 None => by_id().map(|(found, _)| (uri.clone(), found.clone())),
@@ -187,7 +216,10 @@ pub(super) fn read_json_schema(path: &Path, folders: &[PathBuf]) -> Result<Unord
             }));
             unread.extend(found);
         }
-        files.insert(subject, RawSchema { references, ..RawSchema::from_text(SchemaType::Json, text) });
+        files.insert(
+            subject,
+            RawSchema { references, ..RawSchema::from_text(SchemaType::Json, text) },
+        );
     }
     Ok(UnorderedFiles { root, files })
 }
@@ -199,8 +231,11 @@ fn id_of(schema: &Json) -> Option<&str> {
 /// Collects the documents that the references of a schema name, and its values of `$id`.
 fn collect_references<'a>(json: &'a Json, names: &mut BTreeSet<&'a str>, ids: &mut Vec<&'a str>) {
     ids.extend(id_of(json));
-    names
-        .extend(json.get_str("$ref").and_then(|reference| reference.split('#').next()).filter(|name| !name.is_empty()));
+    names.extend(
+        json.get_str("$ref")
+            .and_then(|reference| reference.split('#').next())
+            .filter(|name| !name.is_empty()),
+    );
     let inner = json.fields().iter().map(|(_, value)| value).chain(json.items());
     inner.for_each(|inner| collect_references(inner, names, ids));
 }

@@ -47,7 +47,11 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
         "google/protobuf/wrappers.proto",
         "message Color { float red = 1; float green = 2; float blue = 3; google.protobuf.FloatValue alpha = 4; }",
     ),
-    ("google/type/date.proto", "", "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
+    (
+        "google/type/date.proto",
+        "",
+        "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }",
+    ),
     (
         "google/type/datetime.proto",
         "google/protobuf/duration.proto",
@@ -66,15 +70,31 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
         "",
         "message Expr { string expression = 1; string title = 2; string description = 3; string location = 4; }",
     ),
-    ("google/type/fraction.proto", "", "message Fraction { int64 numerator = 1; int64 denominator = 2; }"),
+    (
+        "google/type/fraction.proto",
+        "",
+        "message Fraction { int64 numerator = 1; int64 denominator = 2; }",
+    ),
     (
         "google/type/interval.proto",
         "google/protobuf/timestamp.proto",
         "message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }",
     ),
-    ("google/type/latlng.proto", "", "message LatLng { double latitude = 1; double longitude = 2; }"),
-    ("google/type/localized_text.proto", "", "message LocalizedText { string text = 1; string language_code = 2; }"),
-    ("google/type/money.proto", "", "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }"),
+    (
+        "google/type/latlng.proto",
+        "",
+        "message LatLng { double latitude = 1; double longitude = 2; }",
+    ),
+    (
+        "google/type/localized_text.proto",
+        "",
+        "message LocalizedText { string text = 1; string language_code = 2; }",
+    ),
+    (
+        "google/type/money.proto",
+        "",
+        "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }",
+    ),
     (
         "google/type/month.proto",
         "",
@@ -104,8 +124,16 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
         "",
         "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }",
     ),
-    ("confluent/type/decimal.proto", "", "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"),
-    ("confluent/type/variant.proto", "", "message Variant { bytes metadata = 1; bytes value = 2; }"),
+    (
+        "confluent/type/decimal.proto",
+        "",
+        "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
+    ),
+    (
+        "confluent/type/variant.proto",
+        "",
+        "message Variant { bytes metadata = 1; bytes value = 2; }",
+    ),
     (
         "confluent/meta.proto",
         "google/protobuf/descriptor.proto",
@@ -121,7 +149,8 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
 pub(super) fn builtin_proto_source(name: &str) -> Option<String> {
     let (_, imported, declared) = BUILTIN_FILES.iter().find(|(known, ..)| *known == name)?;
     let package = name.rsplit_once('/').map_or("", |(folder, _)| folder).replace('/', ".");
-    let import = if imported.is_empty() { String::new() } else { format!("import \"{imported}\"; ") };
+    let import =
+        if imported.is_empty() { String::new() } else { format!("import \"{imported}\"; ") };
     Some(format!("syntax = \"proto3\"; package {package}; {import}{declared}"))
 }
 
@@ -129,15 +158,22 @@ pub(super) fn builtin_proto_source(name: &str) -> Option<String> {
 pub(super) fn well_known_pool() -> &'static DescriptorPool {
     static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
         let additions = parser::parse("", WELL_KNOWN_ADDITIONS).expect("a test parses it").proto;
-        let mut files: Vec<FileDescriptorProto> = DescriptorPool::global().file_descriptor_protos().cloned().collect();
+        let mut files: Vec<FileDescriptorProto> =
+            DescriptorPool::global().file_descriptor_protos().cloned().collect();
         for file in &mut files {
             file.source_code_info = None;
             file.message_type.iter_mut().for_each(|message| extend_message(message, &additions));
             if file.name() == "google/protobuf/descriptor.proto" {
-                file.enum_type.extend(additions.enum_type.iter().find(|it| it.name() == "SymbolVisibility").cloned());
+                file.enum_type.extend(
+                    additions.enum_type.iter().find(|it| it.name() == "SymbolVisibility").cloned(),
+                );
             }
             for declared in &mut file.enum_type {
-                let added = additions.enum_type.iter().filter(|it| it.name == declared.name).flat_map(|it| &it.value);
+                let added = additions
+                    .enum_type
+                    .iter()
+                    .filter(|it| it.name == declared.name)
+                    .flat_map(|it| &it.value);
                 let added = added.filter(|it| declared.value.iter().all(|old| old.name != it.name));
                 declared.value.extend(added.cloned().collect::<Vec<_>>());
             }
@@ -152,7 +188,11 @@ pub(super) fn well_known_pool() -> &'static DescriptorPool {
 fn extend_message(message: &mut DescriptorProto, additions: &FileDescriptorProto) {
     if message.name().ends_with("Options") {
         // Google's own options.
-        message.extension_range.push(ExtensionRange { start: Some(990), end: Some(999), options: None });
+        message.extension_range.push(ExtensionRange {
+            start: Some(990),
+            end: Some(999),
+            options: None,
+        });
     }
     if let Some(added) = additions.message_type.iter().find(|added| added.name == message.name) {
         message.field.extend_from_slice(&added.field);

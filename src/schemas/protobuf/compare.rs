@@ -36,12 +36,23 @@ impl ProtobufSchema {
         let old = writer.file.package_name();
         let new = self.file.package_name();
         if old != new {
-            let reason = format!("{} has the package {old:?}, and {} {new:?}", context.writer, context.reader);
+            let reason = format!(
+                "{} has the package {old:?}, and {} {new:?}",
+                context.writer, context.reader
+            );
             checker.add_incompatibility("PACKAGE_CHANGED", "/", reason);
         }
-        checker.compare_messages(writer.file.messages().collect(), self.file.messages().collect(), "");
+        checker.compare_messages(
+            writer.file.messages().collect(),
+            self.file.messages().collect(),
+            "",
+        );
         while let Some((old, new)) = checker.pending.pop_front() {
-            checker.compare_message(&old, &new, &format!("/{}", local_name(&old).replace('.', "/")));
+            checker.compare_message(
+                &old,
+                &new,
+                &format!("/{}", local_name(&old).replace('.', "/")),
+            );
             if checker.work > limits::COMPARISON_WORK.max {
                 return vec![limits::COMPARISON_WORK.to_incompatibility()];
             }
@@ -111,9 +122,15 @@ impl ProtoCompatChecker<'_> {
         }
     }
 
-    fn compare_messages(&mut self, old: Vec<MessageDescriptor>, new: Vec<MessageDescriptor>, at: &str) {
+    fn compare_messages(
+        &mut self,
+        old: Vec<MessageDescriptor>,
+        new: Vec<MessageDescriptor>,
+        at: &str,
+    ) {
         self.work += old.len() + new.len();
-        let new: HashMap<&str, &MessageDescriptor> = new.iter().map(|message| (message.name(), message)).collect();
+        let new: HashMap<&str, &MessageDescriptor> =
+            new.iter().map(|message| (message.name(), message)).collect();
         for message in old.iter().filter(|message| !message.is_map_entry()) {
             let at = format!("{at}/{}", message.name());
             match new.get(message.name()) {
@@ -140,8 +157,12 @@ impl ProtoCompatChecker<'_> {
         self.work += before.len() + after.len() + new.oneofs().len();
         self.compare_oneofs(&before, new, at);
         // The removal of a complete `oneof` is compatible.
-        let kept = before.values().filter(|field| after.contains_key(&field.number())).filter_map(oneof_name);
-        let remaining_oneofs: HashSet<String> = kept.chain(new.oneofs().map(|it| it.name().to_owned())).collect();
+        let kept = before
+            .values()
+            .filter(|field| after.contains_key(&field.number()))
+            .filter_map(oneof_name);
+        let remaining_oneofs: HashSet<String> =
+            kept.chain(new.oneofs().map(|it| it.name().to_owned())).collect();
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         for (number, field) in &before {
             let at = format!("{at}/{number}");
@@ -154,32 +175,47 @@ impl ProtoCompatChecker<'_> {
                     &at,
                     format!("{reader} lacks the required field {name} of {writer}"),
                 );
-            } else if let Some(choice) = oneof_name(field).filter(|choice| remaining_oneofs.contains(choice)) {
+            } else if let Some(choice) =
+                oneof_name(field).filter(|choice| remaining_oneofs.contains(choice))
+            {
                 let reason = format!("{reader} lacks {name} in {choice}, which {writer} allows");
                 self.add_incompatibility("ONEOF_FIELD_REMOVED", &at, reason);
             }
         }
-        for (number, field) in
-            after.iter().filter(|(number, field)| field.is_required() && !before.contains_key(*number))
+        for (number, field) in after
+            .iter()
+            .filter(|(number, field)| field.is_required() && !before.contains_key(*number))
         {
-            let reason = format!("{reader} requires the field {}, which {writer} lacks", field.name());
+            let reason =
+                format!("{reader} requires the field {}, which {writer} lacks", field.name());
             self.add_incompatibility("REQUIRED_FIELD_ADDED", &format!("{at}/{number}"), reason);
         }
         self.compare_messages(old.child_messages().collect(), new.child_messages().collect(), at);
     }
 
     /// Fields that could all be set at once, and now share a `oneof`.
-    fn compare_oneofs(&mut self, before: &BTreeMap<u32, FieldDescriptor>, new: &MessageDescriptor, at: &str) {
+    fn compare_oneofs(
+        &mut self,
+        before: &BTreeMap<u32, FieldDescriptor>,
+        new: &MessageDescriptor,
+        at: &str,
+    ) {
         for choice in new.oneofs().filter(|choice| !choice.is_synthetic()) {
             let known: Vec<&FieldDescriptor> =
                 choice.fields().filter_map(|field| before.get(&field.number())).collect();
-            let mut origins: Vec<String> =
-                known.iter().map(|field| oneof_name(field).unwrap_or_else(|| format!("/{}", field.number()))).collect();
+            let mut origins: Vec<String> = known
+                .iter()
+                .map(|field| oneof_name(field).unwrap_or_else(|| format!("/{}", field.number())))
+                .collect();
             let moved = known.iter().filter(|field| oneof_name(field).is_none()).count();
             origins.sort();
             origins.dedup();
             if origins.len() > 1 {
-                let kind = if moved > 1 { "MULTIPLE_FIELDS_MOVED_TO_ONEOF" } else { "FIELD_MOVED_TO_EXISTING_ONEOF" };
+                let kind = if moved > 1 {
+                    "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
+                } else {
+                    "FIELD_MOVED_TO_EXISTING_ONEOF"
+                };
                 let reason = format!(
                     "{} may have several fields of which {} has one alone",
                     self.context.writer, self.context.reader
@@ -206,7 +242,11 @@ impl ProtoCompatChecker<'_> {
         }
         if let (Kind::Message(one), Kind::Message(other)) = (&before, &after) {
             if old.is_map() {
-                self.compare_field(&one.map_entry_key_field(), &other.map_entry_key_field(), &format!("{at}/key"));
+                self.compare_field(
+                    &one.map_entry_key_field(),
+                    &other.map_entry_key_field(),
+                    &format!("{at}/key"),
+                );
                 self.compare_field(
                     &one.map_entry_value_field(),
                     &other.map_entry_value_field(),
@@ -215,14 +255,19 @@ impl ProtoCompatChecker<'_> {
             } else if local_name(one) == local_name(other) {
                 self.compare_later(one, other);
             } else {
-                let reason =
-                    format!("{name} is a {} for {writer}, and a {} for {reader}", local_name(one), local_name(other));
+                let reason = format!(
+                    "{name} is a {} for {writer}, and a {} for {reader}",
+                    local_name(one),
+                    local_name(other)
+                );
                 self.add_incompatibility("FIELD_NAMED_TYPE_CHANGED", at, reason);
             }
             return;
         }
         if wire_type_group(&before) != wire_type_group(&after) {
-            let reason = format!("{name} is written as {before:?} by {writer}, and {reader} reads {after:?}");
+            let reason = format!(
+                "{name} is written as {before:?} by {writer}, and {reader} reads {after:?}"
+            );
             return self.add_incompatibility("FIELD_SCALAR_KIND_CHANGED", at, reason);
         }
         let labels = (explicit_label(old), explicit_label(new));

@@ -36,37 +36,59 @@ impl UnresolvedFile {
     /// Why the text is neither a source file nor a descriptor.
     pub(crate) fn parse(name: &str, text: &str) -> Result<UnresolvedFile, String> {
         // No source is a single word.
-        let bytes = (!text.contains([' ', '\n', ';'])).then(|| BASE64_STANDARD.decode(text.trim()).ok()).flatten();
+        let bytes = (!text.contains([' ', '\n', ';']))
+            .then(|| BASE64_STANDARD.decode(text.trim()).ok())
+            .flatten();
         let Some(bytes) = bytes else {
-            let parser::ParsedProtoFile { proto, edition_source, violation } = parser::parse(name, text)?;
+            let parser::ParsedProtoFile { proto, edition_source, violation } =
+                parser::parse(name, text)?;
             let bytes = proto.encode_to_vec();
-            return Ok(UnresolvedFile { proto, bytes, edition_source, is_descriptor: false, violation });
+            return Ok(UnresolvedFile {
+                proto,
+                bytes,
+                edition_source,
+                is_descriptor: false,
+                violation,
+            });
         };
-        let named = FileDescriptorProto { name: Some(name.to_owned()), ..FileDescriptorProto::default() };
+        let named =
+            FileDescriptorProto { name: Some(name.to_owned()), ..FileDescriptorProto::default() };
         let mut bytes = replace_fields(&bytes, &[NAME_FIELD, SOURCE_INFO_FIELD], &named)?;
-        let mut proto = FileDescriptorProto::decode(bytes.as_slice()).map_err(|error| format_error_chain(&error))?;
+        let mut proto = FileDescriptorProto::decode(bytes.as_slice())
+            .map_err(|error| format_error_chain(&error))?;
         if proto == named {
             return Err("there is no message in it".to_owned());
         }
-        let edition_source = (proto.syntax() == "editions").then(|| decode_edition_descriptor(&bytes)).transpose()?;
+        let edition_source = (proto.syntax() == "editions")
+            .then(|| decode_edition_descriptor(&bytes))
+            .transpose()?;
         if let Some(source) = &edition_source {
             proto = parser::convert_edition_file(source, false)?.0;
             bytes = proto.encode_to_vec();
-        } else if let Some(syntax) = proto.syntax.as_deref().filter(|it| !matches!(*it, "proto2" | "proto3")) {
-            return Err(format!("the syntax {syntax:?} is unknown: proto2, proto3 and editions are known"));
+        } else if let Some(syntax) =
+            proto.syntax.as_deref().filter(|it| !matches!(*it, "proto2" | "proto3"))
+        {
+            return Err(format!(
+                "the syntax {syntax:?} is unknown: proto2, proto3 and editions are known"
+            ));
         }
         Ok(UnresolvedFile { proto, bytes, edition_source, is_descriptor: true, violation: None })
     }
 }
 
 /// An encoded descriptor without the fields with these numbers, and with those of `new`.
-pub(super) fn replace_fields(bytes: &[u8], removed: &[u32], new: &FileDescriptorProto) -> Result<Vec<u8>, String> {
+pub(super) fn replace_fields(
+    bytes: &[u8],
+    removed: &[u32],
+    new: &FileDescriptorProto,
+) -> Result<Vec<u8>, String> {
     let mut replaced = new.encode_to_vec();
     let mut rest = bytes;
     while !rest.is_empty() {
         let before = rest;
         let (field, kind) = decode_key(&mut rest).map_err(|error| format_error_chain(&error))?;
-        skip_field(kind, field, &mut rest, DecodeContext::default()).map_err(|error| format_error_chain(&error))?;
+        skip_field(kind, field, &mut rest, DecodeContext::default())
+            .map_err(|error| format_error_chain(&error))?;
         if !removed.contains(&field) {
             replaced.extend_from_slice(&before[..before.len() - rest.len()]);
         }
@@ -75,8 +97,14 @@ pub(super) fn replace_fields(bytes: &[u8], removed: &[u32], new: &FileDescriptor
 }
 
 /// An encoded descriptor whose fields have the names in JSON of those in `messages`, which are otherwise its own.
-pub(super) fn replace_json_names(bytes: &[u8], messages: &[DescriptorProto]) -> Result<Vec<u8>, String> {
-    fn items<'a>(message: &'a mut DynamicMessage, list: &str) -> impl Iterator<Item = &'a mut DynamicMessage> {
+pub(super) fn replace_json_names(
+    bytes: &[u8],
+    messages: &[DescriptorProto],
+) -> Result<Vec<u8>, String> {
+    fn items<'a>(
+        message: &'a mut DynamicMessage,
+        list: &str,
+    ) -> impl Iterator<Item = &'a mut DynamicMessage> {
         let items = message.get_field_by_name_mut(list).and_then(Value::as_list_mut);
         items.into_iter().flatten().filter_map(Value::as_message_mut)
     }
@@ -91,7 +119,8 @@ pub(super) fn replace_json_names(bytes: &[u8], messages: &[DescriptorProto]) -> 
         }
     }
     let kind = FileDescriptorProto::default().descriptor();
-    let mut file = DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
+    let mut file =
+        DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
     copy(&mut file, "message_type", messages);
     Ok(file.encode_to_vec())
 }
@@ -99,7 +128,8 @@ pub(super) fn replace_json_names(bytes: &[u8], messages: &[DescriptorProto]) -> 
 /// A descriptor with an edition as the parser writes it, without custom options.
 fn decode_edition_descriptor(bytes: &[u8]) -> Result<FileDescriptorProto, String> {
     let kind = FileDescriptorProto::default().descriptor();
-    let mut file = DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
+    let mut file =
+        DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
     uninterpret_features(&mut file);
     file.transcode_to().map_err(|error| format_error_chain(&error))
 }
@@ -110,7 +140,10 @@ fn uninterpret_features(message: &mut DynamicMessage) {
         for (_, value) in message.fields_mut() {
             match value {
                 Value::Message(inner) => uninterpret_features(inner),
-                Value::List(items) => items.iter_mut().filter_map(Value::as_message_mut).for_each(uninterpret_features),
+                Value::List(items) => items
+                    .iter_mut()
+                    .filter_map(Value::as_message_mut)
+                    .for_each(uninterpret_features),
                 _ => {}
             }
         }

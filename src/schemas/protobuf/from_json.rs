@@ -25,30 +25,38 @@ fn mismatch_error<T>(reason: String) -> ParseResult<T> {
 ///
 /// # Errors
 /// What does not fit, and why.
-pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> ParseResult<DynamicMessage> {
+pub(super) fn parse_message(
+    descriptor: &MessageDescriptor,
+    json: &Json,
+) -> ParseResult<DynamicMessage> {
     let name = well_known_name(descriptor).unwrap_or_default();
     let mut message = DynamicMessage::new(descriptor.clone());
     match (name, json) {
         ("Any", Json::Object(fields)) => parse_any(&mut message, fields)?,
         ("Timestamp", Json::Text(text)) => {
             let time = text.parse::<Timestamp>().ok().filter(is_valid_timestamp);
-            let time =
-                time.ok_or_else(|| SchemaMismatchError::new(format!("{text} is not a time, as 2026-01-31T12:00:00Z")))?;
+            let time = time.ok_or_else(|| {
+                SchemaMismatchError::new(format!("{text} is not a time, as 2026-01-31T12:00:00Z"))
+            })?;
             message.transcode_from(&time).expect("both are times");
         }
         ("Duration", Json::Text(text)) => {
             let duration = text.parse::<Duration>().ok().filter(is_valid_duration);
-            let duration =
-                duration.ok_or_else(|| SchemaMismatchError::new(format!("{text} is not a duration, as 1.5s")))?;
+            let duration = duration.ok_or_else(|| {
+                SchemaMismatchError::new(format!("{text} is not a duration, as 1.5s"))
+            })?;
             message.transcode_from(&duration).expect("both are durations");
         }
         ("FieldMask", Json::Text(text)) => {
-            let paths = text.split(',').filter(|path| !path.is_empty()).map(|path| Value::String(to_snake_case(path)));
+            let paths = text
+                .split(',')
+                .filter(|path| !path.is_empty())
+                .map(|path| Value::String(to_snake_case(path)));
             message.set_field_by_name("paths", Value::List(paths.collect()));
         }
         (
-            "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value" | "Int32Value"
-            | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue",
+            "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value"
+            | "Int32Value" | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue",
             json,
         ) => {
             let only = descriptor.fields().next().expect("it has one field");
@@ -68,7 +76,11 @@ pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> Pars
         }
         (_, Json::Object(members)) => parse_fields(&mut message, members)?,
         (_, other) => {
-            return mismatch_error(format!("found {}, expected {}", other.type_name(), descriptor.full_name()));
+            return mismatch_error(format!(
+                "found {}, expected {}",
+                other.type_name(),
+                descriptor.full_name()
+            ));
         }
     }
     Ok(message)
@@ -94,7 +106,8 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
             } else {
                 parse_singular_value(&extension.kind(), json)
             };
-            message.set_extension(&extension, value.map_err(|error| error.with_parent_field(name))?);
+            message
+                .set_extension(&extension, value.map_err(|error| error.with_parent_field(name))?);
             continue;
         };
         let is_value = |kind: Kind| match kind {
@@ -109,7 +122,9 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
             return mismatch_error(format!("the field {name} is there twice"));
         }
         let choice = found.containing_oneof().filter(|choice| !choice.is_synthetic());
-        if let Some(choice) = choice.filter(|choice| choice.fields().any(|other| message.has_field(&other))) {
+        if let Some(choice) =
+            choice.filter(|choice| choice.fields().any(|other| message.has_field(&other)))
+        {
             return mismatch_error(format!("of {} one field alone may be there", choice.name()));
         }
         let value = parse_field(&found, json).map_err(|error| error.with_parent_field(name))?;
@@ -120,20 +135,32 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
 
 fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
-    let Some(url) = members.iter().find_map(|(name, value)| value.as_str().filter(|_| name == "@type")) else {
-        return if members.is_empty() { Ok(()) } else { mismatch_error("an Any names its type in `@type`".to_owned()) };
+    let Some(url) =
+        members.iter().find_map(|(name, value)| value.as_str().filter(|_| name == "@type"))
+    else {
+        return if members.is_empty() {
+            Ok(())
+        } else {
+            mismatch_error("an Any names its type in `@type`".to_owned())
+        };
     };
-    let rest: Vec<(String, Json)> = members.iter().filter(|(name, _)| name != "@type").cloned().collect();
+    let rest: Vec<(String, Json)> =
+        members.iter().filter(|(name, _)| name != "@type").cloned().collect();
     let only = match rest.as_slice() {
         [(name, value)] if name == "value" => Some(value),
         _ => None,
     };
-    let bytes = match (message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url)), only) {
+    let bytes = match (
+        message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url)),
+        only,
+    ) {
         (Some(known), Some(value)) if known.package_name() == "google.protobuf" => {
             self::parse_message(&known, value)?.encode_to_vec().into()
         }
         // Values of an unknown form are in Base64.
-        (Some(known), Some(Json::Text(text))) if known.get_field_by_name("value").is_none() => decode_base64(text)?,
+        (Some(known), Some(Json::Text(text))) if known.get_field_by_name("value").is_none() => {
+            decode_base64(text)?
+        }
         (Some(known), _) => {
             let mut inner = DynamicMessage::new(known);
             parse_fields(&mut inner, &rest)?;
@@ -150,7 +177,11 @@ fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseR
 /// `user.displayName` as `user.display_name`.
 fn to_snake_case(path: &str) -> String {
     let convert = |convert: char| {
-        if convert.is_ascii_uppercase() { format!("_{}", convert.to_ascii_lowercase()) } else { convert.to_string() }
+        if convert.is_ascii_uppercase() {
+            format!("_{}", convert.to_ascii_lowercase())
+        } else {
+            convert.to_string()
+        }
     };
     path.trim().chars().map(convert).collect()
 }
@@ -162,13 +193,18 @@ fn decode_base64(text: &str) -> ParseResult<Bytes> {
         .with_decode_padding_mode(DecodePaddingMode::Indifferent);
     let alphabet = if text.contains(['-', '_']) { URL_SAFE } else { STANDARD };
     let decoded = GeneralPurpose::new(&alphabet, CONFIG).decode(text);
-    decoded.map(Bytes::from).map_err(|error| SchemaMismatchError::new(format!("bytes stand in Base64: {error}")))
+    decoded
+        .map(Bytes::from)
+        .map_err(|error| SchemaMismatchError::new(format!("bytes stand in Base64: {error}")))
 }
 
 fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
-    let Json::List(items) = json else { return mismatch_error(format!("found {}, expected a list", json.type_name())) };
+    let Json::List(items) = json else {
+        return mismatch_error(format!("found {}, expected a list", json.type_name()));
+    };
     let item = |(index, json): (usize, &Json)| {
-        parse_singular_value(kind, json).map_err(|error| error.with_parent_field(&index.to_string()))
+        parse_singular_value(kind, json)
+            .map_err(|error| error.with_parent_field(&index.to_string()))
     };
     items.iter().enumerate().map(item).collect::<ParseResult<Vec<Value>>>().map(Value::List)
 }
@@ -192,9 +228,10 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
         let inside = |error: SchemaMismatchError| error.with_parent_field(name);
         let key = match (&keys, name.as_str()) {
             (Kind::Bool, "true" | "false") => MapKey::Bool(name == "true"),
-            (_, name) => {
-                parse_singular_value(&keys, &Json::from(name)).map_err(inside)?.into_map_key().expect("it is one")
-            }
+            (_, name) => parse_singular_value(&keys, &Json::from(name))
+                .map_err(inside)?
+                .into_map_key()
+                .expect("it is one"),
         };
         if entries.insert(key, parse_singular_value(&values, json).map_err(inside)?).is_some() {
             return mismatch_error(format!("the key {name} is there twice"));
@@ -210,7 +247,8 @@ fn parse_integer<T: std::str::FromStr>(json: &Json) -> Option<T> {
         Json::Number(number) => number.as_str().parse().ok().or_else(|| {
             // Floats are exact up to here.
             const EXACT: f64 = 9_007_199_254_740_992.0;
-            let value = Some(number.to_f64()).filter(|value| number.is_integer() && value.abs() <= EXACT)?;
+            let value = Some(number.to_f64())
+                .filter(|value| number.is_integer() && value.abs() <= EXACT)?;
             format!("{value:.0}").parse().ok()
         }),
         _ => None,
@@ -241,9 +279,13 @@ fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
         (Kind::Bytes, Json::Text(text)) => Some(Value::Bytes(decode_base64(text)?)),
         (Kind::Enum(_), Json::Null) => Some(Value::EnumNumber(0)),
         (Kind::Enum(known), json) => {
-            let named = json.as_str().and_then(|name| known.get_value_by_name(name)).map(|value| value.number());
+            let named = json
+                .as_str()
+                .and_then(|name| known.get_value_by_name(name))
+                .map(|value| value.number());
             let Some(number) = named.or_else(|| parse_integer(json)) else {
-                let names: Vec<String> = known.values().map(|value| value.name().to_owned()).collect();
+                let names: Vec<String> =
+                    known.values().map(|value| value.name().to_owned()).collect();
                 return mismatch_error(format!("{json} is none of {}", names.join(", ")));
             };
             Some(Value::EnumNumber(number))
@@ -251,5 +293,7 @@ fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
         (Kind::Message(inner), json) => Some(Value::Message(parse_message(inner, json)?)),
         _ => None,
     };
-    value.ok_or_else(|| SchemaMismatchError::new(format!("found {}, expected {kind:?}", json.type_name())))
+    value.ok_or_else(|| {
+        SchemaMismatchError::new(format!("found {}, expected {kind:?}", json.type_name()))
+    })
 }

@@ -28,8 +28,9 @@ pub(crate) fn load_source(
     import_paths: &[PathBuf],
 ) -> Result<ProtobufMessageType, SchemaFileError> {
     let SourceFiles { root, files, .. } = read_source_files(path, import_paths)?;
-    select_message(&files, &[root.as_str()], message)
-        .map_err(|reason| SchemaFileError::invalid(path, reason.strip_prefix(&format!("{root}: ")).unwrap_or(&reason)))
+    select_message(&files, &[root.as_str()], message).map_err(|reason| {
+        SchemaFileError::invalid(path, reason.strip_prefix(&format!("{root}: ")).unwrap_or(&reason))
+    })
 }
 
 /// A `.proto` file and its imports as a registry takes them, by their subjects, and the imports that are left out.
@@ -43,7 +44,8 @@ pub(crate) fn read_files(
     let names: BTreeSet<String> = files.keys().cloned().collect();
     let to_schema = |(name, ProtoFile { text, imports })| {
         let reference = |name: String| SchemaReference { subject: name.clone(), name, version: 1 };
-        let references = imports.into_iter().filter(|name| names.contains(name)).map(reference).collect();
+        let references =
+            imports.into_iter().filter(|name| names.contains(name)).map(reference).collect();
         (name, RawSchema { references, ..RawSchema::from_text(SchemaType::Protobuf, text) })
     };
     Ok((UnorderedFiles { root, files: files.into_iter().map(to_schema).collect() }, missing))
@@ -60,9 +62,17 @@ struct SourceFiles {
 
 /// Reads a `.proto` file with its imports. They are searched in `import_paths`, in the file's folder
 /// and those above it, and in the working directory.
-fn read_source_files(path: &Path, import_paths: &[PathBuf]) -> Result<SourceFiles, SchemaFileError> {
-    let absolute = std::path::absolute(path).map_err(|error| SchemaFileError::unreadable(path, error))?;
-    let folders = import_paths.iter().map(PathBuf::as_path).chain(absolute.ancestors().skip(1)).chain([Path::new(".")]);
+fn read_source_files(
+    path: &Path,
+    import_paths: &[PathBuf],
+) -> Result<SourceFiles, SchemaFileError> {
+    let absolute =
+        std::path::absolute(path).map_err(|error| SchemaFileError::unreadable(path, error))?;
+    let folders = import_paths
+        .iter()
+        .map(PathBuf::as_path)
+        .chain(absolute.ancestors().skip(1))
+        .chain([Path::new(".")]);
     let folders: Vec<&Path> = folders.collect();
     // No import has such a name, since imports are relative.
     let root = absolute.to_string_lossy().into_owned();
@@ -84,7 +94,9 @@ fn read_source_files(path: &Path, import_paths: &[PathBuf]) -> Result<SourceFile
         for import in imports.iter().filter(|import| !is_google_protobuf_file(import)) {
             match find_import(import, &folders).map_err(invalid)? {
                 Some(found) => unread.push((import.clone(), found)),
-                None if builtin::builtin_proto_source(import).is_none() => not_found.push(import.clone()),
+                None if builtin::builtin_proto_source(import).is_none() => {
+                    not_found.push(import.clone())
+                }
                 None => {}
             }
         }
@@ -103,8 +115,9 @@ fn read_source_files(path: &Path, import_paths: &[PathBuf]) -> Result<SourceFile
     {
         let names = format_choices(missing.iter().map(String::as_str));
         let reason = reason.replace(&format!("{root}: "), "");
-        let reason =
-            format!("the import {names} is not found ({reason}): name the folder that has it with --proto-path");
+        let reason = format!(
+            "the import {names} is not found ({reason}): name the folder that has it with --proto-path"
+        );
         return Err(SchemaFileError::invalid(path, reason));
     }
     Ok(SourceFiles { root, files, missing })
@@ -124,21 +137,30 @@ fn find_import(name: &str, folders: &[&Path]) -> Result<Option<PathBuf>, String>
 }
 
 /// The message type in a `FileDescriptorSet`, as `protoc --descriptor_set_out` and `buf build` write it.
-pub(crate) fn load_descriptor_set(bytes: &[u8], message: Option<&str>) -> Result<ProtobufMessageType, String> {
+pub(crate) fn load_descriptor_set(
+    bytes: &[u8],
+    message: Option<&str>,
+) -> Result<ProtobufMessageType, String> {
     let set = split_descriptor_set(bytes).filter(|set| !set.is_empty());
     let set =
         set.ok_or("it is not a descriptor set of Protobuf, and its name does not end with .proto, .avsc or .json")?;
     limits::REFERENCES.check(set.len() - 1)?;
     let files: BTreeMap<String, ProtoFile> =
         set.into_iter().filter(|(name, _)| !is_google_protobuf_file(name)).collect();
-    let imported: BTreeSet<&str> = files.values().flat_map(|file| &file.imports).map(String::as_str).collect();
+    let imported: BTreeSet<&str> =
+        files.values().flat_map(|file| &file.imports).map(String::as_str).collect();
     let is_missing = |name: &&&str| {
-        !files.contains_key(**name) && !is_google_protobuf_file(name) && builtin::builtin_proto_source(name).is_none()
+        !files.contains_key(**name)
+            && !is_google_protobuf_file(name)
+            && builtin::builtin_proto_source(name).is_none()
     };
     if let Some(missing) = imported.iter().find(is_missing) {
-        return Err(format!("the import {missing} is not in it: run protoc with --include_imports"));
+        return Err(format!(
+            "the import {missing} is not in it: run protoc with --include_imports"
+        ));
     }
-    let roots: Vec<&str> = files.keys().map(String::as_str).filter(|name| !imported.contains(name)).collect();
+    let roots: Vec<&str> =
+        files.keys().map(String::as_str).filter(|name| !imported.contains(name)).collect();
     select_message(&files, &roots, message)
 }
 
@@ -153,24 +175,39 @@ fn split_descriptor_set(mut bytes: &[u8]) -> Option<Vec<(String, ProtoFile)>> {
             continue;
         }
         let mut encoded = Vec::new();
-        encoding::bytes::merge(wire_type, &mut encoded, &mut bytes, DecodeContext::default()).ok()?;
+        encoding::bytes::merge(wire_type, &mut encoded, &mut bytes, DecodeContext::default())
+            .ok()?;
         let file = FileDescriptorProto::decode(encoded.as_slice()).ok()?;
-        files.push((file.name?, ProtoFile { text: BASE64_STANDARD.encode(encoded), imports: file.dependency }));
+        files.push((
+            file.name?,
+            ProtoFile { text: BASE64_STANDARD.encode(encoded), imports: file.dependency },
+        ));
     }
     Some(files)
 }
 
 /// The names and texts of all files, each after its imports.
 fn sort_by_imports(files: &BTreeMap<String, ProtoFile>) -> Result<Vec<(&str, &str)>, String> {
-    let mut left: BTreeMap<&str, &ProtoFile> = files.iter().map(|(name, file)| (name.as_str(), file)).collect();
+    let mut left: BTreeMap<&str, &ProtoFile> =
+        files.iter().map(|(name, file)| (name.as_str(), file)).collect();
     let mut sorted = Vec::new();
     while !left.is_empty() {
-        let is_ready = |file: &ProtoFile| file.imports.iter().all(|import| !left.contains_key(import.as_str()));
-        let ready = left.iter().filter(|(_, file)| is_ready(file)).map(|(name, file)| (*name, file.text.as_str()));
+        let is_ready = |file: &ProtoFile| {
+            file.imports.iter().all(|import| !left.contains_key(import.as_str()))
+        };
+        let ready = left
+            .iter()
+            .filter(|(_, file)| is_ready(file))
+            .map(|(name, file)| (*name, file.text.as_str()));
         let ready: Vec<(&str, &str)> = ready.collect();
         if ready.is_empty() {
-            let is_imported = |name: &&str| left.values().any(|file| file.imports.iter().any(|import| import == name));
-            return Err(format!("imports form a cycle: {}", format_choices(left.keys().copied().filter(is_imported))));
+            let is_imported = |name: &&str| {
+                left.values().any(|file| file.imports.iter().any(|import| import == name))
+            };
+            return Err(format!(
+                "imports form a cycle: {}",
+                format_choices(left.keys().copied().filter(is_imported))
+            ));
         }
         for (name, _) in &ready {
             left.remove(name);
@@ -182,7 +219,11 @@ fn sort_by_imports(files: &BTreeMap<String, ProtoFile>) -> Result<Vec<(&str, &st
 
 /// A schema whose pool has all files. Its own file is a placeholder.
 fn resolve_files(files: &BTreeMap<String, ProtoFile>) -> Result<ProtobufSchema, String> {
-    Ok(ProtobufSchema::parse("syntax = \"proto3\"; message KafkariumSchemaFile {}", &sort_by_imports(files)?)?.0)
+    Ok(ProtobufSchema::parse(
+        "syntax = \"proto3\"; message KafkariumSchemaFile {}",
+        &sort_by_imports(files)?,
+    )?
+    .0)
 }
 
 /// The message type with a name, which may lack its package. Without a name, the only one that `roots` declare.
@@ -193,15 +234,20 @@ fn select_message(
 ) -> Result<ProtobufMessageType, String> {
     let schema = resolve_files(files)?;
     let pool = schema.file.parent_pool();
-    let roots: Vec<FileDescriptor> = roots.iter().filter_map(|root| pool.get_file_by_name(root)).collect();
-    let declared: Vec<MessageDescriptor> = roots.iter().flat_map(FileDescriptor::messages).collect();
-    let names = |messages: &[MessageDescriptor]| format_choices(messages.iter().map(MessageDescriptor::full_name));
+    let roots: Vec<FileDescriptor> =
+        roots.iter().filter_map(|root| pool.get_file_by_name(root)).collect();
+    let declared: Vec<MessageDescriptor> =
+        roots.iter().flat_map(FileDescriptor::messages).collect();
+    let names = |messages: &[MessageDescriptor]| {
+        format_choices(messages.iter().map(MessageDescriptor::full_name))
+    };
     let candidates = match name.map(|name| name.trim_start_matches('.')) {
         None => declared.clone(),
         Some(name) => {
             let suffix = format!(".{name}");
             let is_candidate = |message: &MessageDescriptor| {
-                message.full_name().ends_with(&suffix) && files.contains_key(message.parent_file().name())
+                message.full_name().ends_with(&suffix)
+                    && files.contains_key(message.parent_file().name())
             };
             let by_suffix = || pool.all_messages().filter(is_candidate).collect();
             pool.get_message_by_name(name).map_or_else(by_suffix, |exact| vec![exact])
@@ -209,7 +255,9 @@ fn select_message(
     };
     match (candidates.as_slice(), name) {
         ([only], _) => Ok(ProtobufMessageType(only.clone())),
-        ([], Some(name)) if !declared.is_empty() => Err(format!("it has no message {name}, but {}", names(&declared))),
+        ([], Some(name)) if !declared.is_empty() => {
+            Err(format!("it has no message {name}, but {}", names(&declared)))
+        }
         ([], _) => Err("it declares no message".to_owned()),
         (several, _) => Err(format!("choose a message with FILE:MESSAGE: {}", names(several))),
     }

@@ -23,13 +23,21 @@ impl ProtobufSchema {
 impl ProtobufMessageType {
     /// A message without a prefix, as JSON. Fields that the type lacks are listed, because they show a wrong or old file.
     pub(crate) fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
-        let invalid = |reason| SchemaMismatchError::new(format!("it is not a valid {}: {reason}", self.0.full_name()));
+        let invalid = |reason| {
+            SchemaMismatchError::new(format!("it is not a valid {}: {reason}", self.0.full_name()))
+        };
         let message = DynamicMessage::decode(self.0.clone(), bytes);
         let message = message.map_err(|error| invalid(format_error_chain(&error)))?;
         let mut unknown = BTreeSet::new();
         collect_unknown_fields(&message, &mut Vec::new(), &mut unknown);
-        if !unknown.is_empty() && message.fields().next().is_none() && message.extensions().next().is_none() {
-            return Err(invalid(format!("it has only unknown fields: {}", Vec::from_iter(unknown).join(", "))));
+        if !unknown.is_empty()
+            && message.fields().next().is_none()
+            && message.extensions().next().is_none()
+        {
+            return Err(invalid(format!(
+                "it has only unknown fields: {}",
+                Vec::from_iter(unknown).join(", ")
+            )));
         }
         let mut text = to_json::to_json(&message, bytes.len()).map_err(SchemaMismatchError::new)?;
         if !unknown.is_empty() && text.ends_with('}') {
@@ -40,15 +48,22 @@ impl ProtobufMessageType {
     }
 
     /// The same for what follows a schema's id: its indexes choose a message in the file of this one.
-    pub(crate) fn decode_after_schema_id(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
-        let (message, bytes) = split_message_type(&self.0.parent_file(), Some(self.0.clone()), bytes)?;
+    pub(crate) fn decode_after_schema_id(
+        &self,
+        bytes: &[u8],
+    ) -> Result<String, SchemaMismatchError> {
+        let (message, bytes) =
+            split_message_type(&self.0.parent_file(), Some(self.0.clone()), bytes)?;
         ProtobufMessageType(message).decode_to_json(bytes)
     }
 
     /// The bytes of a message, without a prefix.
     pub(crate) fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         if value.get(UNKNOWN_FIELDS_KEY).is_some() {
-            let reason = format!("the record had fields that {} lacks, which would be lost", self.0.full_name());
+            let reason = format!(
+                "the record had fields that {} lacks, which would be lost",
+                self.0.full_name()
+            );
             return Err(SchemaMismatchError::new(reason).with_parent_field(UNKNOWN_FIELDS_KEY));
         }
         Ok(from_json::parse_message(&self.0, value)?.encode_to_vec())
@@ -71,15 +86,22 @@ impl ProtobufMessageType {
 }
 
 /// Collects the unknown fields of a message and of those in it, as `7` and `customer.7`. `path` leads to the message.
-fn collect_unknown_fields(message: &DynamicMessage, path: &mut Vec<FieldDescriptor>, found: &mut BTreeSet<String>) {
+fn collect_unknown_fields(
+    message: &DynamicMessage,
+    path: &mut Vec<FieldDescriptor>,
+    found: &mut BTreeSet<String>,
+) {
     for field in message.unknown_fields() {
         let parents: String = path.iter().flat_map(|parent| [parent.name(), "."]).collect();
         found.insert(format!("{parents}{}", field.number()));
     }
     for (field, value) in message.fields() {
         path.push(field);
-        let items =
-            value.as_list().into_iter().flatten().chain(value.as_map().into_iter().flat_map(|map| map.values()));
+        let items = value
+            .as_list()
+            .into_iter()
+            .flatten()
+            .chain(value.as_map().into_iter().flat_map(|map| map.values()));
         for inner in items.chain([value]).filter_map(Value::as_message) {
             collect_unknown_fields(inner, path, found);
         }
@@ -97,7 +119,9 @@ fn types_of(kind: &Kind) -> ValueTypes {
         Kind::Message(message) => match builtin::well_known_name(message).unwrap_or_default() {
             "Value" => ValueTypes::ANY,
             "ListValue" => ValueTypes::LIST,
-            "Timestamp" | "Duration" | "FieldMask" => ValueTypes::FORMATTED_TEXT | ValueTypes::OBJECT,
+            "Timestamp" | "Duration" | "FieldMask" => {
+                ValueTypes::FORMATTED_TEXT | ValueTypes::OBJECT
+            }
             "DoubleValue" | "FloatValue" => ValueTypes::NUMBER,
             "Int64Value" | "UInt64Value" | "Int32Value" | "UInt32Value" => ValueTypes::INTEGER,
             "BoolValue" => ValueTypes::BOOLEAN,

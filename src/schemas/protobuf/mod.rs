@@ -82,13 +82,16 @@ fn type_name_from_url(url: &str) -> &str {
 
 /// Whether a time is in the years 1 to 9999.
 fn is_valid_timestamp(time: &Timestamp) -> bool {
-    (-62_135_596_800..=253_402_300_799).contains(&time.seconds) && (0..1_000_000_000).contains(&time.nanos)
+    (-62_135_596_800..=253_402_300_799).contains(&time.seconds)
+        && (0..1_000_000_000).contains(&time.nanos)
 }
 
 /// Whether a duration is within 10,000 years, and both parts have the same sign.
 fn is_valid_duration(duration: &Duration) -> bool {
     let has_one_sign = i64::from(duration.nanos.signum()) * duration.seconds.signum() >= 0;
-    duration.seconds.unsigned_abs() <= 315_576_000_000 && duration.nanos.unsigned_abs() < 1_000_000_000 && has_one_sign
+    duration.seconds.unsigned_abs() <= 315_576_000_000
+        && duration.nanos.unsigned_abs() < 1_000_000_000
+        && has_one_sign
 }
 
 impl ProtobufSchema {
@@ -103,9 +106,12 @@ impl ProtobufSchema {
         }
         let main = UnresolvedFile::parse(&name, text)?;
         // Google's own files replace references with their names.
-        let others = others.iter().filter(|(name, _)| builtin::well_known_pool().get_file_by_name(name).is_none());
-        let others =
-            others.map(|(name, text)| UnresolvedFile::parse(name, text).map_err(|reason| format!("{name}: {reason}")));
+        let others = others
+            .iter()
+            .filter(|(name, _)| builtin::well_known_pool().get_file_by_name(name).is_none());
+        let others = others.map(|(name, text)| {
+            UnresolvedFile::parse(name, text).map_err(|reason| format!("{name}: {reason}"))
+        });
         let others = others.collect::<Result<Vec<UnresolvedFile>, String>>()?;
         let schema = ProtobufSchema::resolve(&main, &others)?;
         let source = (main.is_descriptor && main.edition_source.is_none())
@@ -123,7 +129,8 @@ impl ProtobufSchema {
             }
         }
         let file = pool.add_file(main, true)?;
-        let violation = main.violation.clone().or_else(|| validate::validate(&file, main, &pool).err());
+        let violation =
+            main.violation.clone().or_else(|| validate::validate(&file, main, &pool).err());
         Ok(ProtobufSchema {
             file,
             dependency: main.proto.dependency.clone(),
@@ -135,7 +142,9 @@ impl ProtobufSchema {
     /// Its source, if that gives the same file when parsed.
     fn source_if_round_trips(&self, others: &[UnresolvedFile]) -> Option<String> {
         let text = print::format_file(self);
-        let again = ProtobufSchema::resolve(&UnresolvedFile::parse(self.file.name(), &text).ok()?, others).ok()?;
+        let again =
+            ProtobufSchema::resolve(&UnresolvedFile::parse(self.file.name(), &text).ok()?, others)
+                .ok()?;
         (again.file.encode_to_vec() == self.file.encode_to_vec()).then_some(text)
     }
 
@@ -156,9 +165,10 @@ impl ProtobufSchema {
         if pooled.dependency != self.dependency || pooled.syntax != self.syntax {
             let dependency = self.dependency.clone();
             let syntax = self.syntax.clone();
-            let written = FileDescriptorProto { dependency, syntax, ..FileDescriptorProto::default() };
-            bytes =
-                replace_fields(&bytes, &[DEPENDENCY_FIELD, SYNTAX_FIELD], &written).expect("the pool has encoded it");
+            let written =
+                FileDescriptorProto { dependency, syntax, ..FileDescriptorProto::default() };
+            bytes = replace_fields(&bytes, &[DEPENDENCY_FIELD, SYNTAX_FIELD], &written)
+                .expect("the pool has encoded it");
         }
         BASE64_STANDARD.encode(bytes)
     }
@@ -182,7 +192,10 @@ impl ProtobufSchema {
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
         let message = message.map_err(|error| {
-            SchemaMismatchError::new(format!("it is not a valid {name}: {}", format_error_chain(&error)))
+            SchemaMismatchError::new(format!(
+                "it is not a valid {name}: {}",
+                format_error_chain(&error)
+            ))
         })?;
         to_json::to_json(&message, bytes.len()).map_err(SchemaMismatchError::new)
     }
@@ -193,7 +206,8 @@ impl ProtobufSchema {
     /// Why it does not fit.
     pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         let message = self.message_defining_file().messages().next();
-        let message = message.ok_or_else(|| SchemaMismatchError::new("its schema has no message".to_owned()))?;
+        let message = message
+            .ok_or_else(|| SchemaMismatchError::new("its schema has no message".to_owned()))?;
         let message = from_json::parse_message(&message, value)?;
         // The first message is so common that its path is a single byte.
         Ok([vec![0], message.encode_to_vec()].concat())
@@ -209,8 +223,9 @@ fn split_message_type<'b>(
 ) -> Result<(MessageDescriptor, &'b [u8]), SchemaMismatchError> {
     // The number of up to three indexes would be the tag of field 0, which no message has.
     let may_be_message = bytes.first().is_none_or(|first| *first >= 8);
-    read_message_type(file, bytes)
-        .or_else(|error| default.filter(|_| may_be_message).map(|message| (message, bytes)).ok_or(error))
+    read_message_type(file, bytes).or_else(|error| {
+        default.filter(|_| may_be_message).map(|message| (message, bytes)).ok_or(error)
+    })
 }
 
 /// The message type that the indexes of a record name, and the rest of the record.
@@ -220,7 +235,9 @@ fn read_message_type<'b>(
 ) -> Result<(MessageDescriptor, &'b [u8]), SchemaMismatchError> {
     let count = read_message_index(&mut bytes)?;
     if count > DEPTH_MAX {
-        return Err(SchemaMismatchError::new(format!("a message does not stand in {count} others")));
+        return Err(SchemaMismatchError::new(format!(
+            "a message does not stand in {count} others"
+        )));
     }
     let mut indexes = vec![0; usize::from(count == 0)];
     for _ in 0..count {
@@ -232,13 +249,15 @@ fn read_message_type<'b>(
         let next = match &found {
             None => file.messages().nth(index),
             // Java's clients do not count map entries, which are never records themselves.
-            Some(outer) => outer
-                .child_messages()
-                .nth(index)
-                .filter(|inner| !inner.is_map_entry())
-                .or_else(|| outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(index)),
+            Some(outer) => {
+                outer.child_messages().nth(index).filter(|inner| !inner.is_map_entry()).or_else(
+                    || outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(index),
+                )
+            }
         };
-        found = Some(next.ok_or_else(|| SchemaMismatchError::new(format!("its schema has no message {indexes:?}")))?);
+        found = Some(next.ok_or_else(|| {
+            SchemaMismatchError::new(format!("its schema has no message {indexes:?}"))
+        })?);
     }
     Ok((found.expect("there is a place at least"), bytes))
 }
@@ -246,9 +265,10 @@ fn read_message_type<'b>(
 /// An index in zigzag encoding. It is never negative.
 fn read_message_index(bytes: &mut &[u8]) -> Result<u64, SchemaMismatchError> {
     // Nine bytes have 63 bits, so no bit is dropped.
-    let index =
-        varint::take_i64(bytes, 9).map_err(|_| SchemaMismatchError::new("it does not name its message".to_owned()))?;
-    u64::try_from(index).map_err(|_| SchemaMismatchError::new("its message has no place".to_owned()))
+    let index = varint::take_i64(bytes, 9)
+        .map_err(|_| SchemaMismatchError::new("it does not name its message".to_owned()))?;
+    u64::try_from(index)
+        .map_err(|_| SchemaMismatchError::new("its message has no place".to_owned()))
 }
 
 #[cfg(test)]

@@ -9,14 +9,19 @@
 
 use super::builtin::{builtin_proto_source, well_known_pool};
 use super::descriptor::{
-    DEPENDENCY_FIELD, PUBLIC_DEPENDENCY_FIELD, SYNTAX_FIELD, UnresolvedFile, replace_fields, replace_json_names,
+    DEPENDENCY_FIELD, PUBLIC_DEPENDENCY_FIELD, SYNTAX_FIELD, UnresolvedFile, replace_fields,
+    replace_json_names,
 };
 use super::parser::declared_feature;
 use super::work::{ParsingWork, STEPS_PER_LOOKUP};
 use super::{format_error_chain, uninterpreted_options as options};
 use prost_reflect::prost::Message;
-use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, UninterpretedOption};
-use prost_reflect::{DescriptorPool, EnumDescriptor, FileDescriptor, Kind, MessageDescriptor, Syntax};
+use prost_reflect::prost_types::{
+    DescriptorProto, EnumDescriptorProto, FileDescriptorProto, UninterpretedOption,
+};
+use prost_reflect::{
+    DescriptorPool, EnumDescriptor, FileDescriptor, Kind, MessageDescriptor, Syntax,
+};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -34,7 +39,9 @@ pub(super) struct ProtoPoolBuilder {
 
 impl ProtoPoolBuilder {
     /// A pool for these files. It has all well-known types, which an `Any` can contain without an import, unless the files declare some themselves.
-    pub(crate) fn for_files<'a>(mut files: impl Iterator<Item = &'a UnresolvedFile>) -> ProtoPoolBuilder {
+    pub(crate) fn for_files<'a>(
+        mut files: impl Iterator<Item = &'a UnresolvedFile>,
+    ) -> ProtoPoolBuilder {
         let known = well_known_pool();
         let redefines = files.any(|UnresolvedFile { proto, .. }| {
             let messages = proto.message_type.iter().map(DescriptorProto::name);
@@ -42,7 +49,8 @@ impl ProtoPoolBuilder {
             proto.package().starts_with("google.protobuf")
                 && names.any(|name| {
                     let name = format!("{}.{name}", proto.package());
-                    known.get_message_by_name(&name).is_some() || known.get_enum_by_name(&name).is_some()
+                    known.get_message_by_name(&name).is_some()
+                        || known.get_enum_by_name(&name).is_some()
                 })
         });
         let pool = if redefines { DescriptorPool::new() } else { known.clone() };
@@ -65,9 +73,16 @@ impl ProtoPoolBuilder {
     }
 
     /// Notes the closed enums in a scope of a file with an edition. `is_closed` is the file's default.
-    fn add_closed_enums(&mut self, scope: &str, types: (&[EnumDescriptorProto], &[DescriptorProto]), is_closed: bool) {
+    fn add_closed_enums(
+        &mut self,
+        scope: &str,
+        types: (&[EnumDescriptorProto], &[DescriptorProto]),
+        is_closed: bool,
+    ) {
         let (enums, messages) = types;
-        let closed = enums.iter().filter(|declared| declares_closed_enums(options!(declared)).unwrap_or(is_closed));
+        let closed = enums
+            .iter()
+            .filter(|declared| declares_closed_enums(options!(declared)).unwrap_or(is_closed));
         self.closed_enums.extend(closed.map(|declared| qualified_name(scope, declared.name())));
         for message in messages {
             let scope = qualified_name(scope, message.name());
@@ -80,7 +95,11 @@ impl ProtoPoolBuilder {
     ///
     /// # Errors
     /// Why it is invalid, or the limit that it exceeds.
-    pub(crate) fn add_file(&mut self, file: &UnresolvedFile, is_main: bool) -> Result<FileDescriptor, String> {
+    pub(crate) fn add_file(
+        &mut self,
+        file: &UnresolvedFile,
+        is_main: bool,
+    ) -> Result<FileDescriptor, String> {
         let proto = &file.proto;
         let name = file.proto.name();
         self.work.add_file(proto)?;
@@ -90,7 +109,8 @@ impl ProtoPoolBuilder {
             }
             self.add_builtin(imported)?;
         }
-        let head = FileDescriptorProto { dependency: self.visible_files(proto)?, ..Default::default() };
+        let head =
+            FileDescriptorProto { dependency: self.visible_files(proto)?, ..Default::default() };
         let mut removed = vec![DEPENDENCY_FIELD];
         if !is_main {
             removed.push(PUBLIC_DEPENDENCY_FIELD);
@@ -103,7 +123,11 @@ impl ProtoPoolBuilder {
         }
         if let Some(source) = &file.edition_source {
             let is_closed = declares_closed_enums(options!(source)).unwrap_or(false);
-            self.add_closed_enums(source.package(), (&source.enum_type, &source.message_type), is_closed);
+            self.add_closed_enums(
+                source.package(),
+                (&source.enum_type, &source.message_type),
+                is_closed,
+            );
         }
         let mut bytes = replace_fields(&file.bytes, &removed, &head)?;
         if proto.message_type.iter().any(has_nested_json_conflict) {
@@ -112,8 +136,12 @@ impl ProtoPoolBuilder {
             bytes = replace_json_names(&bytes, &messages)?;
         }
         // It panics over a `descriptor.proto` whose options have other types than Google's.
-        let added = catch_unwind(AssertUnwindSafe(|| self.pool.decode_file_descriptor_proto(bytes.as_slice())));
-        added.map_err(|_| "its declarations contradict each other")?.map_err(|error| format_error_chain(&error))?;
+        let added = catch_unwind(AssertUnwindSafe(|| {
+            self.pool.decode_file_descriptor_proto(bytes.as_slice())
+        }));
+        added
+            .map_err(|_| "its declarations contradict each other")?
+            .map_err(|error| format_error_chain(&error))?;
         let added = self.pool.get_file_by_name(name).ok_or("its file is not there")?;
         added.messages().try_for_each(|message| check_map_entries(&message))?;
         Ok(added)
@@ -127,7 +155,13 @@ impl ProtoPoolBuilder {
             let proto = known.file_descriptor_proto().clone();
             let bytes = proto.encode_to_vec();
             self.add_file(
-                &UnresolvedFile { proto, bytes, edition_source: None, is_descriptor: true, violation: None },
+                &UnresolvedFile {
+                    proto,
+                    bytes,
+                    edition_source: None,
+                    is_descriptor: true,
+                    violation: None,
+                },
                 false,
             )?;
         } else if let Some(source) = builtin_proto_source(name) {
@@ -157,7 +191,10 @@ impl ProtoPoolBuilder {
 /// Whether two fields of a message have the same name, apart from case and underscores.
 fn has_similar_field_names(message: &DescriptorProto) -> bool {
     let mut seen = HashSet::new();
-    message.field.iter().any(|field| !seen.insert(field.name().replace('_', "").to_ascii_lowercase()))
+    message
+        .field
+        .iter()
+        .any(|field| !seen.insert(field.name().replace('_', "").to_ascii_lowercase()))
         || message.nested_type.iter().any(has_similar_field_names)
 }
 
@@ -200,7 +237,10 @@ fn has_nested_json_conflict(message: &DescriptorProto) -> bool {
 /// Gives fields whose default names in JSON are equal their own names, and all fields if that is not enough.
 fn separate_json_names(message: &mut DescriptorProto) {
     let mut counts = HashMap::<String, usize>::new();
-    message.field.iter().for_each(|field| *counts.entry(default_json_name(field.name())).or_default() += 1);
+    message
+        .field
+        .iter()
+        .for_each(|field| *counts.entry(default_json_name(field.name())).or_default() += 1);
     for field in &mut message.field {
         let default = default_json_name(field.name());
         if counts[&default] > 1 && field.json_name.as_ref().is_none_or(|name| *name == default) {
@@ -216,11 +256,19 @@ fn separate_json_names(message: &mut DescriptorProto) {
 /// Checks that each message with the option `map_entry` has a key and a value: `prost-reflect` relies on it.
 fn check_map_entries(message: &MessageDescriptor) -> Result<(), String> {
     if message.is_map_entry() {
-        let single = |number| message.get_field(number).filter(|field| !field.is_list() && !field.is_map());
-        let is_key =
-            |kind| !matches!(kind, Kind::Double | Kind::Float | Kind::Bytes | Kind::Message(_) | Kind::Enum(_));
+        let single =
+            |number| message.get_field(number).filter(|field| !field.is_list() && !field.is_map());
+        let is_key = |kind| {
+            !matches!(
+                kind,
+                Kind::Double | Kind::Float | Kind::Bytes | Kind::Message(_) | Kind::Enum(_)
+            )
+        };
         if !single(1).is_some_and(|key| is_key(key.kind())) || single(2).is_none() {
-            return Err(format!("{} is the entry of a map, but has no valid key and value", message.full_name()));
+            return Err(format!(
+                "{} is the entry of a map, but has no valid key and value",
+                message.full_name()
+            ));
         }
     }
     message.child_messages().try_for_each(|nested| check_map_entries(&nested))

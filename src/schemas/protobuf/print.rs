@@ -6,7 +6,9 @@
 use super::ProtobufSchema;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto};
-use prost_reflect::{DynamicMessage, EnumDescriptor, Kind, MessageDescriptor, ServiceDescriptor, Value};
+use prost_reflect::{
+    DynamicMessage, EnumDescriptor, Kind, MessageDescriptor, ServiceDescriptor, Value,
+};
 use std::fmt::Write;
 
 /// Writes lines with the indentation of their level.
@@ -30,7 +32,9 @@ impl ProtoSourceWriter {
     }
 
     fn write_options(&mut self, options: &DynamicMessage) {
-        format_options(options).iter().for_each(|option| self.write_line(&format!("option {option};")));
+        format_options(options)
+            .iter()
+            .for_each(|option| self.write_line(&format!("option {option};")));
     }
 }
 
@@ -44,7 +48,8 @@ pub(super) fn format_file(schema: &ProtobufSchema) -> String {
         out.write_line(&format!("package {};", file.package()));
     }
     for (index, name) in schema.dependency.iter().enumerate() {
-        let has = |indexes: &[i32]| indexes.iter().any(|other| usize::try_from(*other) == Ok(index));
+        let has =
+            |indexes: &[i32]| indexes.iter().any(|other| usize::try_from(*other) == Ok(index));
         let modifier = if has(&file.public_dependency) {
             "public "
         } else if has(&file.weak_dependency) {
@@ -83,11 +88,18 @@ fn format_options(options: &DynamicMessage) -> Vec<String> {
 }
 
 fn collect_options(options: &DynamicMessage, prefix: &str, found: &mut Vec<String>) {
-    for (field, value) in options.fields().filter(|(field, _)| !(prefix.is_empty() && field.name() == "map_entry")) {
+    for (field, value) in
+        options.fields().filter(|(field, _)| !(prefix.is_empty() && field.name() == "map_entry"))
+    {
         collect_option(&format!("{prefix}{}", field.name()), value, &field.kind(), found);
     }
     for (extension, value) in options.extensions() {
-        collect_option(&format!("{prefix}(.{})", extension.full_name()), value, &extension.kind(), found);
+        collect_option(
+            &format!("{prefix}(.{})", extension.full_name()),
+            value,
+            &extension.kind(),
+            found,
+        );
     }
 }
 
@@ -107,7 +119,9 @@ fn collect_option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String
             value.map_or_else(|| number.to_string(), |value| value.name().to_owned())
         }
         Value::Message(inner) => return collect_options(inner, &format!("{name}."), found),
-        Value::List(items) => return items.iter().for_each(|item| collect_option(name, item, kind, found)),
+        Value::List(items) => {
+            return items.iter().for_each(|item| collect_option(name, item, kind, found));
+        }
         // An option cannot express a map.
         Value::Map(_) => return,
     };
@@ -121,10 +135,9 @@ fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
         for range in &message.reserved_range {
             out.write_line(&format!("reserved {} to {};", range.start(), range.end() - 1));
         }
-        message
-            .reserved_name
-            .iter()
-            .for_each(|name| out.write_line(&format!("reserved {};", quote_string(name.as_bytes()))));
+        message.reserved_name.iter().for_each(|name| {
+            out.write_line(&format!("reserved {};", quote_string(name.as_bytes())))
+        });
         for range in &message.extension_range {
             out.write_line(&format!("extensions {} to {};", range.start(), range.end() - 1));
         }
@@ -134,15 +147,21 @@ fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
             .for_each(|inner| self::write_message(&inner, out));
         descriptor.child_enums().for_each(|inner| write_enum(&inner, out));
         let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &ProtoSourceWriter| {
-            let known = u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
-            let options = known.as_ref().map_or_else(Vec::new, |known| format_options(&known.options()));
+            let known =
+                u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
+            let options =
+                known.as_ref().map_or_else(Vec::new, |known| format_options(&known.options()));
             let kind = known.filter(|known| known.is_map()).map(|known| known.kind());
-            let entry = kind.as_ref().and_then(Kind::as_message).map(MessageDescriptor::descriptor_proto);
+            let entry =
+                kind.as_ref().and_then(Kind::as_message).map(MessageDescriptor::descriptor_proto);
             format_field(one, entry, out.is_proto3 || !outside_oneof, options)
         };
-        let oneof_of = |one: &FieldDescriptorProto| one.oneof_index.filter(|_| !one.proto3_optional());
+        let oneof_of =
+            |one: &FieldDescriptorProto| one.oneof_index.filter(|_| !one.proto3_optional());
         for fields in message.field.chunk_by(|one, other| oneof_of(one) == oneof_of(other)) {
-            match oneof_of(&fields[0]).and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?)) {
+            match oneof_of(&fields[0])
+                .and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?))
+            {
                 None => fields.iter().for_each(|one| out.write_line(&written(one, true, out))),
                 Some(oneof) => out.write_block(&format!("oneof {}", oneof.name()), |out| {
                     fields.iter().for_each(|one| out.write_line(&written(one, false, out)));
@@ -150,13 +169,18 @@ fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
             }
         }
         write_extensions(
-            descriptor.child_extensions().map(|one| (one.field_descriptor_proto().clone(), one.options())),
+            descriptor
+                .child_extensions()
+                .map(|one| (one.field_descriptor_proto().clone(), one.options())),
             out,
         );
     });
 }
 
-fn write_extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut ProtoSourceWriter) {
+fn write_extensions(
+    all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>,
+    out: &mut ProtoSourceWriter,
+) {
     for (one, of) in all {
         let line = format_field(&one, None, out.is_proto3, format_options(&of));
         out.write_block(&format!("extend {}", one.extendee()), |out| out.write_line(&line));
@@ -202,9 +226,14 @@ fn format_field(
             _ => format!("default = {default}"),
         });
     }
-    let options = if options.is_empty() { String::new() } else { format!(" [{}]", options.join(", ")) };
+    let options =
+        if options.is_empty() { String::new() } else { format!(" [{}]", options.join(", ")) };
     if let Some([key, value]) = entry.map(|entry| entry.field.as_slice()) {
-        return format!("map<{}, {}> {name} = {number}{options};", field_type_name(key), field_type_name(value));
+        return format!(
+            "map<{}, {}> {name} = {number}{options};",
+            field_type_name(key),
+            field_type_name(value)
+        );
     }
     let label = match field.label() {
         Label::Repeated => "repeated ",
@@ -222,13 +251,13 @@ fn write_enum(descriptor: &EnumDescriptor, out: &mut ProtoSourceWriter) {
         for range in &found.reserved_range {
             out.write_line(&format!("reserved {} to {};", range.start(), range.end()));
         }
-        found
-            .reserved_name
-            .iter()
-            .for_each(|name| out.write_line(&format!("reserved {};", quote_string(name.as_bytes()))));
+        found.reserved_name.iter().for_each(|name| {
+            out.write_line(&format!("reserved {};", quote_string(name.as_bytes())))
+        });
         for value in &found.value {
             let known = descriptor.get_value_by_name(value.name());
-            let options = known.map_or_else(Vec::new, |known| format_options(&known.options())).join(", ");
+            let options =
+                known.map_or_else(Vec::new, |known| format_options(&known.options())).join(", ");
             let options = if options.is_empty() { options } else { format!(" [{options}]") };
             out.write_line(&format!("{} = {}{options};", value.name(), value.number()));
         }

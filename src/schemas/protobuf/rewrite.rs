@@ -12,7 +12,8 @@ fn find_outer(tokens: &[Token], symbols: &[char]) -> usize {
     let found = tokens.iter().position(|(token, _)| {
         let Symbol(symbol) = token else { return false };
         let is_found = depth == 0 && symbols.contains(symbol);
-        depth = (depth + usize::from("([{".contains(*symbol))).saturating_sub(usize::from(")]}".contains(*symbol)));
+        depth = (depth + usize::from("([{".contains(*symbol)))
+            .saturating_sub(usize::from(")]}".contains(*symbol)));
         is_found
     });
     found.unwrap_or(tokens.len())
@@ -32,7 +33,10 @@ fn split_field_options<'a, 'b>(mut tokens: &'a [Token<'b>]) -> Vec<&'a [Token<'b
 ///
 /// # Errors
 /// The first invalid token.
-pub(super) fn remove_imports_and_options(source: &str, imports: &[String]) -> Result<String, String> {
+pub(super) fn remove_imports_and_options(
+    source: &str,
+    imports: &[String],
+) -> Result<String, String> {
     let tokens = tokenize(source)?.0;
     let mut result = String::new();
     let mut copied = 0;
@@ -42,8 +46,11 @@ pub(super) fn remove_imports_and_options(source: &str, imports: &[String]) -> Re
         let starts_statement = at == 0 || matches!(tokens[at - 1].0, Symbol(';' | '{' | '}'));
         let statement = || at + find_outer(&tokens[at..], &[';']);
         let (last, replacement) = match &tokens[at..] {
-            [(Ident("option"), _), (Symbol('('), _), ..] if starts_statement => (statement(), String::new()),
-            [(Ident("import"), _), (Text(name), _), ..] | [(Ident("import"), _), _, (Text(name), _), ..]
+            [(Ident("option"), _), (Symbol('('), _), ..] if starts_statement => {
+                (statement(), String::new())
+            }
+            [(Ident("import"), _), (Text(name), _), ..]
+            | [(Ident("import"), _), _, (Text(name), _), ..]
                 if starts_statement && is_removed(name) =>
             {
                 (statement(), String::new())
@@ -51,8 +58,10 @@ pub(super) fn remove_imports_and_options(source: &str, imports: &[String]) -> Re
             [(Symbol('['), _), rest @ ..] => {
                 let options = split_field_options(rest);
                 let own = options.iter().filter(|option| option[0].0 != Symbol('('));
-                let own: Vec<&str> = own.map(|option| &source[option[0].1..option[option.len() - 1].1]).collect();
-                let list = if own.is_empty() { String::new() } else { format!("[{}]", own.join(", ")) };
+                let own: Vec<&str> =
+                    own.map(|option| &source[option[0].1..option[option.len() - 1].1]).collect();
+                let list =
+                    if own.is_empty() { String::new() } else { format!("[{}]", own.join(", ")) };
                 (at + options.iter().map(|option| option.len()).sum::<usize>(), list)
             }
             _ => {
@@ -62,7 +71,10 @@ pub(super) fn remove_imports_and_options(source: &str, imports: &[String]) -> Re
         };
         let start = tokens[at].1;
         let end = tokens.get(last).map_or(source.len(), |(_, position)| position + 1);
-        let lines = source[start..end].matches('\n').count().saturating_sub(replacement.matches('\n').count());
+        let lines = source[start..end]
+            .matches('\n')
+            .count()
+            .saturating_sub(replacement.matches('\n').count());
         result.extend([&source[copied..start], &replacement, &"\n".repeat(lines)]);
         copied = end;
         at = last + 1;
@@ -72,13 +84,16 @@ pub(super) fn remove_imports_and_options(source: &str, imports: &[String]) -> Re
 
 /// Whether two valid sources differ at most in the order of their imports, options and fields, as after Confluent's `normalize`.
 pub(crate) fn is_same_after_sorting(first: &str, second: &str) -> bool {
-    let sorted = |source| tokenize(source).ok().map(|(tokens, _)| sort_block(&tokens[..tokens.len() - 1], false));
+    let sorted = |source| {
+        tokenize(source).ok().map(|(tokens, _)| sort_block(&tokens[..tokens.len() - 1], false))
+    };
     sorted(first).is_some_and(|first| Some(first) == sorted(second))
 }
 
 /// The statements of a block in one order. Messages have indexes, and an enum's first value is its default, so these keep theirs.
 fn sort_block(mut tokens: &[Token], is_enum: bool) -> String {
-    let join = |tokens: &[Token]| tokens.iter().map(|(token, _)| format!("{token} ")).collect::<String>();
+    let join =
+        |tokens: &[Token]| tokens.iter().map(|(token, _)| format!("{token} ")).collect::<String>();
     let mut statements = Vec::new();
     while let Some((first, _)) = tokens.first() {
         let is_option = *first == Ident("option");
@@ -87,13 +102,19 @@ fn sort_block(mut tokens: &[Token], is_enum: bool) -> String {
         let (body, length) = match tokens.get(head) {
             Some((Symbol('{'), _)) => {
                 let length = find_outer(inside, &['}']);
-                (format!("{{{}}}", sort_block(&inside[..length], *first == Ident("enum"))), length + 1)
+                (
+                    format!("{{{}}}", sort_block(&inside[..length], *first == Ident("enum"))),
+                    length + 1,
+                )
             }
             Some((Symbol('['), _)) => {
                 let mut options = split_field_options(inside);
                 options.sort_by_key(|option| join(&option[..find_outer(option, &['='])]));
                 let length = options.iter().map(|option| option.len()).sum();
-                (options.iter().map(|option| join(&option[..option.len() - 1]) + ",").collect(), length)
+                (
+                    options.iter().map(|option| join(&option[..option.len() - 1]) + ",").collect(),
+                    length,
+                )
             }
             _ => (String::new(), 0),
         };
@@ -126,7 +147,11 @@ mod tests {
     #[test]
     fn only_orders_without_a_meaning_are_ignored() {
         for (one, other, is_same) in [
-            ("option a = 1; message M {} option b = 2;", "option b = 2; option a = 1; message M {}", true),
+            (
+                "option a = 1; message M {} option b = 2;",
+                "option b = 2; option a = 1; message M {}",
+                true,
+            ),
             (
                 "message M { int32 a = 1 [x = 1, y = 2]; int32 b = 2; }",
                 "message M { int32 b = 2; int32 a = 1 [y = 2, x = 1]; }",

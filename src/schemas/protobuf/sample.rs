@@ -13,22 +13,32 @@ impl ProtobufSchema {
 }
 
 fn message_sample(message: &MessageDescriptor, depth: usize, budget: &mut usize) -> Json {
-    let is_first_of_oneof =
-        |field: &FieldDescriptor| field.containing_oneof().is_none_or(|it| it.fields().next().as_ref() == Some(field));
-    let fields = message.fields().filter(|field| !field.is_map() && is_first_of_oneof(field)).filter_map(|field| {
-        *budget = budget.checked_sub(1)?;
-        let value = match field.kind() {
-            Kind::String | Kind::Bytes => "text".into(),
-            Kind::Bool => true.into(),
-            Kind::Enum(values) => values.default_value().name().into(),
-            // Well-known types have forms of their own in JSON.
-            Kind::Message(nested) if depth >= OPTIONAL_DEPTH_MAX || nested.package_name() == "google.protobuf" => {
-                return None;
-            }
-            Kind::Message(nested) => message_sample(&nested, depth + 1, budget),
-            _ => 1.into(),
-        };
-        Some((field.name().to_owned(), if field.is_list() { Json::List(vec![value]) } else { value }))
-    });
+    let is_first_of_oneof = |field: &FieldDescriptor| {
+        field.containing_oneof().is_none_or(|it| it.fields().next().as_ref() == Some(field))
+    };
+    let fields = message
+        .fields()
+        .filter(|field| !field.is_map() && is_first_of_oneof(field))
+        .filter_map(|field| {
+            *budget = budget.checked_sub(1)?;
+            let value = match field.kind() {
+                Kind::String | Kind::Bytes => "text".into(),
+                Kind::Bool => true.into(),
+                Kind::Enum(values) => values.default_value().name().into(),
+                // Well-known types have forms of their own in JSON.
+                Kind::Message(nested)
+                    if depth >= OPTIONAL_DEPTH_MAX
+                        || nested.package_name() == "google.protobuf" =>
+                {
+                    return None;
+                }
+                Kind::Message(nested) => message_sample(&nested, depth + 1, budget),
+                _ => 1.into(),
+            };
+            Some((
+                field.name().to_owned(),
+                if field.is_list() { Json::List(vec![value]) } else { value },
+            ))
+        });
     Json::Object(fields.collect())
 }

@@ -35,9 +35,17 @@ fn compatibility_follows_confluents_rules() {
         ("Card paid = 1;", "Cash paid = 1;", &["FIELD_NAMED_TYPE_CHANGED"]),
         ("map<string, int32> a = 1;", "map<string, int64> a = 1;", &[]),
         ("map<string, int32> a = 1;", "map<string, string> a = 1;", &["FIELD_SCALAR_KIND_CHANGED"]),
-        ("int32 a = 1; int32 b = 2;", "oneof c { int32 a = 1; int32 b = 2; }", &["MULTIPLE_FIELDS_MOVED_TO_ONEOF"]),
+        (
+            "int32 a = 1; int32 b = 2;",
+            "oneof c { int32 a = 1; int32 b = 2; }",
+            &["MULTIPLE_FIELDS_MOVED_TO_ONEOF"],
+        ),
         ("int32 a = 1;", "oneof c { int32 a = 1; int32 b = 2; }", &[]),
-        ("oneof c { int32 a = 1; int32 b = 2; }", "oneof c { int32 a = 1; }", &["ONEOF_FIELD_REMOVED"]),
+        (
+            "oneof c { int32 a = 1; int32 b = 2; }",
+            "oneof c { int32 a = 1; }",
+            &["ONEOF_FIELD_REMOVED"],
+        ),
         ("oneof c { int32 a = 1; int32 b = 2; }", "", &[]),
         (
             "message Line { int32 n = 1; } Line a = 1;",
@@ -45,13 +53,21 @@ fn compatibility_follows_confluents_rules() {
             &["FIELD_SCALAR_KIND_CHANGED"],
         ),
         ("message Line { } ", "", &["MESSAGE_REMOVED"]),
-        ("Order next = 1; int32 a = 2;", "Order next = 1; string a = 2;", &["FIELD_SCALAR_KIND_CHANGED"]),
+        (
+            "Order next = 1; int32 a = 2;",
+            "Order next = 1; string a = 2;",
+            &["FIELD_SCALAR_KIND_CHANGED"],
+        ),
     ] {
         let old = schema(&message(written));
         let new = schema(&message(read));
         let found = new.incompatibilities(
             &old,
-            SchemaCompatibilityOptions { reader: "the new schema", writer: "version 1", is_lenient: false },
+            SchemaCompatibilityOptions {
+                reader: "the new schema",
+                writer: "version 1",
+                is_lenient: false,
+            },
         );
         assert_eq!(
             found.iter().map(|difference| difference.kind).collect::<Vec<_>>(),
@@ -77,10 +93,18 @@ fn values_are_decoded_to_readable_json() {
     let bytes = encoded(&order, text).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(order.decode_to_json(&bytes).as_deref(), Ok(text));
     // A nested message of the first one: two indexes in zigzag encoding.
-    let line = order.file.messages().next().expect("Order").child_messages().position(|inner| inner.name() == "Line");
+    let line = order
+        .file
+        .messages()
+        .next()
+        .expect("Order")
+        .child_messages()
+        .position(|inner| inner.name() == "Line");
     let index = u8::try_from(2 * line.expect("it is there")).expect("small");
     assert_eq!(order.decode_to_json(&[4, 0, index, 8, 5]).as_deref(), Ok(r#"{"n":5}"#));
-    assert!(encoded(&order, r#"{"town":1}"#).expect_err("no such field").to_string().contains("town"));
+    assert!(
+        encoded(&order, r#"{"town":1}"#).expect_err("no such field").to_string().contains("town")
+    );
     assert!(order.decode_to_json(&[]).is_ok(), "an empty message without indexes");
     for wrong in [&[2, 8][..], &[0, 0xff], &[0xff; 12], &[0x7e, 0]] {
         assert!(order.decode_to_json(wrong).is_err(), "{wrong:?}");
@@ -102,18 +126,29 @@ fn a_descriptor_is_written_as_source() {
 #[test]
 fn imports_resolve_to_the_references() {
     let customer = "syntax = \"proto3\"; message Customer { string name = 1; }";
-    let order = "syntax = \"proto3\"; import \"customer.proto\"; message Order { Customer by = 1; }";
-    let (order, _) = ProtobufSchema::parse(order, &[("customer.proto", customer)]).expect("a schema");
+    let order =
+        "syntax = \"proto3\"; import \"customer.proto\"; message Order { Customer by = 1; }";
+    let (order, _) =
+        ProtobufSchema::parse(order, &[("customer.proto", customer)]).expect("a schema");
     let text = r#"{"by":{"name":"Anna"}}"#;
-    assert_eq!(encoded(&order, text).and_then(|bytes| order.decode_to_json(&bytes)).as_deref(), Ok(text));
-    let same_name = ProtobufSchema::parse("import 'schema.proto'; message A {}", &[(MAIN_FILE_NAME, customer)]);
+    assert_eq!(
+        encoded(&order, text).and_then(|bytes| order.decode_to_json(&bytes)).as_deref(),
+        Ok(text)
+    );
+    let same_name =
+        ProtobufSchema::parse("import 'schema.proto'; message A {}", &[(MAIN_FILE_NAME, customer)]);
     assert!(same_name.expect("a schema").0.file.parent_pool().get_message_by_name("A").is_some());
     assert!(ProtobufSchema::parse("syntax = \"proto3\"; import \"none.proto\";", &[]).is_err());
-    assert!(ProtobufSchema::parse("message", &[]).is_err() && ProtobufSchema::parse("", &[]).is_err());
+    assert!(
+        ProtobufSchema::parse("message", &[]).is_err() && ProtobufSchema::parse("", &[]).is_err()
+    );
 }
 
 fn from_hex(digits: &str) -> Vec<u8> {
-    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal")).collect()
+    (0..digits.len())
+        .step_by(2)
+        .map(|at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal"))
+        .collect()
 }
 
 /// A value without a special notation is shown by its fields, and encoded to the same bytes.
@@ -129,15 +164,24 @@ fn every_record_decodes_to_json() {
     );
     let rest = r#","share":0.0,"names":{},"id":0}"#;
     for (bytes, text) in [
-        ("000a044265726e120c0a05782f612e4212030a0131", r#"{"city":"Bern","payload":{"@type":"x/a.B","value":"CgEx"}"#),
+        (
+            "000a044265726e120c0a05782f612e4212030a0131",
+            r#"{"city":"Bern","payload":{"@type":"x/a.B","value":"CgEx"}"#,
+        ),
         // The time 2^62 s after 1970, and one with a negative fraction.
-        ("001a0a08808080808080808040", r#"{"city":"","at":{"seconds":4611686018427387904,"nanos":0}"#),
+        (
+            "001a0a08808080808080808040",
+            r#"{"city":"","at":{"seconds":4611686018427387904,"nanos":0}"#,
+        ),
         ("001a0208012203089c01", r#"{"city":"","at":"1970-01-01T00:00:01Z","took":"156s""#),
         ("002a070a0561625f6364", r#"{"city":"","mask":"abCd""#),
         ("002a050a03616243", r#"{"city":"","mask":{"paths":["abC"]}"#),
         ("0032021a00", r#"{"city":"","value":"""#),
         ("003a020805", r#"{"city":"","count":5"#),
-        ("0042070a034348461002", r#"{"city":"","price":{"currency_code":"CHF","units":2,"nanos":0}"#),
+        (
+            "0042070a034348461002",
+            r#"{"city":"","price":{"currency_code":"CHF","units":2,"nanos":0}"#,
+        ),
     ] {
         let bytes = from_hex(bytes);
         let text = format!("{text}{rest}");
@@ -145,9 +189,14 @@ fn every_record_decodes_to_json() {
         assert_eq!(encoded(&event, &text).and_then(|bytes| event.decode_to_json(&bytes)), Ok(text));
     }
     let numbers = r#"{"city":"","share":0.1,"names":{"-1":"b","2":"a"},"id":18446744073709551615}"#;
-    assert_eq!(encoded(&event, numbers).and_then(|bytes| event.decode_to_json(&bytes)).as_deref(), Ok(numbers));
     assert_eq!(
-        encoded(&event, r#"{"id":"7","share":"NaN"}"#).and_then(|bytes| event.decode_to_json(&bytes)).as_deref(),
+        encoded(&event, numbers).and_then(|bytes| event.decode_to_json(&bytes)).as_deref(),
+        Ok(numbers)
+    );
+    assert_eq!(
+        encoded(&event, r#"{"id":"7","share":"NaN"}"#)
+            .and_then(|bytes| event.decode_to_json(&bytes))
+            .as_deref(),
         Ok(r#"{"city":"","share":"NaN","names":{},"id":7}"#)
     );
     for (wrong, reason) in [
@@ -164,8 +213,9 @@ fn every_record_decodes_to_json() {
 /// Each `Any` contains another one: cost and stack are limited.
 #[test]
 fn decoding_hostile_records_terminates() {
-    let event =
-        schema("syntax = \"proto3\"; import \"google/protobuf/any.proto\"; message A { google.protobuf.Any a = 1; }");
+    let event = schema(
+        "syntax = \"proto3\"; import \"google/protobuf/any.proto\"; message A { google.protobuf.Any a = 1; }",
+    );
     let field = |tag: u8, bytes: &[u8]| {
         let mut length = bytes.len();
         let mut all = vec![tag];
@@ -212,19 +262,43 @@ fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
         (proto3, "int32 a_b = 1; int32 aB = 2;", "the same name in JSON"),
         (proto3, "enum E { E_A = 0; A = 1; }", "as a prefix"),
         (proto3, "enum E { option allow_alias = true; A = 0; }", "allow_alias has no effect"),
-        (proto3, "int32 a = 1 [features.field_presence = IMPLICIT];", "only editions have features"),
+        (
+            proto3,
+            "int32 a = 1 [features.field_presence = IMPLICIT];",
+            "only editions have features",
+        ),
         (proto3, "/* a /* b */", "this comment contains"),
         (proto2, "optional int32 a = 1 [default = '1'];", "does not fit"),
         (proto2, "repeated int32 a = 1 [default = 1];", "has no default"),
         (proto2, "optional group myGroup = 1 {}", "capital letter"),
         (proto2, "extensions 1; extend M { required int32 a = 1; }", "cannot be required"),
-        (proto2, "extensions 1; extend M { optional int32 a = 1; optional int32 b = 1; }", "has its number"),
+        (
+            proto2,
+            "extensions 1; extend M { optional int32 a = 1; optional int32 b = 1; }",
+            "has its number",
+        ),
         (edition, "repeated string a = 1 [packed = false];", "editions have no option packed"),
-        (edition, "repeated int32 a = 1 [features.field_presence = EXPLICIT];", "cannot have features.field_presence"),
-        (edition, "int32 a = 1 [features.field_presence = IMPLICIT, default = 1];", "has no default"),
+        (
+            edition,
+            "repeated int32 a = 1 [features.field_presence = EXPLICIT];",
+            "cannot have features.field_presence",
+        ),
+        (
+            edition,
+            "int32 a = 1 [features.field_presence = IMPLICIT, default = 1];",
+            "has no default",
+        ),
         (edition, "enum E { A = 1; }", "open enum"),
-        (edition, "M a = 1 [features.field_presence = IMPLICIT];", "a message has no implicit presence"),
-        (edition, "repeated string a = 1 [features.repeated_field_encoding = PACKED];", "can be PACKED"),
+        (
+            edition,
+            "M a = 1 [features.field_presence = IMPLICIT];",
+            "a message has no implicit presence",
+        ),
+        (
+            edition,
+            "repeated string a = 1 [features.repeated_field_encoding = PACKED];",
+            "can be PACKED",
+        ),
         (edition, "map<int32, int32> a = 1 [features.utf8_validation = NONE];", "only strings"),
         (
             edition,
@@ -232,10 +306,16 @@ fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
             "a closed enum has no implicit presence",
         ),
         (proto3, "int32 a = 1 [json_name = 'b']; int32 b = 2;", "the same name in JSON"),
-        (proto2, "optional int32 a = 1 [json_name = 'c']; optional int32 b = 2 [json_name = 'c'];", "name in JSON"),
+        (
+            proto2,
+            "optional int32 a = 1 [json_name = 'c']; optional int32 b = 2 [json_name = 'c'];",
+            "name in JSON",
+        ),
         (edition, "int32 BadName = 1;", "lower_snake_case"),
     ] {
-        let reason = schema(&format!("{head} message M {{ {body} }}")).registration_error().unwrap_or_default();
+        let reason = schema(&format!("{head} message M {{ {body} }}"))
+            .registration_error()
+            .unwrap_or_default();
         assert!(reason.contains(rule), "{body}: {reason}");
     }
 }
@@ -253,8 +333,12 @@ fn what_protoc_accepts_is_accepted() {
     ] {
         assert_eq!(schema(text).registration_error(), None, "{text}");
     }
-    let similar = "syntax = \"proto3\";\nmessage A {\n  string user_name = 1;\n  string username = 2;\n}\n";
-    assert_eq!(ProtobufSchema::parse(&schema(similar).descriptor_base64(), &[]).expect("a schema").1, similar);
+    let similar =
+        "syntax = \"proto3\";\nmessage A {\n  string user_name = 1;\n  string username = 2;\n}\n";
+    assert_eq!(
+        ProtobufSchema::parse(&schema(similar).descriptor_base64(), &[]).expect("a schema").1,
+        similar
+    );
 }
 
 /// protoc 35 gives the same verdicts.
@@ -267,13 +351,18 @@ fn options_fit_their_types_and_targets() {
             optional int32 width = 9 [targets = TARGET_TYPE_FIELD]; reserved 'old'; extensions 100; }
         extend Rule { optional int32 more = 100; }
         extend google.protobuf.MessageOptions { optional Rule rule = 5000; optional int32 tag = 5001 [targets = TARGET_TYPE_ENUM]; }";
-    let error = |option: &str| schema(&format!("{declared} message M {{ option {option}; }}")).registration_error();
+    let error = |option: &str| {
+        schema(&format!("{declared} message M {{ option {option}; }}")).registration_error()
+    };
     let valid =
         "(rule) = { count: 1, text: 'a' /* b */ 'c'; all [{ min: -inf }, < open: t >] all {} level: 0 old { a: [1] }
         id { id: -1 } any { [type.googleapis.com/shop.Id] { id: 1 } } [more]: 1 }";
     assert_eq!(error(valid), None);
     for (option, reason) in [
-        ("(rule) = { all { cuont: 1 } }", "the option rule of shop.M: shop.Rule has no field cuont"),
+        (
+            "(rule) = { all { cuont: 1 } }",
+            "the option rule of shop.M: shop.Rule has no field cuont",
+        ),
         ("(rule) = { [less]: 1 }", "has no field less"),
         ("(rule) = { count: -1 }", "does not fit"),
         ("(rule) = { level: 1 }", "does not fit"),
@@ -318,31 +407,52 @@ fn a_required_zero_is_written_beside_fields_without_presence() {
 
 #[test]
 fn a_schema_can_declare_a_well_known_type() {
-    let declared =
-        |fields| schema(&format!("syntax = 'proto3'; package google.protobuf; message Timestamp {{ {fields} }}"));
+    let declared = |fields| {
+        schema(&format!(
+            "syntax = 'proto3'; package google.protobuf; message Timestamp {{ {fields} }}"
+        ))
+    };
     let text = r#""1970-01-01T00:00:01Z""#;
-    assert_eq!(declared("int64 seconds = 1; int32 nanos = 2;").decode_to_json(&[0, 8, 1]).as_deref(), Ok(text));
-    assert!(encoded(&declared("string seconds = 1;"), text).is_err(), "it has no special notation with other fields");
+    assert_eq!(
+        declared("int64 seconds = 1; int32 nanos = 2;").decode_to_json(&[0, 8, 1]).as_deref(),
+        Ok(text)
+    );
+    assert!(
+        encoded(&declared("string seconds = 1;"), text).is_err(),
+        "it has no special notation with other fields"
+    );
 }
 
 #[test]
 fn public_imports_are_followed_to_any_depth() {
-    let imports = |count: usize| (0..count).map(|n| format!("import public '{n}';")).collect::<String>();
+    let imports =
+        |count: usize| (0..count).map(|n| format!("import public '{n}';")).collect::<String>();
     // Each file imports all before it, so the paths double with each.
-    let mut files: Vec<_> = (0..60).map(|n| (n.to_string(), format!("{} message M{n} {{}}", imports(n)))).collect();
+    let mut files: Vec<_> =
+        (0..60).map(|n| (n.to_string(), format!("{} message M{n} {{}}", imports(n)))).collect();
     files.push(("all".to_owned(), "import public '59';".to_owned()));
-    let files: Vec<(&str, &str)> = files.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
-    let (found, _) = ProtobufSchema::parse("import 'all'; message A { optional M0 a = 1; }", &files).expect("a schema");
+    let files: Vec<(&str, &str)> =
+        files.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
+    let (found, _) =
+        ProtobufSchema::parse("import 'all'; message A { optional M0 a = 1; }", &files)
+            .expect("a schema");
     let bytes = BASE64_STANDARD.decode(found.descriptor_base64()).expect("Base64");
-    assert_eq!(FileDescriptorProto::decode(bytes.as_slice()).expect("a descriptor").dependency, ["all"]);
+    assert_eq!(
+        FileDescriptorProto::decode(bytes.as_slice()).expect("a descriptor").dependency,
+        ["all"]
+    );
 }
 
 #[test]
 fn files_that_the_pool_cannot_handle_are_refused() {
-    let unknown = FileDescriptorProto { syntax: Some("proto4".to_owned()), ..FileDescriptorProto::default() };
+    let unknown =
+        FileDescriptorProto { syntax: Some("proto4".to_owned()), ..FileDescriptorProto::default() };
     for (text, reason) in [
         ("import public 'schema.proto';", "imports itself"),
-        ("message A { repeated B b = 1; } message B { option map_entry = true; }", "no valid key and value"),
+        (
+            "message A { repeated B b = 1; } message B { option map_entry = true; }",
+            "no valid key and value",
+        ),
         (&BASE64_STANDARD.encode(unknown.encode_to_vec()), "is unknown"),
     ] {
         assert!(ProtobufSchema::parse(text, &[]).expect_err(text).contains(reason), "{text}");
@@ -354,5 +464,8 @@ fn a_descriptor_can_have_an_edition() {
     // `edition = "2023"; message A { int32 a = 1 [features.field_presence = IMPLICIT]; int32 b = 2; }`
     let fields = "12100a01611801200128054205aa0102080212090a0162180220012805";
     let bytes = from_hex(&format!("22200a0141{fields}620865646974696f6e7370e807"));
-    assert_eq!(schema(&BASE64_STANDARD.encode(bytes)).decode_to_json(&[0]).as_deref(), Ok(r#"{"a":0}"#));
+    assert_eq!(
+        schema(&BASE64_STANDARD.encode(bytes)).decode_to_json(&[0]).as_deref(),
+        Ok(r#"{"a":0}"#)
+    );
 }

@@ -73,9 +73,12 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
     };
     let descriptor = message.descriptor();
     out.fields += descriptor.fields().len();
-    for field in descriptor.fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
+    for field in
+        descriptor.fields().filter(|field| !field.supports_presence() || message.has_field(field))
+    {
         // Parsers would take its name for the other field's.
-        let is_taken = field.name() != field.json_name() && descriptor.get_field_by_json_name(field.name()).is_some();
+        let is_taken = field.name() != field.json_name()
+            && descriptor.get_field_by_json_name(field.name()).is_some();
         name(if is_taken { field.json_name() } else { field.name() }, out);
         write_value(&message.get_field(&field), &field.kind(), out);
     }
@@ -96,17 +99,26 @@ fn try_write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> 
             _ => return false,
         },
         "Duration" => match message.transcode_to::<Duration>() {
-            Ok(duration) if is_valid_duration(&duration) => write_quoted(&duration.to_string(), &mut out.text),
+            Ok(duration) if is_valid_duration(&duration) => {
+                write_quoted(&duration.to_string(), &mut out.text)
+            }
             _ => return false,
         },
         "FieldMask" => {
             let paths = message.get_field_by_name("paths");
-            let paths = paths.as_deref().and_then(Value::as_list).unwrap_or_default().iter().filter_map(Value::as_str);
-            let Some(paths) = paths.map(to_camel_case).collect::<Option<Vec<String>>>() else { return false };
+            let paths = paths
+                .as_deref()
+                .and_then(Value::as_list)
+                .unwrap_or_default()
+                .iter()
+                .filter_map(Value::as_str);
+            let Some(paths) = paths.map(to_camel_case).collect::<Option<Vec<String>>>() else {
+                return false;
+            };
             write_quoted(&paths.join(","), &mut out.text);
         }
-        "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value" | "Int32Value"
-        | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" => {
+        "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value"
+        | "Int32Value" | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" => {
             let only = descriptor.fields().next().expect("it has one field");
             write_value(&message.get_field(&only), &only.kind(), out);
         }
@@ -190,11 +202,15 @@ fn write_value(found: &Value, kind: &Kind, out: &mut ProtoJsonWriter) {
         Value::F64(value) => return write_float(*value, &format!("{value:?}"), out),
         Value::String(text) => return write_quoted(text, &mut out.text),
         Value::Bytes(bytes) => write!(out.text, "\"{}\"", BASE64_STANDARD.encode(bytes)),
-        Value::EnumNumber(number) => match kind.as_enum().and_then(|kind| Some((kind, kind.get_value(*number)?))) {
-            Some((kind, _)) if kind.full_name() == "google.protobuf.NullValue" => write!(out.text, "null"),
-            Some((_, known)) => return write_quoted(known.name(), &mut out.text),
-            None => write!(out.text, "{number}"),
-        },
+        Value::EnumNumber(number) => {
+            match kind.as_enum().and_then(|kind| Some((kind, kind.get_value(*number)?))) {
+                Some((kind, _)) if kind.full_name() == "google.protobuf.NullValue" => {
+                    write!(out.text, "null")
+                }
+                Some((_, known)) => return write_quoted(known.name(), &mut out.text),
+                None => write!(out.text, "{number}"),
+            }
+        }
         Value::Message(inner) => return write_message(inner, out),
         Value::List(items) => {
             out.text.push('[');
@@ -205,7 +221,11 @@ fn write_value(found: &Value, kind: &Kind, out: &mut ProtoJsonWriter) {
             write!(out.text, "]")
         }
         Value::Map(entries) => {
-            let inner = kind.as_message().expect("a map's entries are messages").map_entry_value_field().kind();
+            let inner = kind
+                .as_message()
+                .expect("a map's entries are messages")
+                .map_entry_value_field()
+                .kind();
             let name = |key: &MapKey| match key {
                 MapKey::Bool(key) => key.to_string(),
                 MapKey::I32(key) => key.to_string(),

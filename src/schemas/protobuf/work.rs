@@ -5,7 +5,8 @@ use super::super::limits;
 use super::uninterpreted_options as options;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{
-    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, UninterpretedOption,
+    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
+    UninterpretedOption,
 };
 
 /// The steps for a field and a range. If the range contains the field, they become an error with two places.
@@ -44,23 +45,36 @@ impl ParsingWork {
     pub(crate) fn add_file(&mut self, file: &FileDescriptorProto) -> Result<(), String> {
         limits::REFERENCES.check(file.dependency.len().max(file.public_dependency.len()))?;
         self.file_name_bytes = file.name().len();
-        let package = self.add_name(NameSize { bytes: 0, parts: 0 }, file.package(), options!(file))?;
+        let package =
+            self.add_name(NameSize { bytes: 0, parts: 0 }, file.package(), options!(file))?;
         file.message_type.iter().try_for_each(|message| self.add_message(package, message, 1))?;
         file.enum_type.iter().try_for_each(|it| self.add_enum(package, it))?;
         file.extension.iter().try_for_each(|field| self.add_field(package, field))?;
         for service in &file.service {
             let scope = self.add_name(package, service.name(), options!(service))?;
-            service.method.iter().try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))?;
+            service
+                .method
+                .iter()
+                .try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))?;
         }
         // The default of an enum field is searched among the values, and an extension in the ranges of a message that is not resolved yet.
         let searches = self.defaults.saturating_mul(self.enum_values) / 4;
-        let ranges = self.extensions.saturating_mul(self.ranges_max).saturating_mul(STEPS_IN_RANGE / 4);
+        let ranges =
+            self.extensions.saturating_mul(self.ranges_max).saturating_mul(STEPS_IN_RANGE / 4);
         limits::PARSING_WORK.check(self.steps.saturating_add(searches).saturating_add(ranges))
     }
 
     /// Counts a declaration. Its type and each of its options is searched in every enclosing scope.
-    fn add_name(&mut self, scope: NameSize, name: &str, options: &[UninterpretedOption]) -> Result<NameSize, String> {
-        let size = NameSize { bytes: scope.bytes + name.len() + 1, parts: scope.parts + name.split('.').count() };
+    fn add_name(
+        &mut self,
+        scope: NameSize,
+        name: &str,
+        options: &[UninterpretedOption],
+    ) -> Result<NameSize, String> {
+        let size = NameSize {
+            bytes: scope.bytes + name.len() + 1,
+            parts: scope.parts + name.split('.').count(),
+        };
         limits::NAME_LENGTH.check(size.bytes - 1)?;
         let mut lookups = 1;
         for option in options {
@@ -78,13 +92,25 @@ impl ParsingWork {
         self.add((field.type_name().len() + field.extendee().len()).saturating_mul(size.parts))
     }
 
-    fn add_message(&mut self, scope: NameSize, message: &DescriptorProto, depth: usize) -> Result<(), String> {
+    fn add_message(
+        &mut self,
+        scope: NameSize,
+        message: &DescriptorProto,
+        depth: usize,
+    ) -> Result<(), String> {
         // The entry of a map is one level below its field.
-        limits::DECLARATION_DEPTH
-            .check(depth - usize::from(message.options.as_ref().is_some_and(|it| it.map_entry())))?;
+        limits::DECLARATION_DEPTH.check(
+            depth - usize::from(message.options.as_ref().is_some_and(|it| it.map_entry())),
+        )?;
         let scope = self.add_name(scope, message.name(), options!(message))?;
-        let reserved = message.reserved_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
-        let extensions = message.extension_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
+        let reserved = message
+            .reserved_range
+            .iter()
+            .map(|range| (range.start(), range.end().saturating_sub(1)));
+        let extensions = message
+            .extension_range
+            .iter()
+            .map(|range| (range.start(), range.end().saturating_sub(1)));
         let ranges: Vec<(i32, i32)> = reserved.chain(extensions).collect();
         if !message.extension_range.is_empty() {
             self.ranges_max = self.ranges_max.max(ranges.len());
@@ -94,8 +120,15 @@ impl ParsingWork {
             self.add_name(scope, "", options!(range))?;
             self.add(range.encoded_len())?;
         }
-        message.field.iter().chain(&message.extension).try_for_each(|field| self.add_field(scope, field))?;
-        message.oneof_decl.iter().try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))?;
+        message
+            .field
+            .iter()
+            .chain(&message.extension)
+            .try_for_each(|field| self.add_field(scope, field))?;
+        message
+            .oneof_decl
+            .iter()
+            .try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))?;
         message.enum_type.iter().try_for_each(|it| self.add_enum(scope, it))?;
         message.nested_type.iter().try_for_each(|nested| self.add_message(scope, nested, depth + 1))
     }
@@ -106,15 +139,30 @@ impl ParsingWork {
         self.enum_values += count;
         // Each value is inserted into a sorted list.
         self.add(count.saturating_mul(count) / 64)?;
-        let ranges: Vec<(i32, i32)> = declared.reserved_range.iter().map(|it| (it.start(), it.end())).collect();
+        let ranges: Vec<(i32, i32)> =
+            declared.reserved_range.iter().map(|it| (it.start(), it.end())).collect();
         self.add_ranges(declared.value.iter().map(|value| value.number()), &ranges)?;
-        declared.value.iter().try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))
+        declared
+            .value
+            .iter()
+            .try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))
     }
 
     /// `ranges` have their first and last numbers.
-    fn add_ranges(&mut self, numbers: impl ExactSizeIterator<Item = i32>, ranges: &[(i32, i32)]) -> Result<(), String> {
+    fn add_ranges(
+        &mut self,
+        numbers: impl ExactSizeIterator<Item = i32>,
+        ranges: &[(i32, i32)],
+    ) -> Result<(), String> {
         self.add(numbers.len().saturating_mul(ranges.len()).saturating_mul(4))?;
-        let containing = |number| ranges.iter().filter(|(first, last)| (*first..=*last).contains(&number)).count();
-        self.add(numbers.map(containing).sum::<usize>().saturating_mul(STEPS_IN_RANGE + self.file_name_bytes))
+        let containing = |number| {
+            ranges.iter().filter(|(first, last)| (*first..=*last).contains(&number)).count()
+        };
+        self.add(
+            numbers
+                .map(containing)
+                .sum::<usize>()
+                .saturating_mul(STEPS_IN_RANGE + self.file_name_bytes),
+        )
     }
 }

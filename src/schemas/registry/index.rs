@@ -41,8 +41,11 @@ impl RegistrySchemaIndex {
             Some(known) if known.fingerprint != fingerprint => return,
             Some(known) => new.source = Arc::clone(&known.source),
             None => {
-                let known =
-                    SchemaWithVersions { source: Arc::clone(&new.source), fingerprint, versions: BTreeSet::new() };
+                let known = SchemaWithVersions {
+                    source: Arc::clone(&new.source),
+                    fingerprint,
+                    versions: BTreeSet::new(),
+                };
                 self.schemas.insert(new.id, known);
                 self.ids_by_fingerprint.entry(fingerprint).or_default().insert(new.id);
                 self.ids_by_guid.insert((new.source.guid(), new.id));
@@ -53,7 +56,10 @@ impl RegistrySchemaIndex {
             self.remove(subject, version);
         }
         for reference in &new.source.references {
-            let referrers = self.referenced_by.entry((reference.subject.clone(), reference.version)).or_default();
+            let referrers = self
+                .referenced_by
+                .entry((reference.subject.clone(), reference.version))
+                .or_default();
             referrers.insert(key.clone());
         }
         self.schemas.get_mut(&new.id).expect("it is there by now").versions.insert(key);
@@ -94,7 +100,9 @@ impl RegistrySchemaIndex {
     /// Marks the versions of a subject up to `until` as deleted.
     pub(crate) fn mark_deleted(&mut self, subject: &str, until: i64) {
         let versions = self.subjects.get_mut(subject).into_iter().flatten();
-        versions.filter(|(version, _)| i64::from(**version) <= until).for_each(|(_, it)| it.is_deleted = true);
+        versions
+            .filter(|(version, _)| i64::from(**version) <= until)
+            .for_each(|(_, it)| it.is_deleted = true);
     }
 
     fn version(&self, (subject, version): &SubjectVersion) -> Option<&SchemaVersion> {
@@ -127,16 +135,29 @@ impl RegistrySchemaIndex {
     }
 
     /// The subjects and versions with the schema of an id.
-    pub(crate) fn subject_versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+    pub(crate) fn subject_versions_by_id(
+        &self,
+        id: i32,
+        deleted: bool,
+    ) -> impl Iterator<Item = (&str, i32)> {
         let keys = self.schemas.get(&id).into_iter().flat_map(|known| &known.versions);
-        let is_included = move |key: &&SubjectVersion| deleted || self.version(key).is_some_and(|it| !it.is_deleted);
+        let is_included = move |key: &&SubjectVersion| {
+            deleted || self.version(key).is_some_and(|it| !it.is_deleted)
+        };
         keys.filter(is_included).map(|(subject, version)| (subject.as_str(), *version))
     }
 
     /// The ids of the schemas whose references name a version.
-    pub(crate) fn referencing_ids(&self, subject: &str, version: i32, deleted: bool) -> impl Iterator<Item = i32> {
+    pub(crate) fn referencing_ids(
+        &self,
+        subject: &str,
+        version: i32,
+        deleted: bool,
+    ) -> impl Iterator<Item = i32> {
         let keys = self.referenced_by.get(&(subject.to_owned(), version)).into_iter().flatten();
-        keys.filter_map(|key| self.version(key)).filter(move |it| deleted || !it.is_deleted).map(|it| it.id)
+        keys.filter_map(|key| self.version(key))
+            .filter(move |it| deleted || !it.is_deleted)
+            .map(|it| it.id)
     }
 
     pub(crate) fn subjects_with_prefix(
@@ -146,7 +167,10 @@ impl RegistrySchemaIndex {
         let prefix = prefix.to_owned();
         let from = (Bound::Included(prefix.clone()), Bound::Unbounded);
         let begins = move |(subject, _): &(&String, _)| subject.starts_with(&prefix);
-        self.subjects.range(from).take_while(begins).map(|(subject, versions)| (subject.as_str(), versions))
+        self.subjects
+            .range(from)
+            .take_while(begins)
+            .map(|(subject, versions)| (subject.as_str(), versions))
     }
 
     pub(crate) fn versions(
@@ -159,6 +183,9 @@ impl RegistrySchemaIndex {
 
     /// The last version of a subject that is not deleted.
     pub(crate) fn latest_undeleted(&self, subject: &str) -> Option<(i32, &SchemaVersion)> {
-        self.versions(subject).rev().find(|(_, it)| !it.is_deleted).map(|(version, it)| (*version, it))
+        self.versions(subject)
+            .rev()
+            .find(|(_, it)| !it.is_deleted)
+            .map(|(version, it)| (*version, it))
     }
 }

@@ -16,7 +16,10 @@ mod topic_client;
 pub use error::RegistryError;
 pub use records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord};
 pub use request::{RegisterSchemaRequest, SoftDeleteFilter, without_default_context};
-pub use state::{LENIENT, PlannedRegistryWrite, RegistryMode, RegistryState, SubjectConfig, compatibility_policy_name};
+pub use state::{
+    LENIENT, PlannedRegistryWrite, RegistryMode, RegistryState, SubjectConfig,
+    compatibility_policy_name,
+};
 
 use crate::CompatibilityLevel;
 use error::registry_error;
@@ -67,10 +70,15 @@ impl SharedSchemaRegistryState {
         while !condition(&replayed) {
             let left = until.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                let reason = replayed.error.clone().map(|reason| format!(": {reason}")).unwrap_or_default();
-                return Err(registry_error(50002, format!("the topic {SCHEMAS_TOPIC} does not answer{reason}")));
+                let reason =
+                    replayed.error.clone().map(|reason| format!(": {reason}")).unwrap_or_default();
+                return Err(registry_error(
+                    50002,
+                    format!("the topic {SCHEMAS_TOPIC} does not answer{reason}"),
+                ));
             }
-            replayed = self.changed.wait_timeout(replayed, left).unwrap_or_else(PoisonError::into_inner).0;
+            replayed =
+                self.changed.wait_timeout(replayed, left).unwrap_or_else(PoisonError::into_inner).0;
         }
         Ok(replayed)
     }
@@ -93,7 +101,12 @@ impl SchemaRegistry {
     pub fn open(servers: &str, replicas: i16) -> io::Result<SchemaRegistry> {
         let shared = Arc::new(SharedSchemaRegistryState::default());
         let store = SchemasTopicThread::start(servers, replicas, Arc::clone(&shared))?;
-        Ok(SchemaRegistry { shared, store, servers: servers.to_owned(), write_lock: Mutex::default() })
+        Ok(SchemaRegistry {
+            shared,
+            store,
+            servers: servers.to_owned(),
+            write_lock: Mutex::default(),
+        })
     }
 
     /// The id of the cluster with the schemas.
@@ -101,14 +114,18 @@ impl SchemaRegistry {
     /// # Errors
     /// If no broker responds.
     pub fn cluster_id(&self) -> Result<String, RegistryError> {
-        topic_client::fetch_cluster_id(&self.servers).map_err(|reason| registry_error(50002, reason))
+        topic_client::fetch_cluster_id(&self.servers)
+            .map_err(|reason| registry_error(50002, reason))
     }
 
     /// Runs a query on the current state.
     ///
     /// # Errors
     /// The error of the query, or that the topic cannot be read.
-    pub fn query<T>(&self, query: impl FnOnce(&RegistryState) -> Result<T, RegistryError>) -> Result<T, RegistryError> {
+    pub fn query<T>(
+        &self,
+        query: impl FnOnce(&RegistryState) -> Result<T, RegistryError>,
+    ) -> Result<T, RegistryError> {
         query(&self.snapshot()?.0)
     }
 
@@ -156,10 +173,15 @@ impl SchemaRegistry {
     ///
     /// # Errors
     /// If it may not be written.
-    pub fn set_default_compatibility(&self, level: CompatibilityLevel) -> Result<(), RegistryError> {
+    pub fn set_default_compatibility(
+        &self,
+        level: CompatibilityLevel,
+    ) -> Result<(), RegistryError> {
         self.update(|state| {
-            let requested = SubjectConfig { compatibility: Some(level), ..SubjectConfig::default() };
-            let is_set = state.explicit_config("").is_some_and(|config| config.compatibility.is_some());
+            let requested =
+                SubjectConfig { compatibility: Some(level), ..SubjectConfig::default() };
+            let is_set =
+                state.explicit_config("").is_some_and(|config| config.compatibility.is_some());
             // A read-only registry keeps its settings.
             let plan = state.plan_set_config("", requested).ok().filter(|_| !is_set);
             Ok(plan.unwrap_or(PlannedRegistryWrite { records: Vec::new(), response: requested }))
@@ -174,7 +196,8 @@ impl SchemaRegistry {
         if !records.is_empty() {
             let (done, written) = std::sync::mpsc::channel();
             self.store.submit(SchemaTopicWrite { entries: records, done });
-            let timeout_error = |_| registry_error(50002, format!("no write to {SCHEMAS_TOPIC} succeeded in time"));
+            let timeout_error =
+                |_| registry_error(50002, format!("no write to {SCHEMAS_TOPIC} succeeded in time"));
             let last = written.recv_timeout(STORE_TIMEOUT).map_err(timeout_error)??;
             drop(self.shared.wait_until(|replayed| replayed.next_offset > last)?);
         }

@@ -38,7 +38,10 @@ impl SchemasTopicKey {
         let json = Json::parse(std::str::from_utf8(bytes).ok()?).ok()?;
         let subject = json.get_str("subject").unwrap_or_default().to_owned();
         Some(match json.get_str("keytype")? {
-            "SCHEMA" => SchemasTopicKey::Schema(subject, i32::try_from(json.get("version")?.as_i64()?).ok()?),
+            "SCHEMA" => SchemasTopicKey::Schema(
+                subject,
+                i32::try_from(json.get("version")?.as_i64()?).ok()?,
+            ),
             "CONFIG" => SchemasTopicKey::Config(subject),
             "MODE" => SchemasTopicKey::Mode(subject),
             "DELETE_SUBJECT" => SchemasTopicKey::DeleteSubject(subject),
@@ -50,10 +53,14 @@ impl SchemasTopicKey {
     /// The key's text.
     pub fn serialize(&self) -> String {
         let (kind, subject, version, magic) = match self {
-            SchemasTopicKey::Schema(subject, version) => ("SCHEMA", subject.as_str(), Some(*version), 1),
+            SchemasTopicKey::Schema(subject, version) => {
+                ("SCHEMA", subject.as_str(), Some(*version), 1)
+            }
             SchemasTopicKey::Config(subject) => ("CONFIG", subject.as_str(), None, 0),
             SchemasTopicKey::Mode(subject) => ("MODE", subject.as_str(), None, 0),
-            SchemasTopicKey::DeleteSubject(subject) => ("DELETE_SUBJECT", subject.as_str(), None, 0),
+            SchemasTopicKey::DeleteSubject(subject) => {
+                ("DELETE_SUBJECT", subject.as_str(), None, 0)
+            }
             SchemasTopicKey::Noop => ("NOOP", "", None, 0),
         };
         let mut fields = vec![new_json_field("keytype", kind)];
@@ -83,7 +90,11 @@ impl RawSchema {
     /// If there is none, or its language is unknown.
     pub(crate) fn from_json(json: &Json) -> Result<RawSchema, super::RegistryError> {
         RawSchema::from_partial_json(json).and_then(|text| {
-            if text.schema.is_empty() { Err(registry_error(42201, "there is no schema in it")) } else { Ok(text) }
+            if text.schema.is_empty() {
+                Err(registry_error(42201, "there is no schema in it"))
+            } else {
+                Ok(text)
+            }
         })
     }
 
@@ -91,7 +102,10 @@ impl RawSchema {
     pub(super) fn from_partial_json(json: &Json) -> Result<RawSchema, super::RegistryError> {
         let name = json.get_str("schemaType").unwrap_or(SchemaType::Avro.name());
         let kind = SchemaType::from_name(name).ok_or_else(|| {
-            registry_error(42201, format!("Invalid schema type {name}: write AVRO, JSON or PROTOBUF"))
+            registry_error(
+                42201,
+                format!("Invalid schema type {name}: write AVRO, JSON or PROTOBUF"),
+            )
         })?;
         // Editors on Windows add a byte-order mark.
         let schema = json.get_str("schema").unwrap_or_default().trim_start_matches('\u{feff}');
@@ -99,7 +113,13 @@ impl RawSchema {
         let wrong = || invalid_schema_error("a reference has a name, a subject and a version");
         let references = parse_references(json).ok_or_else(wrong)?;
         let optional = |name| json.get(name).filter(|json| **json != Json::Null).cloned();
-        Ok(RawSchema { kind, schema, references, metadata: optional("metadata"), rule_set: optional("ruleSet") })
+        Ok(RawSchema {
+            kind,
+            schema,
+            references,
+            metadata: optional("metadata"),
+            rule_set: optional("ruleSet"),
+        })
     }
 
     /// The same fields as JSON. Avro is the default type.
@@ -116,7 +136,10 @@ impl RawSchema {
                     ("version", reference.version.into()),
                 ])
             };
-            fields.push(new_json_field("references", Json::List(self.references.iter().map(write).collect())));
+            fields.push(new_json_field(
+                "references",
+                Json::List(self.references.iter().map(write).collect()),
+            ));
         }
         fields.extend(self.metadata.clone().map(|metadata| new_json_field("metadata", metadata)));
         fields.extend(self.rule_set.clone().map(|rules| new_json_field("ruleSet", rules)));
@@ -145,7 +168,8 @@ impl SchemaVersion {
 
     /// The record of a subject's version.
     pub(super) fn to_record(&self, subject: &str, version: i32) -> SchemasTopicRecord {
-        let mut fields = vec![new_json_field("subject", subject), new_json_field("version", version)];
+        let mut fields =
+            vec![new_json_field("subject", subject), new_json_field("version", version)];
         fields.push(new_json_field("id", self.id));
         fields.extend(self.source.json_fields());
         fields.push(new_json_field("deleted", self.is_deleted));
@@ -168,15 +192,27 @@ mod tests {
                 r#"{"keytype":"SCHEMA","subject":"a-value","version":3,"magic":1}"#,
             ),
             (SchemasTopicKey::Config(String::new()), r#"{"keytype":"CONFIG","magic":0}"#),
-            (SchemasTopicKey::Config("a".to_owned()), r#"{"keytype":"CONFIG","subject":"a","magic":0}"#),
-            (SchemasTopicKey::Mode("a".to_owned()), r#"{"keytype":"MODE","subject":"a","magic":0}"#),
-            (SchemasTopicKey::DeleteSubject("a".to_owned()), r#"{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}"#),
+            (
+                SchemasTopicKey::Config("a".to_owned()),
+                r#"{"keytype":"CONFIG","subject":"a","magic":0}"#,
+            ),
+            (
+                SchemasTopicKey::Mode("a".to_owned()),
+                r#"{"keytype":"MODE","subject":"a","magic":0}"#,
+            ),
+            (
+                SchemasTopicKey::DeleteSubject("a".to_owned()),
+                r#"{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}"#,
+            ),
             (SchemasTopicKey::Noop, r#"{"keytype":"NOOP","magic":0}"#),
         ] {
             assert_eq!(key.serialize(), written);
             assert_eq!(SchemasTopicKey::parse(written.as_bytes()), Some(key));
         }
-        assert_eq!(SchemasTopicKey::parse(br#"{"keytype":"CONTEXT","context":".a","magic":0}"#), None);
+        assert_eq!(
+            SchemasTopicKey::parse(br#"{"keytype":"CONTEXT","context":".a","magic":0}"#),
+            None
+        );
         assert_eq!(
             SchemasTopicKey::parse(br#"{"keytype":"CONFIG","subject":null,"magic":0}"#),
             Some(SchemasTopicKey::Config(String::new()))

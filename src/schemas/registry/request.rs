@@ -50,27 +50,39 @@ impl RegisterSchemaRequest {
     pub fn from_json(body: &Json, normalize: bool) -> Result<RegisterSchemaRequest, RegistryError> {
         let number = |name: &str| match body.get(name).and_then(Json::as_i64) {
             None | Some(-1 | 0) => Ok(None),
-            Some(given) => i32::try_from(given)
-                .ok()
-                .filter(|given| *given > 0)
-                .map(Some)
-                .ok_or_else(|| registry_error(42201, format!("`{name}` is not a positive number"))),
+            Some(given) => {
+                i32::try_from(given).ok().filter(|given| *given > 0).map(Some).ok_or_else(|| {
+                    registry_error(42201, format!("`{name}` is not a positive number"))
+                })
+            }
         };
         let mut source = RawSchema::from_partial_json(body)?;
         for reference in &mut source.references {
             reference.subject = without_default_context(&reference.subject).to_owned();
         }
-        let limit = if source.kind == SchemaType::Protobuf { limits::PROTOBUF_SIZE } else { limits::SCHEMA_SIZE };
+        let limit = if source.kind == SchemaType::Protobuf {
+            limits::PROTOBUF_SIZE
+        } else {
+            limits::SCHEMA_SIZE
+        };
         let too_large = |reason| registry_error(413, format!("The schema is too large: {reason}"));
         limit.check(source.size_bytes()).map_err(too_large)?;
-        Ok(RegisterSchemaRequest { source, id: number("id")?, version: number("version")?, normalize })
+        Ok(RegisterSchemaRequest {
+            source,
+            id: number("id")?,
+            version: number("version")?,
+            normalize,
+        })
     }
 
     /// The same with missing parts from the last version: metadata, rules, and the schema itself.
     ///
     /// # Errors
     /// If neither has a schema.
-    pub fn inherit_from(mut self, last: Option<&RawSchema>) -> Result<RegisterSchemaRequest, RegistryError> {
+    pub fn inherit_from(
+        mut self,
+        last: Option<&RawSchema>,
+    ) -> Result<RegisterSchemaRequest, RegistryError> {
         let text = &mut self.source;
         if text.schema.is_empty() {
             let last = last.ok_or_else(|| invalid_schema_error("there is no schema in it"))?;

@@ -5,9 +5,12 @@
 
 use super::super::protobuf::is_same_after_sorting;
 use super::super::{
-    CompatibilityLevel, Json, ParsedSchema, RawSchema, ResolvedReferences, SchemaReference, SchemaType,
+    CompatibilityLevel, Json, ParsedSchema, RawSchema, ResolvedReferences, SchemaReference,
+    SchemaType,
 };
-use super::error::{RegistryError, incompatible_schema_error, invalid_schema_error, registry_error};
+use super::error::{
+    RegistryError, incompatible_schema_error, invalid_schema_error, registry_error,
+};
 use super::index::RegistrySchemaIndex;
 use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, new_json_field};
 use super::request::{RegisterSchemaRequest, SoftDeleteFilter, without_default_context};
@@ -41,7 +44,10 @@ impl RegistryMode {
     }
 
     fn from_name(name: &str) -> Option<RegistryMode> {
-        RegistryMode::ALL.iter().find(|(_, other)| other.eq_ignore_ascii_case(name)).map(|(mode, _)| *mode)
+        RegistryMode::ALL
+            .iter()
+            .find(|(_, other)| other.eq_ignore_ascii_case(name))
+            .map(|(mode, _)| *mode)
     }
 }
 
@@ -105,21 +111,34 @@ impl RegistryState {
     pub fn apply(&mut self, key: SchemasTopicKey, value: Option<&Json>) {
         match (key, value) {
             (SchemasTopicKey::Schema(subject, version), Some(value)) => {
-                SchemaVersion::from_json(value).into_iter().for_each(|it| self.index.insert(&subject, version, it));
+                SchemaVersion::from_json(value)
+                    .into_iter()
+                    .for_each(|it| self.index.insert(&subject, version, it));
             }
-            (SchemasTopicKey::Schema(subject, version), None) => self.index.remove(&subject, version),
+            (SchemasTopicKey::Schema(subject, version), None) => {
+                self.index.remove(&subject, version)
+            }
             (SchemasTopicKey::DeleteSubject(subject), Some(value)) => {
-                self.index.mark_deleted(&subject, value.get("version").and_then(Json::as_i64).unwrap_or(0));
+                self.index.mark_deleted(
+                    &subject,
+                    value.get("version").and_then(Json::as_i64).unwrap_or(0),
+                );
             }
             (SchemasTopicKey::Config(subject), Some(value)) => {
-                let compatibility = value.get_str("compatibilityLevel").and_then(CompatibilityLevel::from_name);
-                let is_lenient = value.get_str("compatibilityPolicy").map(|policy| policy == LENIENT);
+                let compatibility =
+                    value.get_str("compatibilityLevel").and_then(CompatibilityLevel::from_name);
+                let is_lenient =
+                    value.get_str("compatibilityPolicy").map(|policy| policy == LENIENT);
                 let normalize = value.get("normalize").map(|value| *value == Json::Bool(true));
-                self.configs.insert(subject, SubjectConfig { compatibility, is_lenient, normalize });
+                self.configs
+                    .insert(subject, SubjectConfig { compatibility, is_lenient, normalize });
             }
             (SchemasTopicKey::Config(subject), None) => drop(self.configs.remove(&subject)),
             (SchemasTopicKey::Mode(subject), Some(value)) => {
-                let mode = value.get_str("mode").and_then(RegistryMode::from_name).unwrap_or(RegistryMode::ReadOnly);
+                let mode = value
+                    .get_str("mode")
+                    .and_then(RegistryMode::from_name)
+                    .unwrap_or(RegistryMode::ReadOnly);
                 self.modes.insert(subject, mode);
             }
             (SchemasTopicKey::Mode(subject), None) => drop(self.modes.remove(&subject)),
@@ -129,13 +148,18 @@ impl RegistryState {
 
     /// The schema with an id.
     pub fn schema(&self, id: i32) -> Result<&Arc<RawSchema>, RegistryError> {
-        self.index.schema_by_id(id).ok_or_else(|| registry_error(40403, format!("Schema {id} not found")))
+        self.index
+            .schema_by_id(id)
+            .ok_or_else(|| registry_error(40403, format!("Schema {id} not found")))
     }
 
     /// The ids of the schemas with a GUID. There is at least one.
     pub fn ids_of_guid(&self, guid: &str) -> Result<Vec<i32>, RegistryError> {
-        let ids: Vec<i32> = guid.parse().into_iter().flat_map(|guid| self.index.ids_by_guid(guid)).collect();
-        Some(ids).filter(|ids| !ids.is_empty()).ok_or_else(|| registry_error(40403, format!("Schema {guid} not found")))
+        let ids: Vec<i32> =
+            guid.parse().into_iter().flat_map(|guid| self.index.ids_by_guid(guid)).collect();
+        Some(ids)
+            .filter(|ids| !ids.is_empty())
+            .ok_or_else(|| registry_error(40403, format!("Schema {guid} not found")))
     }
 
     /// The subject that a name stands for. Earlier versions have stored `:.:NAME` as a subject of its own, which keeps its name.
@@ -149,12 +173,20 @@ impl RegistryState {
     }
 
     /// The subjects and versions with the schema of an id.
-    pub fn versions_with_schema_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+    pub fn versions_with_schema_id(
+        &self,
+        id: i32,
+        deleted: bool,
+    ) -> impl Iterator<Item = (&str, i32)> {
         self.index.subject_versions_by_id(id, deleted)
     }
 
     /// The subjects with a prefix that have an included version.
-    pub fn subjects_with_prefix(&self, prefix: &str, deleted: SoftDeleteFilter) -> impl Iterator<Item = &str> {
+    pub fn subjects_with_prefix(
+        &self,
+        prefix: &str,
+        deleted: SoftDeleteFilter,
+    ) -> impl Iterator<Item = &str> {
         let is_included = move |versions: &BTreeMap<i32, SchemaVersion>| match deleted {
             SoftDeleteFilter::Exclude => versions.values().any(|version| !version.is_deleted),
             SoftDeleteFilter::Include => true,
@@ -174,7 +206,8 @@ impl RegistryState {
     ) -> Result<Vec<(i32, &SchemaVersion)>, RegistryError> {
         let found: Vec<(i32, &SchemaVersion)> =
             self.index.versions(subject).map(|(version, it)| (*version, it)).collect();
-        let is_there = found.iter().any(|(_, it)| deleted != SoftDeleteFilter::Exclude || !it.is_deleted);
+        let is_there =
+            found.iter().any(|(_, it)| deleted != SoftDeleteFilter::Exclude || !it.is_deleted);
         if !is_there {
             return Err(registry_error(40401, format!("Subject '{subject}' not found.")));
         }
@@ -188,16 +221,18 @@ impl RegistryState {
         version: Option<i32>,
         deleted: bool,
     ) -> Result<(i32, &SchemaVersion), RegistryError> {
-        let versions =
-            self.versions(subject, if deleted { SoftDeleteFilter::Include } else { SoftDeleteFilter::Exclude })?;
+        let versions = self.versions(
+            subject,
+            if deleted { SoftDeleteFilter::Include } else { SoftDeleteFilter::Exclude },
+        )?;
         let found = match version {
             Some(version) => versions.iter().find(|(other, _)| *other == version),
             None => versions.last(),
         };
         let missing = || version.map_or_else(|| "latest".to_owned(), |version| version.to_string());
-        found
-            .copied()
-            .ok_or_else(|| registry_error(40402, format!("Version {} not found. Subject: '{subject}'", missing())))
+        found.copied().ok_or_else(|| {
+            registry_error(40402, format!("Version {} not found. Subject: '{subject}'", missing()))
+        })
     }
 
     /// The latest version of a subject whose metadata has all of these properties.
@@ -207,14 +242,24 @@ impl RegistryState {
         requested: &[(&str, &str)],
         deleted: bool,
     ) -> Result<(i32, &SchemaVersion), RegistryError> {
-        let versions =
-            self.versions(subject, if deleted { SoftDeleteFilter::Include } else { SoftDeleteFilter::Exclude })?;
+        let versions = self.versions(
+            subject,
+            if deleted { SoftDeleteFilter::Include } else { SoftDeleteFilter::Exclude },
+        )?;
         let has_all = |(_, it): &&(i32, &SchemaVersion)| {
-            let properties = it.source.metadata.as_ref().and_then(|metadata| metadata.get("properties"));
-            requested.iter().all(|(key, value)| properties.and_then(|all| all.get_str(key)) == Some(value))
+            let properties =
+                it.source.metadata.as_ref().and_then(|metadata| metadata.get("properties"));
+            requested
+                .iter()
+                .all(|(key, value)| properties.and_then(|all| all.get_str(key)) == Some(value))
         };
         let found = versions.iter().rev().find(has_all).copied();
-        found.ok_or_else(|| registry_error(40403, format!("Schema not found: {subject} has none with such metadata")))
+        found.ok_or_else(|| {
+            registry_error(
+                40403,
+                format!("Schema not found: {subject} has none with such metadata"),
+            )
+        })
     }
 
     /// The ids of the schemas that reference a version.
@@ -239,7 +284,10 @@ impl RegistryState {
         let own = self.explicit_config(subject).unwrap_or_default();
         let all = self.explicit_config("").unwrap_or_default();
         EffectiveSubjectConfig {
-            compatibility: own.compatibility.or(all.compatibility).unwrap_or(CompatibilityLevel::Backward),
+            compatibility: own
+                .compatibility
+                .or(all.compatibility)
+                .unwrap_or(CompatibilityLevel::Backward),
             is_lenient: own.is_lenient.or(all.is_lenient).unwrap_or(false),
             normalize: own.normalize.or(all.normalize).unwrap_or(false),
         }
@@ -252,7 +300,9 @@ impl RegistryState {
 
     /// The effective mode of a subject.
     pub fn effective_mode(&self, subject: &str) -> RegistryMode {
-        self.explicit_mode(subject).or_else(|| self.explicit_mode("")).unwrap_or(RegistryMode::ReadWrite)
+        self.explicit_mode(subject)
+            .or_else(|| self.explicit_mode(""))
+            .unwrap_or(RegistryMode::ReadWrite)
     }
 
     /// Parses a schema, and replaces its text by the canonical form.
@@ -262,7 +312,8 @@ impl RegistryState {
         normalize: bool,
     ) -> Result<ParsedSchema, RegistryError> {
         let others = self.resolve_references(schema)?;
-        ParsedSchema::parse(schema, &others, normalize).map_err(|reason| invalid_format_error(schema.kind, &reason))
+        ParsedSchema::parse(schema, &others, normalize)
+            .map_err(|reason| invalid_format_error(schema.kind, &reason))
     }
 
     fn resolve_references(&self, schema: &RawSchema) -> Result<ResolvedReferences, RegistryError> {
@@ -285,7 +336,10 @@ impl RegistryState {
         }
         let mut text = RawSchema::clone(schema);
         let parsed = self.parse_and_canonicalize(&mut text, false)?;
-        Ok(Arc::new(RawSchema { schema: parsed.descriptor_base64().unwrap_or(text.schema), ..text }))
+        Ok(Arc::new(RawSchema {
+            schema: parsed.descriptor_base64().unwrap_or(text.schema),
+            ..text
+        }))
     }
 
     /// The incompatibilities of a schema with a subject's versions, or with `only` one.
@@ -295,20 +349,29 @@ impl RegistryState {
         new: &ParsedSchema,
         only: Option<i32>,
     ) -> Result<Vec<String>, RegistryError> {
-        let EffectiveSubjectConfig { compatibility: level, is_lenient, .. } = self.effective_config(subject);
+        let EffectiveSubjectConfig { compatibility: level, is_lenient, .. } =
+            self.effective_config(subject);
         let mut versions: Vec<(&i32, &SchemaVersion)> =
             self.index.versions(subject).filter(|(_, it)| !it.is_deleted).collect();
         match only {
             _ if level == CompatibilityLevel::None => versions.clear(),
             Some(only) => versions.retain(|(version, _)| **version == only),
-            None if !level.is_transitive() => drop(versions.drain(..versions.len().saturating_sub(1))),
+            None if !level.is_transitive() => {
+                drop(versions.drain(..versions.len().saturating_sub(1)))
+            }
             None => {}
         }
         let mut found = Vec::new();
         for (version, old) in versions.into_iter().rev() {
             let old = self.parse_and_canonicalize(&mut RawSchema::clone(&old.source), false)?;
-            let differences = level.find_incompatibilities(new, &old, &format!("version {version}"), is_lenient);
-            found.extend(differences.iter().take(INCOMPATIBILITIES_MAX - found.len()).map(ToString::to_string));
+            let differences =
+                level.find_incompatibilities(new, &old, &format!("version {version}"), is_lenient);
+            found.extend(
+                differences
+                    .iter()
+                    .take(INCOMPATIBILITIES_MAX - found.len())
+                    .map(ToString::to_string),
+            );
             if found.len() == INCOMPATIBILITIES_MAX {
                 break;
             }
@@ -329,7 +392,8 @@ impl RegistryState {
         deleted: bool,
         normalize: bool,
     ) -> Option<(i32, &SchemaVersion)> {
-        let candidates = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
+        let candidates =
+            || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
         let fingerprint = schema.fingerprint();
         let same = candidates().find(|(_, it)| self.index.fingerprint(it.id) == Some(&fingerprint));
         let is_same = |it: &SchemaVersion| {
@@ -337,14 +401,17 @@ impl RegistryState {
                 && it.source.metadata == schema.metadata
                 && it.source.rule_set == schema.rule_set;
             let is_sorted_same = || {
-                let may_be =
-                    normalize && schema.kind == SchemaType::Protobuf && it.source.references == schema.references;
+                let may_be = normalize
+                    && schema.kind == SchemaType::Protobuf
+                    && it.source.references == schema.references;
                 may_be && is_same_after_sorting(&it.source.schema, &schema.schema)
             };
             has_same_metadata
-                && (!it.source.references.is_empty() && self.is_equivalent(&it.source, schema) || is_sorted_same())
+                && (!it.source.references.is_empty() && self.is_equivalent(&it.source, schema)
+                    || is_sorted_same())
         };
-        same.or_else(|| candidates().find(|(_, it)| is_same(it))).map(|(version, it)| (*version, it))
+        same.or_else(|| candidates().find(|(_, it)| is_same(it)))
+            .map(|(version, it)| (*version, it))
     }
 
     /// Whether a schema with references equals another one without them, or with other references to the same versions.
@@ -357,21 +424,28 @@ impl RegistryState {
             return resolved.is_some_and(|resolved| resolved == schema.schema);
         }
         let number = |reference: &SchemaReference| {
-            let last = self.index.latest_undeleted(&reference.subject).map_or(LATEST, |(last, _)| last);
+            let last =
+                self.index.latest_undeleted(&reference.subject).map_or(LATEST, |(last, _)| last);
             SchemaReference {
                 version: if reference.version == LATEST { last } else { reference.version },
                 ..reference.clone()
             }
         };
-        let pinned =
-            |text: &RawSchema| RawSchema { references: text.references.iter().map(number).collect(), ..text.clone() };
+        let pinned = |text: &RawSchema| RawSchema {
+            references: text.references.iter().map(number).collect(),
+            ..text.clone()
+        };
         pinned(known).fingerprint() == pinned(schema).fingerprint()
     }
 
     fn check_writable(&self, subject: &str) -> Result<RegistryMode, RegistryError> {
         match self.effective_mode(subject) {
             mode @ (RegistryMode::ReadOnly | RegistryMode::ReadOnlyOverride) => {
-                let name = if subject.is_empty() { "The registry".to_owned() } else { format!("Subject {subject}") };
+                let name = if subject.is_empty() {
+                    "The registry".to_owned()
+                } else {
+                    format!("Subject {subject}")
+                };
                 Err(registry_error(42205, format!("{name} is in read-only mode ({})", mode.name())))
             }
             mode => Ok(mode),
@@ -379,10 +453,18 @@ impl RegistryState {
     }
 
     /// The mode of a subject, if it accepts a new schema with or without an id (`checkRegisterMode`).
-    fn check_register_mode(&self, subject: &str, has_id: bool) -> Result<RegistryMode, RegistryError> {
+    fn check_register_mode(
+        &self,
+        subject: &str,
+        has_id: bool,
+    ) -> Result<RegistryMode, RegistryError> {
         let reason = match (self.check_writable(subject)?, has_id) {
-            (RegistryMode::ReadWrite, true) => "is not in import mode: only mode IMPORT accepts a schema with an id",
-            (RegistryMode::Import, false) => "is not in read-write mode: in mode IMPORT a schema needs an id",
+            (RegistryMode::ReadWrite, true) => {
+                "is not in import mode: only mode IMPORT accepts a schema with an id"
+            }
+            (RegistryMode::Import, false) => {
+                "is not in read-write mode: in mode IMPORT a schema needs an id"
+            }
             (mode, _) => return Ok(mode),
         };
         Err(registry_error(42205, format!("Subject {subject} {reason}")))
@@ -394,12 +476,16 @@ impl RegistryState {
         subject: &str,
         request: &RegisterSchemaRequest,
     ) -> Option<PlannedRegistryWrite<(i32, SchemaVersion)>> {
-        let (latest, known) = self.version_with_schema(subject, &request.source, false, request.normalize)?;
+        let (latest, known) =
+            self.version_with_schema(subject, &request.source, false, request.normalize)?;
         // An import can give a schema several versions.
         let version = request.version.unwrap_or(latest);
         let is_same = request.id.map_or(request.version.is_none(), |id| id == known.id)
             && self.version(subject, Some(version), false).is_ok_and(|(_, it)| it.id == known.id);
-        is_same.then(|| PlannedRegistryWrite { records: Vec::new(), response: (version, known.clone()) })
+        is_same.then(|| PlannedRegistryWrite {
+            records: Vec::new(),
+            response: (version, known.clone()),
+        })
     }
 
     /// Registers a subject's next schema, in the order of Confluent's `registerOrForward`: a schema that the subject has is
@@ -411,15 +497,19 @@ impl RegistryState {
     ) -> Result<PlannedRegistryWrite<(i32, SchemaVersion)>, RegistryError> {
         request.normalize |= self.effective_config(subject).normalize;
         let has_text = !request.source.schema.is_empty();
-        let parsed =
-            has_text.then(|| self.parse_and_canonicalize(&mut request.source, request.normalize)).transpose()?;
+        let parsed = has_text
+            .then(|| self.parse_and_canonicalize(&mut request.source, request.normalize))
+            .transpose()?;
         if let Some(known) = self.find_registered(subject, &request) {
             return Ok(known);
         }
         let mode = self.check_register_mode(subject, request.id.is_some())?;
         let last = self.index.latest_undeleted(subject).filter(|_| mode != RegistryMode::Import);
         let mut request = request.inherit_from(last.map(|(_, it)| &*it.source))?;
-        let schema = parsed.map_or_else(|| self.parse_and_canonicalize(&mut request.source, request.normalize), Ok)?;
+        let schema = parsed.map_or_else(
+            || self.parse_and_canonicalize(&mut request.source, request.normalize),
+            Ok,
+        )?;
         match self.find_registered(subject, &request) {
             Some(known) => Ok(known),
             None => self.plan_new_version(subject, request, &schema, mode),
@@ -453,12 +543,16 @@ impl RegistryState {
             given => given.unwrap_or(last + 1),
         };
         let fingerprint = source.fingerprint();
-        let id = id.or_else(|| self.index.id_by_fingerprint(&fingerprint)).unwrap_or(self.max_schema_id() + 1);
+        let id = id
+            .or_else(|| self.index.id_by_fingerprint(&fingerprint))
+            .unwrap_or(self.max_schema_id() + 1);
         let source = match self.index.schema_by_id(id) {
             Some(_) if self.index.fingerprint(id) != Some(&fingerprint) => {
                 return Err(registry_error(
                     42207,
-                    format!("Overwrite new schema with id {id} is not permitted: another schema has it"),
+                    format!(
+                        "Overwrite new schema with id {id} is not permitted: another schema has it"
+                    ),
                 ));
             }
             // The text of the first registration stays.
@@ -470,17 +564,21 @@ impl RegistryState {
         // This one replaces an older version that was deleted.
         let older = self.index.versions(subject).filter(|(_, it)| it.is_deleted && it.id == id);
         let older = older.map(|(version, _)| *version).filter(|older| *older < number);
-        let free = older.filter(|older| self.referencing_schema_ids(subject, *older, true).is_empty());
-        records.extend(
-            free.map(|older| SchemasTopicRecord {
-                key: SchemasTopicKey::Schema(subject.to_owned(), older),
-                value: None,
-            }),
-        );
+        let free =
+            older.filter(|older| self.referencing_schema_ids(subject, *older, true).is_empty());
+        records.extend(free.map(|older| SchemasTopicRecord {
+            key: SchemasTopicKey::Schema(subject.to_owned(), older),
+            value: None,
+        }));
         Ok(PlannedRegistryWrite { records, response: (number, new) })
     }
 
-    fn check_unreferenced(&self, subject: &str, version: i32, deleted: bool) -> Result<(), RegistryError> {
+    fn check_unreferenced(
+        &self,
+        subject: &str,
+        version: i32,
+        deleted: bool,
+    ) -> Result<(), RegistryError> {
         match self.referencing_schema_ids(subject, version, deleted).first() {
             Some(id) => Err(registry_error(
                 42206,
@@ -503,20 +601,24 @@ impl RegistryState {
         let (version, found) = self.version(subject, version, version.is_some())?;
         match (found.is_deleted, is_permanent) {
             (true, false) => {
-                let reason =
-                    format!("Subject '{subject}' Version {version} was soft deleted: permanent=true removes it");
+                let reason = format!(
+                    "Subject '{subject}' Version {version} was soft deleted: permanent=true removes it"
+                );
                 return Err(registry_error(40406, reason));
             }
             (false, true) => {
-                let reason =
-                    format!("Subject '{subject}' Version {version} was not deleted first: omit permanent=true");
+                let reason = format!(
+                    "Subject '{subject}' Version {version} was not deleted first: omit permanent=true"
+                );
                 return Err(registry_error(40407, reason));
             }
             _ => self.check_unreferenced(subject, version, is_permanent)?,
         }
         let records = if is_permanent {
-            let mut records =
-                vec![SchemasTopicRecord { key: SchemasTopicKey::Schema(subject.to_owned(), version), value: None }];
+            let mut records = vec![SchemasTopicRecord {
+                key: SchemasTopicKey::Schema(subject.to_owned(), version),
+                value: None,
+            }];
             let is_last = self.index.versions(subject).len() == 1;
             records.extend(is_last.then(|| self.config_tombstones(subject)).into_iter().flatten());
             records
@@ -529,7 +631,8 @@ impl RegistryState {
     /// The settings that are removed with the last version of a subject.
     fn config_tombstones(&self, subject: &str) -> Vec<SchemasTopicRecord> {
         let mode = self.explicit_mode(subject).map(|_| SchemasTopicKey::Mode(subject.to_owned()));
-        let config = self.explicit_config(subject).map(|_| SchemasTopicKey::Config(subject.to_owned()));
+        let config =
+            self.explicit_config(subject).map(|_| SchemasTopicKey::Config(subject.to_owned()));
         mode.into_iter().chain(config).map(|key| SchemasTopicRecord { key, value: None }).collect()
     }
 
@@ -541,7 +644,8 @@ impl RegistryState {
     ) -> Result<PlannedRegistryWrite<Vec<i32>>, RegistryError> {
         self.check_writable(subject)?;
         let all = self.versions(subject, SoftDeleteFilter::Include)?;
-        let live: Vec<i32> = all.iter().filter(|(_, it)| !it.is_deleted).map(|(version, _)| *version).collect();
+        let live: Vec<i32> =
+            all.iter().filter(|(_, it)| !it.is_deleted).map(|(version, _)| *version).collect();
         if live.is_empty() && !is_permanent {
             return Err(registry_error(
                 40404,
@@ -554,21 +658,33 @@ impl RegistryState {
                 format!("Subject '{subject}' was not deleted first: omit permanent=true"),
             ));
         }
-        let versions = if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
-        let own = |id: &i32| self.versions_with_schema_id(*id, true).all(|(other, _)| other == subject);
+        let versions =
+            if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
+        let own =
+            |id: &i32| self.versions_with_schema_id(*id, true).all(|(other, _)| other == subject);
         for version in &versions {
-            if self.referencing_schema_ids(subject, *version, is_permanent).iter().any(|id| !own(id)) {
+            if self
+                .referencing_schema_ids(subject, *version, is_permanent)
+                .iter()
+                .any(|id| !own(id))
+            {
                 self.check_unreferenced(subject, *version, is_permanent)?;
             }
         }
         let records = if is_permanent {
             let key = |version: &i32| SchemasTopicKey::Schema(subject.to_owned(), *version);
-            let removed = versions.iter().rev().map(|version| SchemasTopicRecord { key: key(version), value: None });
+            let removed = versions
+                .iter()
+                .rev()
+                .map(|version| SchemasTopicRecord { key: key(version), value: None });
             removed.chain(self.config_tombstones(subject)).collect()
         } else {
             let until = new_json_field("version", *versions.last().expect("some are live"));
             let value = Some(Json::Object(vec![new_json_field("subject", subject), until]));
-            vec![SchemasTopicRecord { key: SchemasTopicKey::DeleteSubject(subject.to_owned()), value }]
+            vec![SchemasTopicRecord {
+                key: SchemasTopicKey::DeleteSubject(subject.to_owned()),
+                value,
+            }]
         };
         Ok(PlannedRegistryWrite { records, response: versions })
     }
@@ -589,28 +705,39 @@ impl RegistryState {
         let mut fields = Vec::new();
         fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
         fields.extend(config.normalize.map(|normalize| new_json_field("normalize", normalize)));
-        fields.extend(config.compatibility.map(|level| new_json_field("compatibilityLevel", level.name())));
         fields.extend(
-            config
-                .is_lenient
-                .map(|is_lenient| new_json_field("compatibilityPolicy", compatibility_policy_name(is_lenient))),
+            config.compatibility.map(|level| new_json_field("compatibilityLevel", level.name())),
         );
-        let entry =
-            SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
+        fields.extend(config.is_lenient.map(|is_lenient| {
+            new_json_field("compatibilityPolicy", compatibility_policy_name(is_lenient))
+        }));
+        let entry = SchemasTopicRecord {
+            key: SchemasTopicKey::Config(subject.to_owned()),
+            value: Some(Json::Object(fields)),
+        };
         Ok(PlannedRegistryWrite { records: vec![entry], response: requested })
     }
 
     /// Removes the settings of a subject, or of all. Returns the old ones.
-    pub fn plan_delete_config(&self, subject: &str) -> Result<PlannedRegistryWrite<SubjectConfig>, RegistryError> {
+    pub fn plan_delete_config(
+        &self,
+        subject: &str,
+    ) -> Result<PlannedRegistryWrite<SubjectConfig>, RegistryError> {
         self.check_writable(subject)?;
         let old = match self.explicit_config(subject) {
             None if !subject.is_empty() => {
-                return Err(registry_error(40401, format!("Subject '{subject}' not found. It has no settings")));
+                return Err(registry_error(
+                    40401,
+                    format!("Subject '{subject}' not found. It has no settings"),
+                ));
             }
             old => old.unwrap_or_default(),
         };
         Ok(PlannedRegistryWrite {
-            records: vec![SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: None }],
+            records: vec![SchemasTopicRecord {
+                key: SchemasTopicKey::Config(subject.to_owned()),
+                value: None,
+            }],
             response: old,
         })
     }
@@ -623,10 +750,13 @@ impl RegistryState {
         is_forced: bool,
     ) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
         let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
-        let mode = RegistryMode::from_name(name)
-            .ok_or_else(|| registry_error(42204, format!("Invalid mode: {name} is none of {names}")))?;
-        let begins_import = mode == RegistryMode::Import && self.effective_mode(subject) != mode && !is_forced;
-        let mut records = if begins_import { self.plan_clear_for_import(subject)? } else { Vec::new() };
+        let mode = RegistryMode::from_name(name).ok_or_else(|| {
+            registry_error(42204, format!("Invalid mode: {name} is none of {names}"))
+        })?;
+        let begins_import =
+            mode == RegistryMode::Import && self.effective_mode(subject) != mode && !is_forced;
+        let mut records =
+            if begins_import { self.plan_clear_for_import(subject)? } else { Vec::new() };
         let mut fields = Vec::new();
         fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
         fields.push(new_json_field("mode", mode.name()));
@@ -638,10 +768,15 @@ impl RegistryState {
     }
 
     /// Removes the deleted versions of a subject, or of all, so that an import can use their ids. There must be no others.
-    fn plan_clear_for_import(&self, subject: &str) -> Result<Vec<SchemasTopicRecord>, RegistryError> {
+    fn plan_clear_for_import(
+        &self,
+        subject: &str,
+    ) -> Result<Vec<SchemasTopicRecord>, RegistryError> {
         let mut records = Vec::new();
-        let subjects =
-            self.index.subjects_with_prefix(subject).filter(|(name, _)| subject.is_empty() || *name == subject);
+        let subjects = self
+            .index
+            .subjects_with_prefix(subject)
+            .filter(|(name, _)| subject.is_empty() || *name == subject);
         for (name, versions) in subjects {
             for (version, entry) in versions {
                 if !entry.is_deleted {
@@ -651,15 +786,20 @@ impl RegistryState {
                 if !subject.is_empty() {
                     self.check_unreferenced(name, *version, true)?;
                 }
-                records
-                    .push(SchemasTopicRecord { key: SchemasTopicKey::Schema(name.to_owned(), *version), value: None });
+                records.push(SchemasTopicRecord {
+                    key: SchemasTopicKey::Schema(name.to_owned(), *version),
+                    value: None,
+                });
             }
         }
         Ok(records)
     }
 
     /// Removes the mode of a subject, or of all. Returns the old one.
-    pub fn plan_delete_mode(&self, subject: &str) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
+    pub fn plan_delete_mode(
+        &self,
+        subject: &str,
+    ) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
         let old = match self.explicit_mode(subject) {
             None if !subject.is_empty() => {
                 return Err(registry_error(
@@ -670,7 +810,10 @@ impl RegistryState {
             old => old.unwrap_or(RegistryMode::ReadWrite),
         };
         Ok(PlannedRegistryWrite {
-            records: vec![SchemasTopicRecord { key: SchemasTopicKey::Mode(subject.to_owned()), value: None }],
+            records: vec![SchemasTopicRecord {
+                key: SchemasTopicKey::Mode(subject.to_owned()),
+                value: None,
+            }],
             response: old,
         })
     }

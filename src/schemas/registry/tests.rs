@@ -35,7 +35,8 @@ fn register(state: &mut RegistryState, subject: &str, body: &Json) -> Result<(i3
 fn set_compatibility(state: &mut RegistryState, subject: &str, level: &str) {
     let compatibility = crate::CompatibilityLevel::from_name(level);
     assert!(compatibility.is_some(), "{level}");
-    let change = state.plan_set_config(subject, SubjectConfig { compatibility, ..SubjectConfig::default() });
+    let change =
+        state.plan_set_config(subject, SubjectConfig { compatibility, ..SubjectConfig::default() });
     apply_update(state, change).expect("it is set");
 }
 
@@ -76,7 +77,9 @@ fn each_compatibility_level_accepts_the_right_schemas() {
                 true => state
                     .find_incompatibilities(
                         "a",
-                        &state.parse_and_canonicalize(&mut request(next).source, false).expect("parsed"),
+                        &state
+                            .parse_and_canonicalize(&mut request(next).source, false)
+                            .expect("parsed"),
                         None,
                     )
                     .expect("told")
@@ -104,8 +107,14 @@ fn a_permanent_delete_follows_a_soft_delete() {
     assert_eq!(delete(state, Some(1), true), Err(40407));
     assert_eq!(delete(state, Some(1), false), Ok(1));
     assert_eq!(delete(state, Some(1), false), Err(40406));
-    assert_eq!(state.version("a", Some(1), false).map(|_| ()).map_err(|error| error.code), Err(40402));
-    assert!(state.schema(1).is_ok() && state.version("a", Some(1), true).is_ok(), "records with it may be there");
+    assert_eq!(
+        state.version("a", Some(1), false).map(|_| ()).map_err(|error| error.code),
+        Err(40402)
+    );
+    assert!(
+        state.schema(1).is_ok() && state.version("a", Some(1), true).is_ok(),
+        "records with it may be there"
+    );
     assert_eq!(delete(state, Some(1), true), Ok(1));
     assert!(state.schema(1).is_err());
     let delete = |state: &mut RegistryState, is_final| {
@@ -119,7 +128,10 @@ fn a_permanent_delete_follows_a_soft_delete() {
     assert_eq!(state.subjects_with_prefix("", SoftDeleteFilter::Only).collect::<Vec<_>>(), ["a"]);
     // A schema that is registered again keeps its id, and gets a new version.
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((3, 2)));
-    assert_eq!(state.versions("a", SoftDeleteFilter::Include).map(|versions| versions.len()), Ok(1));
+    assert_eq!(
+        state.versions("a", SoftDeleteFilter::Include).map(|versions| versions.len()),
+        Ok(1)
+    );
     assert_eq!(delete(state, false), Ok(vec![3]));
     assert_eq!(delete(state, true), Ok(vec![3]));
     assert_eq!(delete(state, true), Err(40401));
@@ -129,7 +141,10 @@ fn a_permanent_delete_follows_a_soft_delete() {
 #[test]
 fn a_referenced_schema_cannot_be_deleted() {
     let state = &mut RegistryState::default();
-    let customer = Json::from_fields([("schema", r#"{"type":"record","name":"Customer","fields":[]}"#.into())]);
+    let customer = Json::from_fields([(
+        "schema",
+        r#"{"type":"record","name":"Customer","fields":[]}"#.into(),
+    )]);
     register(state, "customer", &customer).expect("it stands alone");
     let reference = |version: i32| {
         let reference = Json::from_fields([
@@ -137,17 +152,24 @@ fn a_referenced_schema_cannot_be_deleted() {
             ("subject", "customer".into()),
             ("version", version.into()),
         ]);
-        let schema = r#"{"type":"record","name":"Order","fields":[{"name":"by","type":"Customer"}]}"#;
+        let schema =
+            r#"{"type":"record","name":"Order","fields":[{"name":"by","type":"Customer"}]}"#;
         Json::from_fields([("schema", schema.into()), ("references", Json::List(vec![reference]))])
     };
     assert_eq!(register(state, "order", &reference(2)), Err(42201), "there is no such version");
     assert_eq!(register(state, "order", &reference(1)), Ok((1, 2)));
     assert_eq!(state.referencing_schema_ids("customer", 1, false), [2]);
     assert_eq!(
-        state.plan_delete_version("customer", Some(1), false).map(|_| ()).map_err(|error| error.code),
+        state
+            .plan_delete_version("customer", Some(1), false)
+            .map(|_| ())
+            .map_err(|error| error.code),
         Err(42206)
     );
-    assert_eq!(state.plan_delete_subject("customer", false).map(|_| ()).map_err(|error| error.code), Err(42206));
+    assert_eq!(
+        state.plan_delete_subject("customer", false).map(|_| ()).map_err(|error| error.code),
+        Err(42206)
+    );
     let change = state.plan_delete_subject("order", false);
     apply_update(state, change).expect("it has no referrers");
     assert!(state.plan_delete_subject("customer", false).is_ok());
@@ -161,12 +183,22 @@ fn each_error_has_its_code() {
     assert_eq!(register(state, "a", &text("{")), Err(42201));
     assert_eq!(register(state, "b", &text("")), Err(42201), "there is no last one");
     assert_eq!(
-        register(state, "a", &Json::from_fields([("schema", "\"int\"".into()), ("schemaType", "XML".into())])),
+        register(
+            state,
+            "a",
+            &Json::from_fields([("schema", "\"int\"".into()), ("schemaType", "XML".into())])
+        ),
         Err(42201)
     );
     assert_eq!(register(state, "a", &order(&[ID, NOTE])), Err(40901));
-    assert_eq!(state.versions("b", SoftDeleteFilter::Exclude).map(|_| ()).map_err(|error| error.code), Err(40401));
-    assert_eq!(state.version("a", Some(7), false).map(|_| ()).map_err(|error| error.code), Err(40402));
+    assert_eq!(
+        state.versions("b", SoftDeleteFilter::Exclude).map(|_| ()).map_err(|error| error.code),
+        Err(40401)
+    );
+    assert_eq!(
+        state.version("a", Some(7), false).map(|_| ()).map_err(|error| error.code),
+        Err(40402)
+    );
     assert_eq!(state.schema(7).map(|_| ()).map_err(|error| error.code), Err(40403));
 }
 
@@ -206,7 +238,11 @@ fn a_schema_keeps_its_text_and_comments_do_not_change_its_id() {
     let short = "syntax=\"proto3\";message Sale{string city=1;}";
     assert_eq!(register(state, "a", &typed_body("PROTOBUF", long)), Ok((1, 1)));
     assert_eq!(register(state, "a", &typed_body("PROTOBUF", short)), Ok((1, 1)));
-    assert_eq!(register(state, "b", &typed_body("PROTOBUF", short)), Ok((1, 1)), "the same number elsewhere");
+    assert_eq!(
+        register(state, "b", &typed_body("PROTOBUF", short)),
+        Ok((1, 1)),
+        "the same number elsewhere"
+    );
     assert_eq!(state.schema(1).map(|text| text.schema.as_str()), Ok(long));
     let options = "syntax = \"proto3\"; package meta; import \"google/protobuf/descriptor.proto\"; extend google.protobuf.FieldOptions { \
         string purpose = 50001; }";
@@ -218,9 +254,9 @@ fn a_schema_keeps_its_text_and_comments_do_not_change_its_id() {
             ("version", version.into()),
         ])])
     };
-    let user =
-        "syntax = \"proto3\"; import \"meta.proto\"; message Sale { string city = 1 [(meta.purpose) = \"where\"]; }";
-    let sale = |version| with_fields(typed_body("PROTOBUF", user), &[("references", reference(version))]);
+    let user = "syntax = \"proto3\"; import \"meta.proto\"; message Sale { string city = 1 [(meta.purpose) = \"where\"]; }";
+    let sale =
+        |version| with_fields(typed_body("PROTOBUF", user), &[("references", reference(version))]);
     assert_eq!(register(state, "c", &sale(-1)), Ok((1, 3)), "the last version");
     assert_eq!(register(state, "c", &sale(1)), Ok((1, 3)), "which is this one");
     assert_eq!(state.referencing_schema_ids("meta", 1, false), [3]);
@@ -244,27 +280,43 @@ fn a_schema_is_found_with_its_references_inlined() {
         ("subject", "city".into()),
         ("version", 1.into()),
     ])]);
-    assert_eq!(register(state, "order", &with_fields(order("\"City\""), &[("references", references)])), Ok((1, 2)));
+    assert_eq!(
+        register(state, "order", &with_fields(order("\"City\""), &[("references", references)])),
+        Ok((1, 2))
+    );
     assert_eq!(register(state, "order", &order(city)), Ok((1, 2)));
     let mut text = RawSchema::from_json(&order(city)).expect("a schema");
     state.parse_and_canonicalize(&mut text, false).expect("parsed");
-    assert_eq!(state.version_with_schema("order", &text, false, false).map(|(version, _)| version), Some(1));
+    assert_eq!(
+        state.version_with_schema("order", &text, false, false).map(|(version, _)| version),
+        Some(1)
+    );
 }
 
 #[test]
 fn metadata_and_rules_are_inherited_until_replaced() {
     let state = &mut RegistryState::default();
-    let metadata =
-        |owner: &str| ("metadata", Json::from_fields([("properties", Json::from_fields([("owner", owner.into())]))]));
+    let metadata = |owner: &str| {
+        (
+            "metadata",
+            Json::from_fields([("properties", Json::from_fields([("owner", owner.into())]))]),
+        )
+    };
     let rules = ("ruleSet", Json::from_fields([("domainRules", Json::List(Vec::new()))]));
-    register(state, "a", &with_fields(order(&[ID]), &[metadata("shop"), rules.clone()])).expect("the first");
+    register(state, "a", &with_fields(order(&[ID]), &[metadata("shop"), rules.clone()]))
+        .expect("the first");
     assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 1)), "it has those of the first");
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((2, 2)));
     let text = &state.version("a", None, false).expect("the last").1.source;
-    assert_eq!((text.metadata.as_ref(), text.rule_set.as_ref()), (Some(&metadata("shop").1), Some(&rules.1)));
+    assert_eq!(
+        (text.metadata.as_ref(), text.rule_set.as_ref()),
+        (Some(&metadata("shop").1), Some(&rules.1))
+    );
     // The schema itself can be omitted, too.
     assert_eq!(register(state, "a", &Json::from_fields([metadata("billing")])), Ok((3, 3)));
-    let found = |owner| state.version_with_metadata("a", &[("owner", owner)], false).map(|(version, _)| version);
+    let found = |owner| {
+        state.version_with_metadata("a", &[("owner", owner)], false).map(|(version, _)| version)
+    };
     assert_eq!((found("shop"), found("billing")), (Ok(2), Ok(3)));
     assert_eq!(found("nobody").map_err(|error| error.code), Err(40403));
 }
@@ -274,7 +326,10 @@ fn defaults_have_to_fit_only_with_normalize() {
     let state = &mut RegistryState::default();
     let wrong = order(&[r#"{"name":"id","type":"long","default":"none"}"#]);
     let normalized = || RegisterSchemaRequest::from_json(&wrong, true).expect("a request");
-    assert_eq!(state.plan_register("a", normalized()).map(drop).map_err(|error| error.code), Err(42201));
+    assert_eq!(
+        state.plan_register("a", normalized()).map(drop).map_err(|error| error.code),
+        Err(42201)
+    );
     assert_eq!(register(state, "a", &wrong), Ok((1, 1)));
     assert!(state.plan_register("a", normalized()).is_ok(), "a stored schema stays");
 }
@@ -294,12 +349,22 @@ fn a_known_schema_is_found_before_it_inherits_metadata_and_in_every_mode() {
     let first = order(&[ID]);
     let second = order(&[ID, NOTE_OR_NONE]);
     register(state, "a", &first).expect("version 1");
-    register(state, "a", &with_field(&second, "metadata", r#"{"properties":{"owner":"billing"}}"#)).expect("version 2");
-    assert_eq!((register(state, "a", &first), register(state, "a", &second)), (Ok((1, 1)), Ok((2, 2))));
+    register(state, "a", &with_field(&second, "metadata", r#"{"properties":{"owner":"billing"}}"#))
+        .expect("version 2");
+    assert_eq!(
+        (register(state, "a", &first), register(state, "a", &second)),
+        (Ok((1, 1)), Ok((2, 2)))
+    );
     for mode in ["READONLY", "READONLY_OVERRIDE"] {
         set_mode(state, mode).expect(mode);
-        assert_eq!((register(state, "a", &first), register(state, "b", &first)), (Ok((1, 1)), Err(42205)));
-        assert_eq!(state.plan_set_config("a", SubjectConfig::default()).map_err(|error| error.code), Err(42205));
+        assert_eq!(
+            (register(state, "a", &first), register(state, "b", &first)),
+            (Ok((1, 1)), Err(42205))
+        );
+        assert_eq!(
+            state.plan_set_config("a", SubjectConfig::default()).map_err(|error| error.code),
+            Err(42205)
+        );
     }
 }
 
@@ -309,19 +374,28 @@ fn an_import_needs_ids_and_replaces_deleted_versions() {
     register(state, "a", &order(&[ID])).expect("version 1");
     assert_eq!(set_mode(state, "IMPORT"), Err(42205));
     let change = state.plan_delete_subject("a", false);
-    apply_update(state, change).and_then(|_| set_mode(state, "IMPORT")).expect("it has no versions");
+    apply_update(state, change)
+        .and_then(|_| set_mode(state, "IMPORT"))
+        .expect("it has no versions");
     assert_eq!(register(state, "a", &order(&[NOTE])), Err(42205));
     let imported = with_field(&with_field(&order(&[NOTE]), "id", "1"), "version", "5");
-    assert_eq!((register(state, "a", &imported), register(state, "a", &imported)), (Ok((5, 1)), Ok((5, 1))));
+    assert_eq!(
+        (register(state, "a", &imported), register(state, "a", &imported)),
+        (Ok((5, 1)), Ok((5, 1)))
+    );
     assert_eq!(set_mode(state, "IMPORT"), Ok(RegistryMode::Import), "it is the mode already");
 }
 
 #[test]
 fn a_schema_has_the_guid_of_its_text_and_a_subject_may_name_the_default_context() {
     let state = &mut RegistryState::default();
-    register(state, "a", &Json::from_fields([("schema", r#""string""#.into())])).expect("version 1");
+    register(state, "a", &Json::from_fields([("schema", r#""string""#.into())]))
+        .expect("version 1");
     // `printf '"string"' | md5sum`
     assert_eq!(state.ids_of_guid("095d71cf-1255-6b9d-5e33-0ad575b3df5d"), Ok(vec![1]));
     assert_eq!(state.ids_of_guid("a").map_err(|error| error.code), Err(40403));
-    assert_eq!([":.:a", ":*:a", ":.other:a"].map(|name| state.resolve_subject(name)), ["a", "a", ":.other:a"]);
+    assert_eq!(
+        [":.:a", ":*:a", ":.other:a"].map(|name| state.resolve_subject(name)),
+        ["a", "a", ":.other:a"]
+    );
 }

@@ -4,12 +4,17 @@
 
 use super::super::Json;
 use super::error::{RegistryError, registry_error};
-use super::{REQUEST_BYTES_MAX, SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord, SharedSchemaRegistryState};
+use super::{
+    REQUEST_BYTES_MAX, SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord,
+    SharedSchemaRegistryState,
+};
 use bytes::Bytes;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{CreateTopicsRequest, ListOffsetsRequest, MetadataRequest, TopicName};
+use kafka_protocol::messages::{
+    CreateTopicsRequest, ListOffsetsRequest, MetadataRequest, TopicName,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
@@ -65,8 +70,11 @@ impl SchemasTopicThread {
         let ending = Arc::clone(&is_stopped);
         let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
             while !ending.load(Ordering::Acquire) {
-                match ensure_topic(&servers, replicas).and_then(|()| check_high_watermark(&servers)) {
-                    Ok(()) => return runtime.block_on(run_topic_client(&servers, &shared, receiver)),
+                match ensure_topic(&servers, replicas).and_then(|()| check_high_watermark(&servers))
+                {
+                    Ok(()) => {
+                        return runtime.block_on(run_topic_client(&servers, &shared, receiver));
+                    }
                     Err(reason) => shared.lock().error = Some(reason),
                 }
                 std::thread::park_timeout(RETRY_BACKOFF);
@@ -96,7 +104,9 @@ impl Drop for SchemasTopicThread {
 fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let config = |name, value: String| {
-        CreatableTopicConfig::default().with_name(StrBytes::from_static_str(name)).with_value(Some(value.into()))
+        CreatableTopicConfig::default()
+            .with_name(StrBytes::from_static_str(name))
+            .with_value(Some(value.into()))
     };
     let configs = vec![
         config("cleanup.policy", "compact".to_owned()),
@@ -108,13 +118,17 @@ fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
         .with_replication_factor(replicas)
         .with_configs(configs);
     let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000);
-    let Response::CreateTopics(response) = transport.send(DestinationBroker::Any, Request::CreateTopics(request))?
+    let Response::CreateTopics(response) =
+        transport.send(DestinationBroker::Any, Request::CreateTopics(request))?
     else {
         return Err("the answer to CreateTopics is of another kind".to_owned());
     };
     match response.topics.first().map(|topic| ErrorCode::from_code(topic.error_code)) {
         Some(ErrorCode::None | ErrorCode::TopicAlreadyExists) => Ok(()),
-        error => Err(format!("{SCHEMAS_TOPIC} cannot be made: {}", error.unwrap_or(ErrorCode::UnknownServerError))),
+        error => Err(format!(
+            "{SCHEMAS_TOPIC} cannot be made: {}",
+            error.unwrap_or(ErrorCode::UnknownServerError)
+        )),
     }
 }
 
@@ -124,26 +138,43 @@ fn check_high_watermark(servers: &str) -> Result<(), String> {
     const LATEST: i64 = -1;
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let name = || TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC));
-    let request =
-        MetadataRequest::default().with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name()))]));
-    let Response::Metadata(metadata) = transport.send(DestinationBroker::Any, Request::Metadata(request))? else {
+    let request = MetadataRequest::default()
+        .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name()))]));
+    let Response::Metadata(metadata) =
+        transport.send(DestinationBroker::Any, Request::Metadata(request))?
+    else {
         return Err("the answer to Metadata is of another kind".to_owned());
     };
-    let partition = metadata.topics.iter().flat_map(|topic| &topic.partitions).find(|it| it.partition_index == 0);
-    let leader = partition.map(|it| it.leader_id.0).filter(|leader| *leader >= 0).ok_or("it has no leader")?;
+    let partition = metadata
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .find(|it| it.partition_index == 0);
+    let leader = partition
+        .map(|it| it.leader_id.0)
+        .filter(|leader| *leader >= 0)
+        .ok_or("it has no leader")?;
     let topic = ListOffsetsTopic::default()
         .with_name(name())
         .with_partitions(vec![ListOffsetsPartition::default().with_timestamp(LATEST)]);
-    let request = ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
-    let Response::ListOffsets(offsets) =
-        transport.send(DestinationBroker::Broker(BrokerId(leader)), Request::ListOffsets(request))?
+    let request =
+        ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
+    let Response::ListOffsets(offsets) = transport
+        .send(DestinationBroker::Broker(BrokerId(leader)), Request::ListOffsets(request))?
     else {
         return Err("the answer to ListOffsets is of another kind".to_owned());
     };
-    match offsets.topics.iter().flat_map(|topic| &topic.partitions).next().map(|it| ErrorCode::from_code(it.error_code))
+    match offsets
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .next()
+        .map(|it| ErrorCode::from_code(it.error_code))
     {
         Some(ErrorCode::None) => Ok(()),
-        error => Err(format!("its leader reports {}", error.unwrap_or(ErrorCode::UnknownServerError))),
+        error => {
+            Err(format!("its leader reports {}", error.unwrap_or(ErrorCode::UnknownServerError)))
+        }
     }
 }
 
@@ -151,7 +182,9 @@ pub(super) fn fetch_cluster_id(servers: &str) -> Result<String, String> {
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let nothing = MetadataRequest::default().with_topics(Some(Vec::new()));
     match transport.send(DestinationBroker::Any, Request::Metadata(nothing))? {
-        Response::Metadata(response) => Ok(response.cluster_id.map(|id| id.to_string()).unwrap_or_default()),
+        Response::Metadata(response) => {
+            Ok(response.cluster_id.map(|id| id.to_string()).unwrap_or_default())
+        }
         _ => Err("the answer to Metadata is of another kind".to_owned()),
     }
 }
@@ -171,9 +204,13 @@ async fn run_topic_client(
     shared: &SharedSchemaRegistryState,
     mut requests: mpsc::UnboundedReceiver<SchemaTopicWrite>,
 ) {
-    let consumer_options = ConsumerOptions { start: StartOffset::Earliest, ..ConsumerOptions::default() };
-    let mut reader =
-        TcpClientDriver::new(Consumer::new(&[SCHEMAS_TOPIC.to_owned()], consumer_options), servers, CLIENT_ID);
+    let consumer_options =
+        ConsumerOptions { start: StartOffset::Earliest, ..ConsumerOptions::default() };
+    let mut reader = TcpClientDriver::new(
+        Consumer::new(&[SCHEMAS_TOPIC.to_owned()], consumer_options),
+        servers,
+        CLIENT_ID,
+    );
     let producer_options = ProducerOptions {
         delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
         creates_topics: false,
@@ -197,7 +234,10 @@ async fn run_topic_client(
     }
 }
 
-fn start_write(request: SchemaTopicWrite, writer: &mut TcpClientDriver<Producer>) -> PendingRegistryWrite {
+fn start_write(
+    request: SchemaTopicWrite,
+    writer: &mut TcpClientDriver<Producer>,
+) -> PendingRegistryWrite {
     let now_ms = writer.now_ms();
     let record = |entry: &SchemasTopicRecord| ProducerRecord {
         topic: SCHEMAS_TOPIC.to_owned(),
@@ -207,7 +247,8 @@ fn start_write(request: SchemaTopicWrite, writer: &mut TcpClientDriver<Producer>
         headers: Vec::new(),
         timestamp_ms: wall_ms(),
     };
-    let unacked = request.entries.iter().map(|entry| writer.client.send(now_ms, record(entry))).collect();
+    let unacked =
+        request.entries.iter().map(|entry| writer.client.send(now_ms, record(entry))).collect();
     PendingRegistryWrite { request, unacked, last_offset: -1, failure: None }
 }
 
@@ -216,15 +257,23 @@ fn write_error(error: DeliveryError) -> RegistryError {
         // The topic is older than its setting, or another program has created it.
         Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => registry_error(
             42209,
-            format!("The schema is too large: it exceeds the limit `max.message.bytes` of the topic {SCHEMAS_TOPIC}"),
+            format!(
+                "The schema is too large: it exceeds the limit `max.message.bytes` of the topic {SCHEMAS_TOPIC}"
+            ),
         ),
         _ => registry_error(50001, format!("{SCHEMAS_TOPIC} was not written: {error}")),
     }
 }
 
 /// Notes the result of a record.
-fn on_delivery(in_flight: &mut VecDeque<PendingRegistryWrite>, record: u64, outcome: Result<i64, RegistryError>) {
-    let Some(index) = in_flight.iter().position(|writing| writing.unacked.contains(&record)) else { return };
+fn on_delivery(
+    in_flight: &mut VecDeque<PendingRegistryWrite>,
+    record: u64,
+    outcome: Result<i64, RegistryError>,
+) {
+    let Some(index) = in_flight.iter().position(|writing| writing.unacked.contains(&record)) else {
+        return;
+    };
     let writing = &mut in_flight[index];
     writing.unacked.retain(|left| *left != record);
     match outcome {
@@ -232,7 +281,8 @@ fn on_delivery(in_flight: &mut VecDeque<PendingRegistryWrite>, record: u64, outc
         Err(reason) => writing.failure = Some(reason),
     }
     if writing.unacked.is_empty()
-        && let Some(PendingRegistryWrite { request, last_offset, failure, .. }) = in_flight.remove(index)
+        && let Some(PendingRegistryWrite { request, last_offset, failure, .. }) =
+            in_flight.remove(index)
     {
         // The caller may have stopped waiting.
         let _ = request.done.send(failure.map_or(Ok(last_offset), Err));
@@ -249,7 +299,8 @@ fn apply_records(reader: &mut TcpClientDriver<Consumer>, shared: &SharedSchemaRe
         let record = record.record;
         replayed.next_offset = record.offset + 1;
         let Some(key) = record.key.as_deref().and_then(SchemasTopicKey::parse) else { continue };
-        let value = record.value.as_deref().map(|value| std::str::from_utf8(value).map(Json::parse));
+        let value =
+            record.value.as_deref().map(|value| std::str::from_utf8(value).map(Json::parse));
         match value {
             None => Arc::make_mut(&mut replayed.state).apply(key, None),
             Some(Ok(Ok(value))) => Arc::make_mut(&mut replayed.state).apply(key, Some(&value)),

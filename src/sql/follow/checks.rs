@@ -8,8 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 /// What to do instead.
-const STATEFUL_HINT: &str =
-    "that needs state over time, and --follow goes record by record: docs/systems.md has the settings for Flink SQL";
+const STATEFUL_HINT: &str = "that needs state over time, and --follow goes record by record: docs/systems.md has the settings for Flink SQL";
 
 /// Opcodes of SQLite's virtual machine that combine several rows.
 const STATEFUL_OPCODES: [(&str, &str); 6] = [
@@ -35,14 +34,19 @@ pub(crate) struct ReferencedTables {
 ///
 /// # Errors
 /// If it is none.
-pub(crate) fn referenced_tables(db: &mut Connection, sql: &str) -> rusqlite::Result<ReferencedTables> {
+pub(crate) fn referenced_tables(
+    db: &mut Connection,
+    sql: &str,
+) -> rusqlite::Result<ReferencedTables> {
     let found = Arc::new(Mutex::new(ReferencedTables::default()));
     let collected = Arc::clone(&found);
     db.authorizer(Some(move |context: AuthContext<'_>| {
         let mut collected = super::super::lock_unpoisoned(&collected);
         match context.action {
             AuthAction::Read { table_name, .. } => _ = collected.read.insert(table_name.to_owned()),
-            AuthAction::Insert { table_name } => _ = collected.written.insert(table_name.to_owned()),
+            AuthAction::Insert { table_name } => {
+                _ = collected.written.insert(table_name.to_owned())
+            }
             AuthAction::Update { .. } | AuthAction::Delete { .. } => collected.modifies_rows = true,
             _ => {}
         }
@@ -60,11 +64,15 @@ pub(crate) fn referenced_tables(db: &mut Connection, sql: &str) -> rusqlite::Res
 /// The tables that a statement's plan reads. SQLite does not call the authorizer for one that is only compared by `using`.
 fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
     let named = query_plan(db, sql)?.into_iter().filter_map(|QueryPlanStep { detail, .. }| {
-        detail.strip_prefix("SCAN ").or_else(|| detail.strip_prefix("SEARCH "))?.split(' ').next().map(str::to_owned)
+        detail
+            .strip_prefix("SCAN ")
+            .or_else(|| detail.strip_prefix("SEARCH "))?
+            .split(' ')
+            .next()
+            .map(str::to_owned)
     });
     // Other names are those that the statement itself gives.
-    let is_table =
-        "select 1 from sqlite_schema where name = ?1 union all select 1 from temp.sqlite_schema where name = ?1";
+    let is_table = "select 1 from sqlite_schema where name = ?1 union all select 1 from temp.sqlite_schema where name = ?1";
     let mut is_table = db.prepare(is_table)?;
     let mut tables = Vec::new();
     for name in named {
@@ -123,7 +131,9 @@ mod tests {
         let db = Connection::open_in_memory().expect("a database");
         db.execute_batch("create table o (key text, value text); create table big (key text, value text); create table c (key text primary key, value text)")
             .expect("tables");
-        let insert = |rest: &str| validate_stateless(&db, &format!("insert into big (key, value) select {rest}"));
+        let insert = |rest: &str| {
+            validate_stateless(&db, &format!("insert into big (key, value) select {rest}"))
+        };
         for (rest, what) in [
             ("key, count(*) from o group by key", "it groups"),
             ("key, value from o order by value", "it sorts"),
@@ -148,14 +158,20 @@ mod tests {
     #[test]
     fn sqlite_names_the_tables() {
         let mut db = Connection::open_in_memory().expect("a database");
-        db.execute_batch("create table o (key text); create table big (key text); create table c (key text)")
-            .expect("tables");
+        db.execute_batch(
+            "create table o (key text); create table big (key text); create table c (key text)",
+        )
+        .expect("tables");
         let found = referenced_tables(
             &mut db,
             "with x as (select * from o) insert into big select x.key from x join c using (key)",
         )
         .expect("a statement");
-        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
-        assert_eq!((found.read, found.written, found.modifies_rows), (names(&["c", "o"]), names(&["big"]), false));
+        let names =
+            |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
+        assert_eq!(
+            (found.read, found.written, found.modifies_rows),
+            (names(&["c", "o"]), names(&["big"]), false)
+        );
     }
 }

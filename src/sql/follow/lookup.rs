@@ -94,26 +94,43 @@ impl CompactedTopicTable {
     ///
     /// # Errors
     /// If the topic cannot be read any more.
-    pub(crate) fn apply_updates(&mut self, db: &Connection, shared: &SqlContext) -> Result<(), String> {
+    pub(crate) fn apply_updates(
+        &mut self,
+        db: &Connection,
+        shared: &SqlContext,
+    ) -> Result<(), String> {
         while let Ok(updates) = self.updates.try_recv() {
             for ConsumerRecord { partition, record, .. } in updates? {
-                self.upsert(db, shared, partition.partition, &record).map_err(|error| sqlite_error_message(&error))?;
+                self.upsert(db, shared, partition.partition, &record)
+                    .map_err(|error| sqlite_error_message(&error))?;
             }
         }
         Ok(())
     }
 
-    fn upsert(&self, db: &Connection, shared: &SqlContext, partition: i32, record: &Record) -> rusqlite::Result<()> {
+    fn upsert(
+        &self,
+        db: &Connection,
+        shared: &SqlContext,
+        partition: i32,
+        record: &Record,
+    ) -> rusqlite::Result<()> {
         let table = quote_identifier(&self.topic);
         let key = shared.decoder.decode_part(&self.topic, KeyOrValue::Key, record);
         if record.value.is_none() {
-            return db.prepare_cached(&format!("delete from temp.{table} where key = ?1"))?.execute([key]).map(drop);
+            return db
+                .prepare_cached(&format!("delete from temp.{table} where key = ?1"))?
+                .execute([key])
+                .map(drop);
         }
         let value = shared.decoder.decode_part(&self.topic, KeyOrValue::Value, record);
         let headers = decoding::headers_to_json(&record.headers);
-        let row = params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
-        db.prepare_cached(&format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"))?
-            .execute(row)
-            .map(drop)
+        let row =
+            params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
+        db.prepare_cached(&format!(
+            "replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"
+        ))?
+        .execute(row)
+        .map(drop)
     }
 }

@@ -62,10 +62,20 @@ impl SqlSession {
         let transactional_id = format!("{group}-{}", new_member_id());
         let mut progress = StreamQueryProgress::default();
         while !self.shared.monitor.should_stop() {
-            let mut processor =
-                SqlTransactionalProcessor::open(&self.shared.config, &plan.stream, group, reset, &transactional_id);
-            let ended =
-                self.process_until_stopped(&mut processor, &mut plan, &mut statement, &mut progress, on_progress);
+            let mut processor = SqlTransactionalProcessor::open(
+                &self.shared.config,
+                &plan.stream,
+                group,
+                reset,
+                &transactional_id,
+            );
+            let ended = self.process_until_stopped(
+                &mut processor,
+                &mut plan,
+                &mut statement,
+                &mut progress,
+                on_progress,
+            );
             self.shared.runtime.block_on(processor.leave_group());
             if let Some(reason) = ended.map_err(QueryError::Query)? {
                 on_progress(progress, Some(&reason));
@@ -109,8 +119,11 @@ impl SqlSession {
             if batch.is_empty() {
                 continue;
             }
-            let records = batch.iter().map(|read| (read.partition.partition, read.record.clone())).collect();
-            plan.lookups.iter_mut().try_for_each(|lookup| lookup.apply_updates(&self.db, &self.shared))?;
+            let records =
+                batch.iter().map(|read| (read.partition.partition, read.record.clone())).collect();
+            plan.lookups
+                .iter_mut()
+                .try_for_each(|lookup| lookup.apply_updates(&self.db, &self.shared))?;
             let outputs = self.process_batch(&plan.stream, Arc::new(records), statement)?;
             in_flight = outputs.len() as u64;
             processor.write_results(&outputs)?;
@@ -142,7 +155,8 @@ impl SqlSession {
         let reject = |reason: String| Err(QueryError::Query(reason));
         let mut count = 0;
         let mut batch = Batch::new(&self.db, sql);
-        while super::prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)?.is_some() {
+        while super::prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)?.is_some()
+        {
             count += 1;
         }
         if count != 1 {
@@ -150,21 +164,32 @@ impl SqlSession {
         }
         let named = checks::referenced_tables(&mut self.db, sql)?;
         let is_topic = |name: &&String| self.catalog.topic_tables().contains(*name);
-        let Some(target) =
-            named.written.iter().find(is_topic).filter(|_| named.written.len() == 1 && !named.modifies_rows)
+        let Some(target) = named
+            .written
+            .iter()
+            .find(is_topic)
+            .filter(|_| named.written.len() == 1 && !named.modifies_rows)
         else {
             return reject(
                 "--follow takes an insert into a topic: insert into big_orders (key, value) select …".to_owned(),
             );
         };
-        let topics: Vec<String> = named.read.iter().filter(is_topic).filter(|name| *name != target).cloned().collect();
+        let topics: Vec<String> =
+            named.read.iter().filter(is_topic).filter(|name| *name != target).cloned().collect();
         if named.read.contains(target) {
-            return reject(format!("{target} would be read and written, for ever: insert into another topic"));
+            return reject(format!(
+                "{target} would be read and written, for ever: insert into another topic"
+            ));
         }
-        let settings = topic_copy::fetch_topic_configs(&topics, self.catalog.transport()).map_err(QueryError::Query)?;
+        let settings = topic_copy::fetch_topic_configs(&topics, self.catalog.transport())
+            .map_err(QueryError::Query)?;
         let is_compacted = |name: &&String| {
-            let own = settings.get(*name).map(|settings| settings.overrides.as_slice()).unwrap_or_default();
-            own.iter().any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))
+            let own = settings
+                .get(*name)
+                .map(|settings| settings.overrides.as_slice())
+                .unwrap_or_default();
+            own.iter()
+                .any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))
         };
         let streams: Vec<&String> = topics.iter().filter(|name| !is_compacted(name)).collect();
         // If all topics are compacted, the first that is named is the stream.
@@ -185,8 +210,10 @@ impl SqlSession {
         let mut lookups = Vec::new();
         for name in topics.iter().filter(|name| *name != stream) {
             self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
-            lookups
-                .push(CompactedTopicTable::create_and_load(&self.db, &self.shared, name).map_err(QueryError::Query)?);
+            lookups.push(
+                CompactedTopicTable::create_and_load(&self.db, &self.shared, name)
+                    .map_err(QueryError::Query)?,
+            );
         }
         checks::validate_stateless(&self.db, sql)?;
         Ok(StreamQueryPlan { stream: stream.clone(), lookups })

@@ -11,7 +11,9 @@ use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions};
+use kafkarium_client::transaction::{
+    TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
+};
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::batch::Batch;
@@ -79,23 +81,32 @@ fn revokes_partition(event: &GroupMemberClientEvent, partition: &TopicPartition)
     matches!(event, GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) if revoked.contains(partition))
 }
 
-fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, Vec<Batch>>, String> {
+fn build_batches(
+    records: &[ProducerRecord],
+) -> Result<BTreeMap<TopicPartition, Vec<Batch>>, String> {
     let mut open: BTreeMap<TopicPartition, (BatchBuilder, usize, Vec<Batch>)> = BTreeMap::new();
     let build = |builder: BatchBuilder| builder.build().map_err(|error| error.to_string());
     for record in records {
         let at = TopicPartition::new(&record.topic, record.partition.expect("it was given one"));
-        let (builder, bytes, full) = open.entry(at).or_insert_with(|| (BatchBuilder::new(), 0, Vec::new()));
+        let (builder, bytes, full) =
+            open.entry(at).or_insert_with(|| (BatchBuilder::new(), 0, Vec::new()));
         if *bytes > 0 && *bytes + record.estimated_size() > BATCH_BYTES {
             full.push(build(std::mem::take(builder))?);
             *bytes = 0;
         }
         *bytes += record.estimated_size();
-        builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
+        builder.push(
+            record.timestamp_ms,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &record.headers,
+        );
     }
-    let close = |(at, (builder, _, mut full)): (TopicPartition, (BatchBuilder, usize, Vec<Batch>))| {
-        full.push(build(builder)?);
-        Ok((at, full))
-    };
+    let close =
+        |(at, (builder, _, mut full)): (TopicPartition, (BatchBuilder, usize, Vec<Batch>))| {
+            full.push(build(builder)?);
+            Ok((at, full))
+        };
     open.into_iter().map(close).collect()
 }
 
@@ -114,7 +125,8 @@ impl SqlTransactionalProcessor {
             auto_commit_interval_ms: None,
             ..GroupMemberClientOptions::new(group, &[topic.to_owned()])
         };
-        let consumer_options = ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
+        let consumer_options =
+            ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
         let producer_options = TxnProducerOptions {
             transactional_id: transactional_id.to_owned(),
             transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
@@ -123,7 +135,10 @@ impl SqlTransactionalProcessor {
         };
         SqlTransactionalProcessor {
             group: group.to_owned(),
-            source: TcpClientDriver::from_config(GroupConsumer::new(member, consumer_options), config.clone()),
+            source: TcpClientDriver::from_config(
+                GroupConsumer::new(member, consumer_options),
+                config.clone(),
+            ),
             target: TcpClientDriver::from_config(
                 TransactionalProducer::new(producer_options).with_transactions_v1(),
                 config.clone(),
@@ -174,13 +189,19 @@ impl SqlTransactionalProcessor {
             match self.attempt.as_ref().filter(|_| self.target.client.has_transaction()) {
                 None => self.has_lost_partitions = false,
                 Some(attempt) => {
-                    self.has_lost_partitions |=
-                        attempt.positions.keys().any(|partition| revokes_partition(event, partition));
+                    self.has_lost_partitions |= attempt
+                        .positions
+                        .keys()
+                        .any(|partition| revokes_partition(event, partition));
                     let is_back = match event {
-                        GroupMemberClientEvent::Joined { generation, .. } => *generation == attempt.generation,
+                        GroupMemberClientEvent::Joined { generation, .. } => {
+                            *generation == attempt.generation
+                        }
                         GroupMemberClientEvent::Assigned(assigned) => {
                             self.source.client.member().generation() == attempt.generation
-                                && assigned.keys().any(|partition| attempt.positions.contains_key(partition))
+                                && assigned
+                                    .keys()
+                                    .any(|partition| attempt.positions.contains_key(partition))
                         }
                         _ => false,
                     };
@@ -211,7 +232,9 @@ impl SqlTransactionalProcessor {
     }
 
     fn handle_transaction_outcome(&mut self) -> Result<StreamQueryPollResult, String> {
-        let Some(outcome) = self.target.client.take_outcome() else { return Ok(StreamQueryPollResult::Continue) };
+        let Some(outcome) = self.target.client.take_outcome() else {
+            return Ok(StreamQueryPollResult::Continue);
+        };
         let attempt = self.attempt.take().expect("a transaction was under way");
         match outcome {
             TransactionOutcome::Committed(_) => {
@@ -219,9 +242,14 @@ impl SqlTransactionalProcessor {
                 self.batch.clear();
                 Ok(StreamQueryPollResult::Committed(count))
             }
-            TransactionOutcome::Unknown(error) => Ok(StreamQueryPollResult::Restart(error.to_string())),
+            TransactionOutcome::Unknown(error) => {
+                Ok(StreamQueryPollResult::Restart(error.to_string()))
+            }
             TransactionOutcome::Aborted => {
-                match outcome_after_abort(self.target.client.last_abort_reason(), attempt.started_at.elapsed()) {
+                match outcome_after_abort(
+                    self.target.client.last_abort_reason(),
+                    attempt.started_at.elapsed(),
+                ) {
                     CopyOrResendOutcome::Failed(reason) => Err(reason),
                     // Records of partitions that it still owns are tried again.
                     _ => Ok(StreamQueryPollResult::Continue),
@@ -232,7 +260,9 @@ impl SqlTransactionalProcessor {
 
     /// The records to process now: those of a transaction that was aborted, or new ones. Empty while it has to wait.
     pub(crate) fn next_batch(&mut self) -> &[ConsumerRecord] {
-        if self.target.client.has_transaction() || self.source.client.member().owned_partitions_generation().is_none() {
+        if self.target.client.has_transaction()
+            || self.source.client.member().owned_partitions_generation().is_none()
+        {
             return &[];
         }
         let mut bytes = self.batch.iter().map(record_size).sum::<usize>();
@@ -254,7 +284,8 @@ impl SqlTransactionalProcessor {
         // The group may have removed it meanwhile: then the records come again.
         let Some(generation) = member.owned_partitions_generation() else { return Ok(()) };
         let next_position = |read: &ConsumerRecord| {
-            let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
+            let position =
+                OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             (read.partition.clone(), position)
         };
         self.attempt = Some(SqlProcessorTransaction {
@@ -295,10 +326,17 @@ mod tests {
             value: Some(vec![b'v'; record_size].into()),
             ..ProducerRecord::default()
         };
-        let made = build_batches(&[record(0, 300 << 10), record(1, 5), record(0, 300 << 10), record(0, 700 << 10)])
-            .expect("batches");
-        let counts: Vec<Vec<i32>> =
-            made.values().map(|batches| batches.iter().map(|batch| batch.header.record_count).collect()).collect();
+        let made = build_batches(&[
+            record(0, 300 << 10),
+            record(1, 5),
+            record(0, 300 << 10),
+            record(0, 700 << 10),
+        ])
+        .expect("batches");
+        let counts: Vec<Vec<i32>> = made
+            .values()
+            .map(|batches| batches.iter().map(|batch| batch.header.record_count).collect())
+            .collect();
         assert_eq!(counts, [vec![1, 1, 1], vec![1]]);
     }
 }

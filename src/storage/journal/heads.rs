@@ -5,7 +5,9 @@
 use super::locations::read_exact_at;
 use super::op::{self, APPEND};
 use super::replay::{JournalFormat, parse_header};
-use super::{END_MARK, FIXED_BYTES, JournalRecord, PREFIX_BYTES, ParsedJournalSegment, SEGMENT_HEADER};
+use super::{
+    END_MARK, FIXED_BYTES, JournalRecord, PREFIX_BYTES, ParsedJournalSegment, SEGMENT_HEADER,
+};
 use bytes::{Buf, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
@@ -35,12 +37,15 @@ impl ParsedJournalSegment {
             return Ok(None);
         }
         file.read_exact_at(&mut head, 0)?;
-        let Some((JournalFormat::Current, seed, first_op)) = parse_header(&head) else { return Ok(None) };
+        let Some((JournalFormat::Current, seed, first_op)) = parse_header(&head) else {
+            return Ok(None);
+        };
         let mut at = SEGMENT_HEADER as u64;
         let mut records = Vec::new();
         let mut buffer = [0; RECORD_HEAD_BYTES];
         for number in first_op.. {
-            let available = usize::try_from(length - at).map_or(RECORD_HEAD_BYTES, |left| left.min(RECORD_HEAD_BYTES));
+            let available = usize::try_from(length - at)
+                .map_or(RECORD_HEAD_BYTES, |left| left.min(RECORD_HEAD_BYTES));
             if available < END_MARK {
                 return Ok(None);
             }
@@ -59,7 +64,8 @@ impl ParsedJournalSegment {
                 break;
             }
             let next = at + PREFIX_BYTES as u64 + u64::from(size);
-            if next > length || size < FIXED_BYTES as u32 || available < PREFIX_BYTES + FIXED_BYTES {
+            if next > length || size < FIXED_BYTES as u32 || available < PREFIX_BYTES + FIXED_BYTES
+            {
                 return Ok(None);
             }
             let previous = fields.get_u64_le();
@@ -70,26 +76,47 @@ impl ParsedJournalSegment {
                 if available < RECORD_HEAD_BYTES || seed.crc(size, &start[PREFIX_BYTES..]) != crc {
                     return Ok(None);
                 }
-                let head = start[PREFIX_BYTES + FIXED_BYTES..].first_chunk().expect("as long as a header");
-                let batch =
-                    Batch::from_header_only(head).ok().filter(|batch| batch.size() + FIXED_BYTES == size as usize);
+                let head =
+                    start[PREFIX_BYTES + FIXED_BYTES..].first_chunk().expect("as long as a header");
+                let batch = Batch::from_header_only(head)
+                    .ok()
+                    .filter(|batch| batch.size() + FIXED_BYTES == size as usize);
                 match batch {
-                    Some(batch) if needs_body(log, &batch.header) => {
-                        op::parse_op(log, kind, read_exact_at(&file, payload_position, batch.size())?.into(), false)
-                    }
+                    Some(batch) if needs_body(log, &batch.header) => op::parse_op(
+                        log,
+                        kind,
+                        read_exact_at(&file, payload_position, batch.size())?.into(),
+                        false,
+                    ),
                     batch => batch.map(|batch| StorageOp::Append { log, batch }),
                 }
             } else {
-                let covered = Bytes::from(read_exact_at(&file, at + PREFIX_BYTES as u64, size as usize)?);
+                let covered =
+                    Bytes::from(read_exact_at(&file, at + PREFIX_BYTES as u64, size as usize)?);
                 let is_intact = seed.crc(size, &covered) == crc;
-                let op = is_intact.then(|| op::parse_op(log, kind, covered.slice(FIXED_BYTES..), true)).flatten();
+                let op = is_intact
+                    .then(|| op::parse_op(log, kind, covered.slice(FIXED_BYTES..), true))
+                    .flatten();
                 op.filter(|op| !matches!(op, StorageOp::Rewrite { .. }))
             };
             let Some(op) = op else { return Ok(None) };
-            records.push(JournalRecord { number, previous: Some(previous), log, op, payload_position });
+            records.push(JournalRecord {
+                number,
+                previous: Some(previous),
+                log,
+                op,
+                payload_position,
+            });
             at = next;
         }
         let end = usize::try_from(at).map_err(io::Error::other)?;
-        Ok(Some(ParsedJournalSegment { path: path.to_owned(), first_op, records, damage: Vec::new(), end, seed }))
+        Ok(Some(ParsedJournalSegment {
+            path: path.to_owned(),
+            first_op,
+            records,
+            damage: Vec::new(),
+            end,
+            seed,
+        }))
     }
 }

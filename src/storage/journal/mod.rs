@@ -27,7 +27,9 @@ mod replay;
 mod segment_file;
 
 pub(crate) use locations::JournalIndex;
-pub(crate) use replay::{JournalReadError, JournalRecord, JournalSegmentHeader, ParsedJournalSegment};
+pub(crate) use replay::{
+    JournalReadError, JournalRecord, JournalSegmentHeader, ParsedJournalSegment,
+};
 pub(crate) use segment_file::JournalSegmentFile;
 
 use crate::WriteSeq;
@@ -143,7 +145,13 @@ impl JournalEncoder {
     }
 
     /// Encodes writes, the first of which has the number `first_op` and goes to `position`, and an end mark. Returns the number of bytes.
-    fn encode(&mut self, seed: JournalChecksumSeed, first_op: WriteSeq, position: u64, ops: &[StorageOp]) -> u64 {
+    fn encode(
+        &mut self,
+        seed: JournalChecksumSeed,
+        first_op: WriteSeq,
+        position: u64,
+        ops: &[StorageOp],
+    ) -> u64 {
         self.arena.clear();
         self.chunks.clear();
         self.payload_positions.clear();
@@ -152,7 +160,8 @@ impl JournalEncoder {
         for (number, op) in (first_op..).zip(ops) {
             let from = self.arena.len();
             let log = op::owning_log(op);
-            self.payload_positions.push(position + (bytes - END_MARK + PREFIX_BYTES + FIXED_BYTES) as u64);
+            self.payload_positions
+                .push(position + (bytes - END_MARK + PREFIX_BYTES + FIXED_BYTES) as u64);
             // A flush drops the batches of a deleted log after any sync, so that has to cover the deletion (`start_offsets.rs`).
             self.has_votes |= log == LogId::METADATA || matches!(op, StorageOp::DeleteLog { .. });
             self.arena.put_bytes(0, PREFIX_BYTES);
@@ -255,7 +264,10 @@ impl JournalSegment {
         reuse: Option<&Path>,
     ) -> io::Result<JournalSegment> {
         let salt = RandomState::new().hash_one(generation).to_le_bytes();
-        let seed = JournalChecksumSeed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
+        let seed = JournalChecksumSeed {
+            generation,
+            salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]),
+        };
         let path = directory.join(segment_file_name(seed));
         let (file, former_path) = match reuse {
             Some(old) => (DataFile::open(old)?, old.to_owned()),
@@ -281,7 +293,16 @@ impl JournalSegment {
         let position = SEGMENT_HEADER as u64;
         let synced = SyncedJournalPosition { position: 0, next_op: first_op };
         let file = Arc::new(JournalSegmentFile::new(path, file));
-        Ok(JournalSegment { file, seed, first_op, next_op: first_op, position, length, synced, has_votes: false })
+        Ok(JournalSegment {
+            file,
+            seed,
+            first_op,
+            next_op: first_op,
+            position,
+            length,
+            synced,
+            has_votes: false,
+        })
     }
 
     /// A segment from before a restart that is needed until its flush, and gets no more writes. Syncs the votes and
@@ -289,7 +310,10 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub(crate) fn from_replay(replay: &ParsedJournalSegment, all: bool) -> io::Result<JournalSegment> {
+    pub(crate) fn from_replay(
+        replay: &ParsedJournalSegment,
+        all: bool,
+    ) -> io::Result<JournalSegment> {
         let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
         let position = replay.end as u64;
@@ -317,7 +341,11 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error; the segment must not be written to after that.
-    pub(crate) fn append(&mut self, ops: &[StorageOp], encoder: &mut JournalEncoder) -> io::Result<()> {
+    pub(crate) fn append(
+        &mut self,
+        ops: &[StorageOp],
+        encoder: &mut JournalEncoder,
+    ) -> io::Result<()> {
         let bytes = encoder.encode(self.seed, self.next_op, self.position, ops);
         let file = self.file.get_or_open()?;
         let end = self.position + bytes;

@@ -78,7 +78,12 @@ pub(super) fn put_payload<'a>(to: &mut BytesMut, op: &'a StorageOp) -> Option<&'
 }
 
 /// Parses an operation; `None` if its kind or payload is invalid, or if a batch has a wrong checksum and `checks_batches` is set.
-pub(super) fn parse_op(log: LogId, kind: u8, mut rest: Bytes, checks_batches: bool) -> Option<StorageOp> {
+pub(super) fn parse_op(
+    log: LogId,
+    kind: u8,
+    mut rest: Bytes,
+    checks_batches: bool,
+) -> Option<StorageOp> {
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).ok();
     let offset = |rest: &Bytes| Some(i64::from_le_bytes(rest.as_ref().try_into().ok()?));
     Some(match kind {
@@ -103,7 +108,12 @@ pub(super) fn parse_op(log: LogId, kind: u8, mut rest: Bytes, checks_batches: bo
         REWRITE => {
             let first_offset = rest.try_get_i64_le().ok()?;
             let end_offset = rest.try_get_i64_le().ok()?;
-            StorageOp::Rewrite { log, first_offset, end_offset, batches: Batch::parse_all(&rest).ok()? }
+            StorageOp::Rewrite {
+                log,
+                first_offset,
+                end_offset,
+                batches: Batch::parse_all(&rest).ok()?,
+            }
         }
         RESET => StorageOp::Reset { log, offset: offset(&rest)? },
         PUT_META => {

@@ -8,7 +8,10 @@
 //! another one follows it.
 
 use super::op::{self, APPEND, LAST_KIND};
-use super::{END_MARK, FIXED_BYTES, JournalChecksumSeed, MAGIC, PAGE, PREFIX_BYTES, RETIRED_MAGIC, SEGMENT_HEADER};
+use super::{
+    END_MARK, FIXED_BYTES, JournalChecksumSeed, MAGIC, PAGE, PREFIX_BYTES, RETIRED_MAGIC,
+    SEGMENT_HEADER,
+};
 use crate::WriteSeq;
 use bytes::{Buf, Bytes};
 use kafkarium_engine::io::StorageOp;
@@ -36,7 +39,9 @@ pub(crate) enum JournalReadError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// Another program has written it, newer than this one.
-    #[error("it is a journal of format {0}, which this kafkarium does not know: a newer one has written it")]
+    #[error(
+        "it is a journal of format {0}, which this kafkarium does not know: a newer one has written it"
+    )]
     UnknownFormat(String),
 }
 
@@ -100,9 +105,14 @@ impl JournalSegmentHeader {
         let known = parse_header(&head).map(|(_, seed, first_op)| (seed.generation, first_op));
         let known = match known {
             Some(known) => Some(known),
-            None => ParsedJournalSegment::read(path)?.map(|replay| (replay.generation(), replay.first_op)),
+            None => ParsedJournalSegment::read(path)?
+                .map(|replay| (replay.generation(), replay.first_op)),
         };
-        Ok(known.map(|(generation, first_op)| JournalSegmentHeader { path: path.to_owned(), generation, first_op }))
+        Ok(known.map(|(generation, first_op)| JournalSegmentHeader {
+            path: path.to_owned(),
+            generation,
+            first_op,
+        }))
     }
 }
 
@@ -147,7 +157,9 @@ impl ParsedJournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub(crate) fn read_unchecked(path: &Path) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+    pub(crate) fn read_unchecked(
+        path: &Path,
+    ) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
         ParsedJournalSegment::parse_with(path, &Bytes::from(std::fs::read(path)?), false)
     }
 
@@ -155,7 +167,10 @@ impl ParsedJournalSegment {
     ///
     /// # Errors
     /// If a newer program has written it.
-    pub(crate) fn parse(path: &Path, bytes: &Bytes) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+    pub(crate) fn parse(
+        path: &Path,
+        bytes: &Bytes,
+    ) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
         ParsedJournalSegment::parse_with(path, bytes, true)
     }
 
@@ -166,15 +181,20 @@ impl ParsedJournalSegment {
     ) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
         let (generation, salt) = parse_file_name(path);
         let head = bytes.get(..SEGMENT_HEADER).unwrap_or_default();
-        if head.starts_with(RETIRED_MAGIC) || (!bytes.is_empty() && bytes.iter().all(|byte| *byte == 0)) {
+        if head.starts_with(RETIRED_MAGIC)
+            || (!bytes.is_empty() && bytes.iter().all(|byte| *byte == 0))
+        {
             return Ok(None);
         }
         let format = if salt.is_some() { JournalFormat::Current } else { JournalFormat::V1 };
-        let from_name = JournalChecksumSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
+        let from_name =
+            JournalChecksumSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
         let (format, seed, first_op) = match parse_header(head) {
             Some((format, seed, first_op)) => (format, seed, Some(first_op)),
             // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
-            None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => return Ok(None),
+            None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => {
+                return Ok(None);
+            }
             None => match detect_unknown_version(head) {
                 Some(unknown) => return Err(JournalReadError::UnknownFormat(unknown)),
                 None => (format, from_name, None),
@@ -224,7 +244,11 @@ impl JournalSegmentParser<'_> {
                 }
                 Some(JournalFrame::BadBody { number, log, next }) => {
                     damage.extend(self.skip_to_op(at, number));
-                    damage.push(JournalSegmentGap { at, missing: number..number + 1, log: Some(log) });
+                    damage.push(JournalSegmentGap {
+                        at,
+                        missing: number..number + 1,
+                        log: Some(log),
+                    });
                     self.expected = Some(number + 1);
                     at = next;
                 }
@@ -235,7 +259,11 @@ impl JournalSegmentParser<'_> {
                 None => {
                     if self.format == JournalFormat::Current {
                         let from = self.expected.unwrap_or(0);
-                        damage.push(JournalSegmentGap { at, missing: from..WriteSeq::MAX, log: None });
+                        damage.push(JournalSegmentGap {
+                            at,
+                            missing: from..WriteSeq::MAX,
+                            log: None,
+                        });
                     }
                     break;
                 }
@@ -243,13 +271,22 @@ impl JournalSegmentParser<'_> {
         }
         let first = records.first().map(|record: &JournalRecord| record.number);
         let first_op = first_op.or(first).unwrap_or(0);
-        ParsedJournalSegment { path: path.to_owned(), first_op, records, damage, end: at, seed: self.seed }
+        ParsedJournalSegment {
+            path: path.to_owned(),
+            first_op,
+            records,
+            damage,
+            end: at,
+            seed: self.seed,
+        }
     }
 
     /// An end mark that lies in two pages, of which a kill has left the first replaced by the length and the checksum of a
     /// record. That record was never acknowledged.
     fn parse_torn_end_mark(&self, at: usize) -> Option<JournalFrame> {
-        let replaced = usize::try_from(PAGE - at as u64 % PAGE).ok().filter(|replaced| *replaced < PREFIX_BYTES)?;
+        let replaced = usize::try_from(PAGE - at as u64 % PAGE)
+            .ok()
+            .filter(|replaced| *replaced < PREFIX_BYTES)?;
         let number = self.expected.filter(|_| self.format == JournalFormat::Current)?;
         let found = self.bytes.get(at..at + END_MARK)?;
         let mut torn = self.seed.encode_end_mark(number);
@@ -257,7 +294,9 @@ impl JournalSegmentParser<'_> {
         if replaced > 4 {
             let length = (&found[..4]).get_u32_le();
             let (payload, _) = self.payload(at, length, FIXED_BYTES)?;
-            let crc = self.seed.crc(length, crc_covered_bytes(payload[FIXED_BYTES - 1], payload, FIXED_BYTES)?);
+            let crc = self
+                .seed
+                .crc(length, crc_covered_bytes(payload[FIXED_BYTES - 1], payload, FIXED_BYTES)?);
             torn[4..replaced].copy_from_slice(&crc.to_le_bytes()[..replaced - 4]);
         }
         (found == torn).then_some(JournalFrame::End(number))
@@ -266,7 +305,11 @@ impl JournalSegmentParser<'_> {
     /// What is missing before a write.
     fn skip_to_op(&mut self, at: usize, number: WriteSeq) -> Option<JournalSegmentGap> {
         let expected = self.expected.replace(number)?;
-        (expected < number).then_some(JournalSegmentGap { at, missing: expected..number, log: None })
+        (expected < number).then_some(JournalSegmentGap {
+            at,
+            missing: expected..number,
+            log: None,
+        })
     }
 
     fn op_number(frame: &JournalFrame) -> WriteSeq {
@@ -280,17 +323,20 @@ impl JournalSegmentParser<'_> {
     /// The next valid record or end mark after a damaged place.
     fn next_valid_frame(&self, at: usize) -> Option<(usize, JournalFrame)> {
         let length = self.bytes.get(at..at + 4).map(|mut length| length.get_u32_le() as usize);
-        let expected =
-            length.and_then(|length| at.checked_add(PREFIX_BYTES)?.checked_add(length)).filter(|next| *next > at);
+        let expected = length
+            .and_then(|length| at.checked_add(PREFIX_BYTES)?.checked_add(length))
+            .filter(|next| *next > at);
         // The length may be right although the record is not: then the next one begins where expected.
         let probable = expected.and_then(|next| Some((next, self.frame_at(next)?)));
-        let (at, frame) = probable
-            .or_else(|| self.candidate_frame_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?))))?;
+        let (at, frame) = probable.or_else(|| {
+            self.candidate_frame_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?)))
+        })?;
         Some(match frame {
             // Without numbers it is unknown how many are missing: at least one.
-            JournalFrame::Record(record, next) if self.format == JournalFormat::V1 => {
-                (at, JournalFrame::Record(JournalRecord { number: record.number + 1, ..record }, next))
-            }
+            JournalFrame::Record(record, next) if self.format == JournalFormat::V1 => (
+                at,
+                JournalFrame::Record(JournalRecord { number: record.number + 1, ..record }, next),
+            ),
             frame => (at, frame),
         })
     }
@@ -367,7 +413,10 @@ impl JournalSegmentParser<'_> {
         let log = op::owning_log(&op);
         let number = self.expected.unwrap_or(1);
         let payload_position = (next - payload_position.len() + V1_FIXED_BYTES) as u64;
-        Some(JournalFrame::Record(JournalRecord { number, previous: None, log, op, payload_position }, next))
+        Some(JournalFrame::Record(
+            JournalRecord { number, previous: None, log, op, payload_position },
+            next,
+        ))
     }
 
     /// What a record's length counts, and where the next record begins.
@@ -389,7 +438,8 @@ impl JournalSegmentParser<'_> {
 
 /// The part of a record that its checksum covers; `None` if its kind is unknown.
 fn crc_covered_bytes(kind: u8, payload: &[u8], fixed: usize) -> Option<&[u8]> {
-    let crc_covered = if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) };
+    let crc_covered =
+        if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) };
     crc_covered.filter(|_| (1..=LAST_KIND).contains(&kind))
 }
 
@@ -402,7 +452,8 @@ fn v1_crc(generation: u64, length: u32, crc_covered: &[u8]) -> u32 {
 /// Format, seed and first write by a segment's header. The checksum identifies a damaged mark: it fits only the right one.
 pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, JournalChecksumSeed, WriteSeq)> {
     let fields = head.get(MAGIC.len()..SEGMENT_HEADER)?;
-    let with_mark = |mark: &[u8; 8], to: usize| crc32c::crc32c_append(crc32c::crc32c(mark), &fields[..to]);
+    let with_mark =
+        |mark: &[u8; 8], to: usize| crc32c::crc32c_append(crc32c::crc32c(mark), &fields[..to]);
     let mut rest = fields;
     let generation = rest.get_u64_le();
     let first_op = rest.get_u64_le();
@@ -423,7 +474,8 @@ pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, JournalChecksu
 fn detect_unknown_version(head: &[u8]) -> Option<String> {
     let (covered, crc) = head.split_last_chunk()?;
     let digits = covered.get(..MAGIC.len())?.strip_prefix(MAGIC_PREFIX)?;
-    (crc32c::crc32c(covered) == u32::from_le_bytes(*crc)).then(|| String::from_utf8_lossy(digits).into_owned())
+    (crc32c::crc32c(covered) == u32::from_le_bytes(*crc))
+        .then(|| String::from_utf8_lossy(digits).into_owned())
 }
 
 /// Generation and salt, as a segment's name has them; the first format has no salt.

@@ -37,7 +37,8 @@ fn ops() -> Vec<StorageOp> {
 
 fn write_segment(ops: &[StorageOp]) -> (tempfile::TempDir, JournalSegment) {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut segment = JournalSegment::create(directory.path(), 3, FIRST_OP, None).expect("a segment");
+    let mut segment =
+        JournalSegment::create(directory.path(), 3, FIRST_OP, None).expect("a segment");
     let mut encoder = JournalEncoder::default();
     for ops in ops.chunks(3) {
         segment.append(ops, &mut encoder).expect("written");
@@ -61,21 +62,32 @@ fn read_ops(replay: &ParsedJournalSegment) -> Vec<String> {
 fn every_operation_reads_back_and_names_the_one_before_it() {
     let (_directory, segment) = write_segment(&ops());
     let replay = read(segment.path());
-    assert_eq!((replay.generation(), replay.first_op, replay.next_op_number()), (3, FIRST_OP, FIRST_OP + 12));
+    assert_eq!(
+        (replay.generation(), replay.first_op, replay.next_op_number()),
+        (3, FIRST_OP, FIRST_OP + 12)
+    );
     assert_eq!((read_ops(&replay), &replay.damage[..]), (debug_texts(&ops()), &[][..]));
     let previous: Vec<_> = replay.records.iter().filter_map(|record| record.previous).collect();
-    assert_eq!(previous, [0, 17, 18, 19, 20, 0, 22, 21, 24, 25, 26, 27], "each log has a chain, and so have votes");
+    assert_eq!(
+        previous,
+        [0, 17, 18, 19, 20, 0, 22, 21, 24, 25, 26, 27],
+        "each log has a chain, and so have votes"
+    );
 }
 
 #[test]
 fn reading_heads_matches_a_full_read_and_rejects_damage() {
-    let ops: Vec<StorageOp> = ops().into_iter().filter(|op| !matches!(op, StorageOp::Rewrite { .. })).collect();
+    let ops: Vec<StorageOp> =
+        ops().into_iter().filter(|op| !matches!(op, StorageOp::Rewrite { .. })).collect();
     let (_directory, segment) = write_segment(&ops);
     let full = read(segment.path());
     let heads = ParsedJournalSegment::read_with_selected_bodies(segment.path(), &|_, _| false)
         .expect("readable")
         .expect("sound");
-    assert_eq!((heads.first_op, heads.next_op_number(), heads.end), (full.first_op, full.next_op_number(), full.end));
+    assert_eq!(
+        (heads.first_op, heads.next_op_number(), heads.end),
+        (full.first_op, full.next_op_number(), full.end)
+    );
     for (head, full) in heads.records.iter().zip(&full.records) {
         assert_eq!(
             (head.number, head.previous, head.log, head.payload_position),
@@ -104,10 +116,16 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
     for at in 0..full.end + END_MARK {
         file.write_all_at(&[bytes[at] ^ 0x10], at as u64).expect("written");
         let is_taken =
-            ParsedJournalSegment::read_with_selected_bodies(segment.path(), &|_, _| false).expect("readable").is_some();
+            ParsedJournalSegment::read_with_selected_bodies(segment.path(), &|_, _| false)
+                .expect("readable")
+                .is_some();
         file.write_all_at(&bytes[at..=at], at as u64).expect("written");
         // The checksum identifies the mark.
-        assert_eq!(is_taken, at < MAGIC.len() || bodies.iter().any(|body| body.contains(&at)), "byte {at}");
+        assert_eq!(
+            is_taken,
+            at < MAGIC.len() || bodies.iter().any(|body| body.contains(&at)),
+            "byte {at}"
+        );
     }
 }
 
@@ -157,20 +175,30 @@ fn only_the_damaged_record_is_lost_and_it_is_reported() {
     for at in 0..*bounds.last().expect("an end") + END_MARK {
         let mut bytes = bytes.clone();
         bytes[at] ^= 0x10;
-        let replay =
-            ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes)).expect("known").expect("a segment");
+        let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes))
+            .expect("known")
+            .expect("a segment");
         let hit = bounds.windows(2).position(|record| (record[0]..record[1]).contains(&at));
         let mut expected = debug_texts(&ops());
-        let missing: Vec<_> = replay.damage.iter().map(|damage: &JournalSegmentGap| damage.missing.clone()).collect();
+        let missing: Vec<_> =
+            replay.damage.iter().map(|damage: &JournalSegmentGap| damage.missing.clone()).collect();
         match hit {
             Some(hit) => {
                 expected.remove(hit);
                 let number = FIRST_OP + hit as u64;
-                assert_eq!(missing, std::slice::from_ref(&(number..number + 1)), "byte {at} of record {hit}");
+                assert_eq!(
+                    missing,
+                    std::slice::from_ref(&(number..number + 1)),
+                    "byte {at} of record {hit}"
+                );
             }
             // The file's name repeats the head, so nothing is lost there. Without the end mark the number of writes is unknown.
             None if at < SEGMENT_HEADER => assert!(missing.is_empty(), "byte {at}"),
-            None => assert_eq!(missing, std::slice::from_ref(&(FIRST_OP + 12..WriteSeq::MAX)), "byte {at}"),
+            None => assert_eq!(
+                missing,
+                std::slice::from_ref(&(FIRST_OP + 12..WriteSeq::MAX)),
+                "byte {at}"
+            ),
         }
         assert_eq!(read_ops(&replay), expected, "byte {at}");
     }
@@ -182,9 +210,13 @@ fn a_truncated_file_is_detected() {
     let bytes = std::fs::read(segment.path()).expect("readable");
     let bounds = bounds(&bytes);
     for cut in [0, 20, bounds[2], bounds[2] + 5, bounds[11] + 1, bounds[12] + 3] {
-        let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::copy_from_slice(&bytes[..cut]));
+        let replay =
+            ParsedJournalSegment::parse(segment.path(), &Bytes::copy_from_slice(&bytes[..cut]));
         let replay = replay.expect("known").expect("a segment");
-        assert!(replay.damage.last().is_some_and(|damage| damage.missing.end == WriteSeq::MAX), "cut at {cut}");
+        assert!(
+            replay.damage.last().is_some_and(|damage| damage.missing.end == WriteSeq::MAX),
+            "cut at {cut}"
+        );
         assert!(debug_texts(&ops()).starts_with(&read_ops(&replay)), "cut at {cut}");
     }
 }
@@ -202,15 +234,27 @@ fn an_end_mark_that_a_kill_has_replaced_in_part_ends_the_segment() {
         let mut bytes = std::fs::read(segment.path()).expect("readable");
         let second_page = page..page - replaced + END_MARK;
         // The file's bytes differ from run to run. This one is neither of the end mark nor of the new record.
-        let foreign = (1..=u8::MAX).find(|byte| ![before[page], bytes[page]].contains(byte)).expect("a third value");
+        let foreign = (1..=u8::MAX)
+            .find(|byte| ![before[page], bytes[page]].contains(byte))
+            .expect("a third value");
         let is_torn = bytes[second_page.clone()] != before[second_page.clone()];
         bytes[second_page.clone()].copy_from_slice(&before[second_page]);
-        let parse =
-            |bytes: &[u8]| ParsedJournalSegment::parse(segment.path(), &Bytes::copy_from_slice(bytes)).ok().flatten();
+        let parse = |bytes: &[u8]| {
+            ParsedJournalSegment::parse(segment.path(), &Bytes::copy_from_slice(bytes))
+                .ok()
+                .flatten()
+        };
         let replay = parse(&bytes).expect("a segment");
-        assert_eq!((replay.records.len(), replay.damage), (if is_torn { 1 } else { 3 }, Vec::new()), "{replaced}");
+        assert_eq!(
+            (replay.records.len(), replay.damage),
+            (if is_torn { 1 } else { 3 }, Vec::new()),
+            "{replaced}"
+        );
         bytes[page] = foreign;
-        assert!(!parse(&bytes).expect("a segment").damage.is_empty(), "other bytes there are damage: {replaced}");
+        assert!(
+            !parse(&bytes).expect("a segment").damage.is_empty(),
+            "other bytes there are damage: {replaced}"
+        );
     }
 }
 
@@ -219,16 +263,19 @@ fn another_format_is_refused_and_a_damaged_mark_is_not_one() {
     let (_directory, segment) = write_segment(&ops());
     let mut bytes = std::fs::read(segment.path()).expect("readable");
     bytes[7] = b'7';
-    let replay =
-        ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+    let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone()))
+        .expect("known")
+        .expect("a segment");
     assert_eq!(read_ops(&replay), debug_texts(&ops()), "the checksum identifies the format");
     bytes[7..SEGMENT_HEADER].fill(b'7');
-    let replay =
-        ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+    let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone()))
+        .expect("known")
+        .expect("a segment");
     assert_eq!(read_ops(&replay), debug_texts(&ops()), "digits without their checksum are damage");
     let crc = crc32c::crc32c(&bytes[..28]);
     bytes[28..SEGMENT_HEADER].copy_from_slice(&crc.to_le_bytes());
-    let refused = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes)).expect_err("an unknown format");
+    let refused = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes))
+        .expect_err("an unknown format");
     assert!(matches!(refused, JournalReadError::UnknownFormat(format) if format == "07"));
 }
 

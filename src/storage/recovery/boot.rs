@@ -13,8 +13,9 @@ const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 
 /// Whether the store was opened since the machine was started.
 pub(crate) fn is_same_boot(directory: &Path) -> bool {
-    std::fs::read(BOOT_ID_PATH)
-        .is_ok_and(|present| std::fs::read(directory.join(BOOT_FILE)).is_ok_and(|last| last == present))
+    std::fs::read(BOOT_ID_PATH).is_ok_and(|present| {
+        std::fs::read(directory.join(BOOT_FILE)).is_ok_and(|last| last == present)
+    })
 }
 
 /// Records that the store is open, and has lost nothing unnoticed. An interrupted start must not count.
@@ -23,7 +24,8 @@ pub(crate) fn record_boot(directory: &Path) {
         && let Ok(present) = std::fs::read(BOOT_ID_PATH)
     {
         // Not synced: what a power loss leaves of it cannot name the present run. Without it the next start reads more.
-        let _ = DataFile::create(&directory.join(BOOT_FILE)).and_then(|file| file.write_all_at(&present, 0));
+        let _ = DataFile::create(&directory.join(BOOT_FILE))
+            .and_then(|file| file.write_all_at(&present, 0));
     }
 }
 

@@ -14,7 +14,9 @@ mod repair;
 use crate::backlog::close_excess_segment_file;
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::full_segment::SealedJournalSegment;
-use crate::journal::{JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
+use crate::journal::{
+    JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment,
+};
 use crate::redb::{self, LogDatabase, LogDatabaseMetadata, OpenedDatabase};
 use crate::start_offsets::SyncedLogStarts;
 use crate::tail::{InMemoryLogTail, LogStoreCache};
@@ -76,14 +78,19 @@ fn io_error_at(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
 }
 
 /// Opens a directory, or creates it.
-pub(crate) fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStore, StoreError> {
+pub(crate) fn recover(
+    directory: &Path,
+    options: &StoreOptions,
+) -> Result<RecoveredStore, StoreError> {
     files::create_folder(directory).map_err(io_error_at(directory))?;
     files::restrict_to_owner(directory);
     let (heads, mut obsolete) = find_segments(directory)?;
     let database = directory.join(DATABASE_FILE);
     if !heads.is_empty() {
         // On a full disk the new segment needs their space.
-        obsolete.drain(..).try_for_each(|path| files::remove_file(&path).map_err(io_error_at(&path)))?;
+        obsolete
+            .drain(..)
+            .try_for_each(|path| files::remove_file(&path).map_err(io_error_at(&path)))?;
     }
     let in_database = |error| StoreError::Database { path: database.clone(), error };
     let OpenedDatabase { tables, contents, lost } =
@@ -93,22 +100,28 @@ pub(crate) fn recover(directory: &Path, options: &StoreOptions) -> Result<Recove
     let generation = heads.last().map_or(0, |head| head.generation) + 1;
     // A clean stop has synced everything, so a reboot after it loses nothing.
     let older = match clean_mark.is_some() || boot::is_same_boot(directory) {
-        true => count_older_segments(&heads, options.backlog_bytes).map_err(io_error_at(directory))?,
+        true => {
+            count_older_segments(&heads, options.backlog_bytes).map_err(io_error_at(directory))?
+        }
         false => 0,
     };
     let LogDatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| {
-        let logs =
-            rows.iter().map(|(id, row)| (*id, InMemoryLogTail::new_uncached(row.partition, &row.topic, row.bounds)));
-        let mut repair =
-            JournalReplayer::new(LogStoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
+        let logs = rows.iter().map(|(id, row)| {
+            (*id, InMemoryLogTail::new_uncached(row.partition, &row.topic, row.bounds))
+        });
+        let mut repair = JournalReplayer::new(
+            LogStoreCache::new_evicting(logs.collect(), meta),
+            flushed_op,
+            lost.clone(),
+        );
         repair.record_damaged_ranges(&tables.first_damaged_ranges());
         repair
     };
     let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
     let replayed = RecoveredJournalSegments::from_headers(options, begin(meta), &heads[..older])?;
-    let (mut repair, mut journal) =
-        replayed.unwrap_or_else(|| (begin(spare), RecoveredJournalSegments::new(options, flushed_op)));
+    let (mut repair, mut journal) = replayed
+        .unwrap_or_else(|| (begin(spare), RecoveredJournalSegments::new(options, flushed_op)));
     journal.add_remaining_segments(&mut repair, &heads)?;
     obsolete.append(&mut journal.obsolete);
     let is_damaged = repair.finish(clean_mark.map(|mark| mark.last_op));
@@ -127,7 +140,8 @@ pub(crate) fn recover(directory: &Path, options: &StoreOptions) -> Result<Recove
         rename_damaged_segments(directory, damaged)?;
     }
     let JournalReplayer { cache, last_op, last_op_by_log, .. } = repair;
-    let current = JournalSegment::create(directory, generation, last_op + 1, None).map_err(io_error_at(directory))?;
+    let current = JournalSegment::create(directory, generation, last_op + 1, None)
+        .map_err(io_error_at(directory))?;
     // After the new segment: a log directory without files counts as lost.
     finish_recovery(directory, obsolete)?;
     Ok(RecoveredStore {
@@ -153,7 +167,9 @@ pub(crate) fn flush_segment(
     rows: &mut BTreeMap<LogId, StoredLogMetadata>,
     flushed_op: &mut WriteSeq,
 ) -> Result<PathBuf, StoreError> {
-    let ops = writes.read_unflushed_ops(*flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
+    let ops = writes
+        .read_unflushed_ops(*flushed_op, &SyncedLogStarts::default())
+        .map_err(io_error_at(directory))?;
     tables
         .commit_flush(&StorageFlushChanges::from_ops(ops, last_op, rows), rows)
         .map_err(|error| StoreError::Database { path: directory.join(DATABASE_FILE), error })?;
@@ -174,7 +190,8 @@ fn finish_recovery(directory: &Path, obsolete: Vec<PathBuf>) -> Result<(), Store
 fn rename_damaged_segments(directory: &Path, damaged: Vec<PathBuf>) -> Result<(), StoreError> {
     for path in damaged {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        files::rename(&path, &directory.join(format!("{DAMAGED_PREFIX}{name}"))).map_err(io_error_at(&path))?;
+        files::rename(&path, &directory.join(format!("{DAMAGED_PREFIX}{name}")))
+            .map_err(io_error_at(&path))?;
     }
     Ok(())
 }
@@ -202,7 +219,15 @@ impl RecoveredJournalSegments<'_> {
         let obsolete = Vec::new();
         let waiting = VecDeque::new();
         let locations = JournalIndex::default();
-        RecoveredJournalSegments { options, flushed, waiting, locations, damaged, after_damage, obsolete }
+        RecoveredJournalSegments {
+            options,
+            flushed,
+            waiting,
+            locations,
+            damaged,
+            after_damage,
+            obsolete,
+        }
     }
 
     /// Adds the oldest segments without the bodies of their batches. `None` if the bodies are needed too.
@@ -253,20 +278,32 @@ impl RecoveredJournalSegments<'_> {
         next: Option<WriteSeq>,
     ) -> Result<(), StoreError> {
         let path = replay.path.clone();
-        if replay.is_empty() || next.unwrap_or_else(|| replay.next_op_number()) <= self.flushed + 1 {
+        if replay.is_empty() || next.unwrap_or_else(|| replay.next_op_number()) <= self.flushed + 1
+        {
             self.obsolete.push(path);
             return Ok(());
         }
-        let segment = JournalSegment::from_replay(&replay, self.options.durability == Durability::Sync)
-            .map_err(io_error_at(&path))?;
-        let payloads: Vec<u64> = replay.records.iter().map(|record| record.payload_position).collect();
+        let segment =
+            JournalSegment::from_replay(&replay, self.options.durability == Durability::Sync)
+                .map_err(io_error_at(&path))?;
+        let payloads: Vec<u64> =
+            replay.records.iter().map(|record| record.payload_position).collect();
         let is_intact = repair.add_segment(replay, next.unwrap_or(WriteSeq::MAX));
         if !is_intact {
             self.damaged.push(path);
         } else if repair.is_intact() {
-            self.locations.add_payload_positions(segment.first_op_number(), segment.file(), &payloads);
+            self.locations.add_payload_positions(
+                segment.first_op_number(),
+                segment.file(),
+                &payloads,
+            );
             let ops = std::mem::take(&mut repair.unflushed);
-            self.waiting.push_back(SealedJournalSegment::new(segment, &ops, repair.last_op, Instant::now()));
+            self.waiting.push_back(SealedJournalSegment::new(
+                segment,
+                &ops,
+                repair.last_op,
+                Instant::now(),
+            ));
             close_excess_segment_file(&self.waiting);
             repair.cache.evict(self.options.hot_bytes, self.flushed, repair.last_op);
         } else {
@@ -296,12 +333,16 @@ fn read_segment(path: &Path) -> Result<Option<ParsedJournalSegment>, StoreError>
 fn to_store_error(path: &Path, error: JournalReadError) -> StoreError {
     match error {
         JournalReadError::Io(error) => io_error_at(path)(error),
-        JournalReadError::UnknownFormat(format) => StoreError::NewerFormat { path: path.to_owned(), format },
+        JournalReadError::UnknownFormat(format) => {
+            StoreError::NewerFormat { path: path.to_owned(), format }
+        }
     }
 }
 
 /// The journal's files: those that hold something, in order, and the paths of the others.
-fn find_segments(directory: &Path) -> Result<(Vec<JournalSegmentHeader>, Vec<PathBuf>), StoreError> {
+fn find_segments(
+    directory: &Path,
+) -> Result<(Vec<JournalSegmentHeader>, Vec<PathBuf>), StoreError> {
     let mut heads = Vec::new();
     let mut obsolete = Vec::new();
     for path in segment_paths(directory).map_err(io_error_at(directory))? {
@@ -334,8 +375,14 @@ fn read_clean_marker(directory: &Path) -> io::Result<Option<CleanShutdownMarker>
             let text = String::from_utf8_lossy(&bytes).into_owned();
             let mut fields = text.split_whitespace();
             let number = fields.next().unwrap_or_default();
-            let is_intact = fields.next().is_none_or(|sum| sum == format!("{:08x}", crc32c::crc32c(number.as_bytes())));
-            Ok(number.parse().ok().filter(|_| is_intact).map(|last_op| CleanShutdownMarker { last_op }))
+            let is_intact = fields
+                .next()
+                .is_none_or(|sum| sum == format!("{:08x}", crc32c::crc32c(number.as_bytes())));
+            Ok(number
+                .parse()
+                .ok()
+                .filter(|_| is_intact)
+                .map(|last_op| CleanShutdownMarker { last_op }))
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),

@@ -46,7 +46,11 @@ pub(crate) struct JournalReplayer {
 
 impl JournalReplayer {
     /// Begins with what the database holds, and what is missing there.
-    pub(crate) fn new(cache: LogStoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalReplayer {
+    pub(crate) fn new(
+        cache: LogStoreCache,
+        flushed: WriteSeq,
+        lost: StoreDataLoss,
+    ) -> JournalReplayer {
         JournalReplayer {
             cache,
             unflushed: Vec::new(),
@@ -66,7 +70,8 @@ impl JournalReplayer {
         for (log, hole) in holes {
             let Some(partition) = self.cache.log(*log).map(|log| log.partition) else { continue };
             let reason = "the database is damaged there".to_owned();
-            let loss = LostLogRange { from: hole.start, until: Some(hole.end), is_certain: true, reason };
+            let loss =
+                LostLogRange { from: hole.start, until: Some(hole.end), is_certain: true, reason };
             if !recorded.contains(&kafkarium_engine::data_loss::loss_key(partition)) {
                 self.lost.partitions.insert(partition, loss);
             }
@@ -84,18 +89,23 @@ impl JournalReplayer {
         let before = self.gaps.len();
         if replay.first_op > self.last_op + 1 {
             let missing = self.last_op + 1..replay.first_op;
-            self.gaps.push(JournalGap { missing, reason: format!("a part of the journal before {name} is missing") });
+            self.gaps.push(JournalGap {
+                missing,
+                reason: format!("a part of the journal before {name} is missing"),
+            });
         }
         let mut damage = replay.damage.into_iter().peekable();
         let mut record_damage = |repair: &mut JournalReplayer, up_to: WriteSeq| {
             while let Some(found) = damage.next_if(|found| found.missing.start < up_to) {
                 // A file without a header does not know its first write. The numbers must not go back: memory finds batches by them.
-                let missing = found.missing.start.max(repair.last_op + 1)..found.missing.end.min(next);
+                let missing =
+                    found.missing.start.max(repair.last_op + 1)..found.missing.end.min(next);
                 if missing.is_empty() {
                     continue;
                 }
                 let reason = format!("{name} is damaged at byte {}", found.at);
-                repair.last_op = if missing.end == WriteSeq::MAX { missing.start } else { missing.end - 1 };
+                repair.last_op =
+                    if missing.end == WriteSeq::MAX { missing.start } else { missing.end - 1 };
                 if let Some(log) = found.log {
                     repair.attributed.insert(missing.start);
                     repair.record_log_loss(log, &reason);
@@ -177,13 +187,20 @@ impl JournalReplayer {
             }
             return;
         };
-        let loss = LostLogRange { from: found.bounds.end, until: None, is_certain: true, reason: reason.to_owned() };
+        let loss = LostLogRange {
+            from: found.bounds.end,
+            until: None,
+            is_certain: true,
+            reason: reason.to_owned(),
+        };
         self.lost.partitions.insert(found.partition, loss);
     }
 
     /// A log with a gap may have lost a later write too, so the omitted ones do not show its end.
     fn clear_loss_end(&mut self, log: LogId) {
-        if let Some(loss) = self.cache.log(log).and_then(|found| self.lost.partitions.get_mut(&found.partition)) {
+        if let Some(loss) =
+            self.cache.log(log).and_then(|found| self.lost.partitions.get_mut(&found.partition))
+        {
             loss.until = None;
         }
     }
@@ -192,7 +209,8 @@ impl JournalReplayer {
     fn extend_loss_end(&mut self, log: LogId, op: &StorageOp) {
         let partition = self.cache.log(log).map(|log| log.partition);
         if let StorageOp::Append { batch, .. } = op
-            && let Some(loss) = partition.and_then(|partition| self.lost.partitions.get_mut(&partition))
+            && let Some(loss) =
+                partition.and_then(|partition| self.lost.partitions.get_mut(&partition))
         {
             loss.until = loss.until.max(Some(batch.header.next_offset()));
         }
@@ -225,7 +243,8 @@ impl JournalReplayer {
 
     /// The log of some missing writes is unknown: each log without later writes may have lost them.
     fn record_possible_loss(&mut self, gap: &JournalGap) {
-        let is_older = |log: LogId| self.last_op_by_log.get(&log).is_none_or(|last| *last < gap.missing.end);
+        let is_older =
+            |log: LogId| self.last_op_by_log.get(&log).is_none_or(|last| *last < gap.missing.end);
         let suspects: Vec<(PartitionId, i64)> = self
             .cache
             .iter()
@@ -233,7 +252,8 @@ impl JournalReplayer {
             .map(|(_, log)| (log.partition, log.bounds.end))
             .collect();
         for (partition, from) in suspects {
-            let loss = LostLogRange { from, until: None, is_certain: false, reason: gap.reason.clone() };
+            let loss =
+                LostLogRange { from, until: None, is_certain: false, reason: gap.reason.clone() };
             self.lost.partitions.entry(partition).or_insert(loss);
         }
         if is_older(LogId::METADATA) {

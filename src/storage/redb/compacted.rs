@@ -4,8 +4,8 @@
 //! batch, and after it it begins with one, which is in the index.
 
 use super::stream::{
-    chunk_containing, missing_byte_error, parse_checked_batch, parse_checked_header, search_start_position,
-    visit_headers,
+    chunk_containing, missing_byte_error, parse_checked_batch, parse_checked_header,
+    search_start_position, visit_headers,
 };
 use super::writer::{DbFlushWriter, count_and_delete};
 use super::{DatabaseError, HEADER_SIZE, REWRITTEN, Result, VALUE_SIZE};
@@ -52,7 +52,8 @@ impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> StoredCompactedBatchCursor
         log: LogId,
         within: Range<i64>,
     ) -> Result<StoredCompactedBatchCursor<'t, T>> {
-        let before = table.range((log.0, i64::MIN)..=(log.0, within.start))?.next_back().transpose()?;
+        let before =
+            table.range((log.0, i64::MIN)..=(log.0, within.start))?.next_back().transpose()?;
         let next_key = match before {
             Some((key, _)) => Some(key.value().1),
             None => Some(within.start),
@@ -63,14 +64,19 @@ impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> StoredCompactedBatchCursor
     /// The next run within the wanted offsets.
     pub(super) fn next_run(&mut self) -> Result<Option<StoredCompactedBatches>> {
         while let Some(key) = self.next_key.filter(|key| *key < self.within.end) {
-            let found = self.table.range((self.log.0, key)..(self.log.0, self.within.end))?.next().transpose()?;
+            let found = self
+                .table
+                .range((self.log.0, key)..(self.log.0, self.within.end))?
+                .next()
+                .transpose()?;
             let Some((key, value)) = found else { break };
             let first = key.value().1;
             let all = parse_run(self.log, value.value())?;
             let next = all.last().map_or(first + 1, |batch| batch.header.next_offset());
             self.next_key = Some(next);
             let is_wanted = |batch: &Batch| {
-                batch.header.last_offset() >= self.within.start && batch.header.last_offset() < self.within.end
+                batch.header.last_offset() >= self.within.start
+                    && batch.header.last_offset() < self.within.end
             };
             let batches = all.into_iter().filter(is_wanted).collect::<Vec<_>>();
             if next > self.within.start {
@@ -101,7 +107,8 @@ pub(super) fn corrupt_batch_in_run(
     offset: i64,
 ) -> Result<Option<(i64, u64)>> {
     let run = table.range((log.0, i64::MIN)..=(log.0, offset))?.next_back().transpose()?;
-    let Some((key, mut value)) = run.map(|(key, value)| (key.value().1, value.value().to_vec())) else {
+    let Some((key, mut value)) = run.map(|(key, value)| (key.value().1, value.value().to_vec()))
+    else {
         return Ok(None);
     };
     let mut at = 0;
@@ -109,7 +116,9 @@ pub(super) fn corrupt_batch_in_run(
         let header = parse_checked_header(head)?;
         at += header.batch_size();
         if header.base_offset <= offset && offset <= header.last_offset() {
-            let byte = value.get_mut(at - 1).ok_or_else(|| DatabaseError::Damaged("a run is cut short".to_owned()))?;
+            let byte = value
+                .get_mut(at - 1)
+                .ok_or_else(|| DatabaseError::Damaged("a run is cut short".to_owned()))?;
             *byte = byte.wrapping_add(1);
             table.insert((log.0, key), value.as_slice())?;
             return Ok(Some((header.base_offset, u64::MAX)));
@@ -120,15 +129,27 @@ pub(super) fn corrupt_batch_in_run(
 
 impl DbFlushWriter<'_> {
     /// Removes a range from the stream and from the runs, and adds its remaining batches as runs.
-    pub(super) fn replace_batches(&mut self, log: LogId, rewrite: &CompactedRange, end_position: u64) -> Result<()> {
+    pub(super) fn replace_batches(
+        &mut self,
+        log: LogId,
+        rewrite: &CompactedRange,
+        end_position: u64,
+    ) -> Result<()> {
         self.remove_from_stream(log, &rewrite.range, end_position)?;
         self.remove_from_runs(log, &rewrite.range)?;
         self.put_run(log, &rewrite.batches)
     }
 
     /// Removes the batches of the stream that begin within a range.
-    fn remove_from_stream(&mut self, log: LogId, range: &Range<i64>, end_position: u64) -> Result<()> {
-        let Some(from) = search_start_position(&self.index, log, range.start)? else { return Ok(()) };
+    fn remove_from_stream(
+        &mut self,
+        log: LogId,
+        range: &Range<i64>,
+        end_position: u64,
+    ) -> Result<()> {
+        let Some(from) = search_start_position(&self.index, log, range.start)? else {
+            return Ok(());
+        };
         let mut begin = None;
         let mut after = None;
         visit_headers(&self.data, log, from, end_position, |header, position| {
@@ -146,17 +167,19 @@ impl DbFlushWriter<'_> {
         let before = chunk_containing(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
         let behind = match after {
             Some((_, position)) => {
-                let (key, value) =
-                    chunk_containing(&self.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
+                let (key, value) = chunk_containing(&self.data, log, position)?
+                    .ok_or_else(|| missing_byte_error(log, position))?;
                 Some((position, value.slice(part(position - key)..)))
             }
             None => None,
         };
         let end = after.map_or(end_position, |(_, position)| position);
-        self.data
-            .retain_in((log.0, begin)..(log.0, end), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
+        self.data.retain_in((log.0, begin)..(log.0, end), |_, value| {
+            count_and_delete(&mut self.deleted_bytes, value)
+        })?;
         if let Some((key, value)) = before {
-            let retained = value.get(..part(begin - key)).ok_or_else(|| missing_byte_error(log, begin))?;
+            let retained =
+                value.get(..part(begin - key)).ok_or_else(|| missing_byte_error(log, begin))?;
             self.data.insert((log.0, key), retained)?;
             self.deleted_bytes += (value.len() - retained.len()) as u64;
         }
@@ -174,7 +197,11 @@ impl DbFlushWriter<'_> {
 
     /// Removes the batches of runs that begin within a range; other batches of these runs stay.
     fn remove_from_runs(&mut self, log: LogId, range: &Range<i64>) -> Result<()> {
-        let before = self.rewritten.range((log.0, i64::MIN)..(log.0, range.start))?.next_back().transpose()?;
+        let before = self
+            .rewritten
+            .range((log.0, i64::MIN)..(log.0, range.start))?
+            .next_back()
+            .transpose()?;
         let first = before.map_or(range.start, |(key, _)| key.value().1);
         let mut touched = Vec::new();
         for entry in self.rewritten.range((log.0, first)..(log.0, range.end))? {
@@ -186,7 +213,8 @@ impl DbFlushWriter<'_> {
                 continue;
             }
             self.remove_run(log, key)?;
-            let index_of = |offset| batches.partition_point(|batch| batch.header.base_offset < offset);
+            let index_of =
+                |offset| batches.partition_point(|batch| batch.header.base_offset < offset);
             self.put_run(log, &batches[..index_of(range.start)])?;
             self.put_run(log, &batches[index_of(range.end)..])?;
         }
@@ -243,11 +271,15 @@ impl DbFlushWriter<'_> {
 
     /// Removes the runs that end before the log's start.
     pub(super) fn trim_runs(&mut self, log: LogId, start_offset: i64) -> Result<()> {
-        let Some((key, batches)) = self.last_run_before(log, start_offset + 1)? else { return Ok(()) };
-        let is_needed = batches.last().is_some_and(|batch| batch.header.last_offset() >= start_offset);
+        let Some((key, batches)) = self.last_run_before(log, start_offset + 1)? else {
+            return Ok(());
+        };
+        let is_needed =
+            batches.last().is_some_and(|batch| batch.header.last_offset() >= start_offset);
         let end = if is_needed { key } else { key + 1 };
-        self.rewritten
-            .retain_in((log.0, i64::MIN)..(log.0, end), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
+        self.rewritten.retain_in((log.0, i64::MIN)..(log.0, end), |_, value| {
+            count_and_delete(&mut self.deleted_bytes, value)
+        })?;
         Ok(())
     }
 }

@@ -39,14 +39,18 @@ impl DamagedOffsetRanges {
 
     /// The first hole of each log.
     pub(crate) fn first_of_each_log(&self) -> impl Iterator<Item = (LogId, Range<i64>)> {
-        self.by_log.iter().filter_map(|(log, holes)| holes.first_key_value().map(|(start, end)| (*log, *start..*end)))
+        self.by_log.iter().filter_map(|(log, holes)| {
+            holes.first_key_value().map(|(start, end)| (*log, *start..*end))
+        })
     }
 
     /// The first hole that touches some offsets.
     pub(super) fn first_within(&self, log: LogId, within: &Range<i64>) -> Option<Range<i64>> {
         let holes = self.by_log.get(&log)?;
-        let before = holes.range(..=within.start).next_back().filter(|(_, end)| **end > within.start);
-        let found = before.or_else(|| holes.range(within.start..within.end.max(within.start)).next());
+        let before =
+            holes.range(..=within.start).next_back().filter(|(_, end)| **end > within.start);
+        let found =
+            before.or_else(|| holes.range(within.start..within.end.max(within.start)).next());
         found.map(|(start, end)| *start..*end)
     }
 
@@ -86,8 +90,9 @@ impl DamagedOffsetRanges {
 
     fn remove_range(&mut self, log: LogId, removed: &Range<i64>) {
         let Some(holes) = self.by_log.remove(&log) else { return };
-        let parts =
-            holes.into_iter().flat_map(|(start, end)| [start..end.min(removed.start), start.max(removed.end)..end]);
+        let parts = holes
+            .into_iter()
+            .flat_map(|(start, end)| [start..end.min(removed.start), start.max(removed.end)..end]);
         let left: BTreeMap<i64, i64> =
             parts.filter(|part| part.start < part.end).map(|part| (part.start, part.end)).collect();
         if !left.is_empty() {

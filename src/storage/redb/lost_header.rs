@@ -37,7 +37,11 @@ pub(super) fn candidate_headers(path: &Path) -> io::Result<Vec<Vec<u8>>> {
         file.read_exact(&mut page)?;
         // Page 0 follows the block of the header.
         let root = index.checked_sub(1).zip(parse_root(&page));
-        headers.extend(root.map(|(number, (content, tables))| encode_header(number, xxh3_128(content), tables)));
+        headers.extend(
+            root.map(|(number, (content, tables))| {
+                encode_header(number, xxh3_128(content), tables)
+            }),
+        );
     }
     Ok(headers)
 }
@@ -67,7 +71,9 @@ fn encode_header(root_page: u64, root_checksum: u128, tables: u16) -> Vec<u8> {
 
     let mut header = [MAGIC, &[RECOVERY_REQUIRED, 0, 0]].concat();
     let region_header_pages = 0;
-    header.extend([PAGE_BYTES, region_header_pages, PAGES_PER_REGION].into_iter().flat_map(u32::to_le_bytes));
+    header.extend(
+        [PAGE_BYTES, region_header_pages, PAGES_PER_REGION].into_iter().flat_map(u32::to_le_bytes),
+    );
     header.resize(FIELDS_BYTES, 0);
     [header, slot.clone(), slot].concat()
 }

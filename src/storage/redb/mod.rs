@@ -26,7 +26,10 @@ mod writer;
 
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 pub(crate) use open::{OpenedDatabase, open_or_repair};
-use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
+use redb::{
+    Database, ReadOnlyTable, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
+    TableError,
+};
 
 use crate::checksummed_file::{ChecksummedFile, checksums_path};
 use crate::{WriteSeq, batch_size, files, lock_unpoisoned, panic_message};
@@ -103,7 +106,10 @@ impl From<redb::Error> for DatabaseError {
             // A thread has panicked because of invalid data.
             redb::Error::LockPoisoned(_) => DatabaseError::Damaged(error.to_string()),
             redb::Error::Io(error)
-                if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) =>
+                if matches!(
+                    error.kind(),
+                    io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof
+                ) =>
             {
                 DatabaseError::Damaged(error.to_string())
             }
@@ -164,7 +170,9 @@ impl LogDatabase {
         let tables = LogDatabase::new(path, cache_bytes);
         tables.finish_interrupted_move()?;
         match std::fs::metadata(path) {
-            Ok(found) if found.len() == 0 => return Err(DatabaseError::Damaged("the file is empty".to_owned())),
+            Ok(found) if found.len() == 0 => {
+                return Err(DatabaseError::Damaged("the file is empty".to_owned()));
+            }
             Ok(_) => drop(tables.open_or_create()?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(io_error(error)),
@@ -192,8 +200,13 @@ impl LogDatabase {
         if let Some(database) = self.database() {
             return Ok(database);
         }
-        let database = Arc::new(if self.path.exists() { self.open_at(&self.path)? } else { self.create_new()? });
-        *self.database.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(&database));
+        let database = Arc::new(if self.path.exists() {
+            self.open_at(&self.path)?
+        } else {
+            self.create_new()?
+        });
+        *self.database.write().unwrap_or_else(PoisonError::into_inner) =
+            Some(Arc::clone(&database));
         Ok(database)
     }
 
@@ -223,7 +236,9 @@ impl LogDatabase {
     /// Gives a complete database its name. Its checksums follow last: beside another database they would make that one seem damaged.
     fn move_into_place(&self, temp_path: &Path) -> Result<()> {
         files::remove_file(&checksums_path(&self.path))
-            .and_then(|()| if temp_path.exists() { files::rename(temp_path, &self.path) } else { Ok(()) })
+            .and_then(|()| {
+                if temp_path.exists() { files::rename(temp_path, &self.path) } else { Ok(()) }
+            })
             .and_then(|()| files::rename(&checksums_path(temp_path), &checksums_path(&self.path)))
             .and_then(|()| self.path.parent().map_or(Ok(()), files::sync_folder))
             .map_err(io_error)
@@ -233,10 +248,15 @@ impl LogDatabase {
     fn finish_interrupted_move(&self) -> Result<()> {
         let temp_path = self.path.with_extension(TEMP_EXTENSION);
         // An open database has checksums, so only that move leaves these files.
-        if self.path.exists() && !checksums_path(&self.path).exists() && checksums_path(&temp_path).exists() {
+        if self.path.exists()
+            && !checksums_path(&self.path).exists()
+            && checksums_path(&temp_path).exists()
+        {
             return self.move_into_place(&temp_path);
         }
-        files::remove_file(&temp_path).and_then(|()| files::remove_file(&checksums_path(&temp_path))).map_err(io_error)
+        files::remove_file(&temp_path)
+            .and_then(|()| files::remove_file(&checksums_path(&temp_path)))
+            .map_err(io_error)
     }
 
     /// Reads everything but the batches.
@@ -259,7 +279,11 @@ impl LogDatabase {
         };
         match store.get(FORMAT_KEY)?.map(|format| format.value()) {
             Some(FORMAT) => {}
-            other => return Err(DatabaseError::Damaged(format!("format {other:?} where {FORMAT} is expected"))),
+            other => {
+                return Err(DatabaseError::Damaged(format!(
+                    "format {other:?} where {FORMAT} is expected"
+                )));
+            }
         }
         contents.flushed = store.get(FLUSHED_KEY)?.map_or(0, |flushed| flushed.value());
         self.set_space_usage(store.get(UNUSED_KEY)?.map_or(0, |unused| unused.value()), true);
@@ -285,7 +309,13 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
-    pub(crate) fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+    pub(crate) fn read(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        max_bytes: usize,
+        into: &mut Vec<Batch>,
+    ) -> Result<bool> {
         let (intact, is_all) = self.range_before_damage(log, within)?;
         let before = into.len();
         match catch_redb_panic(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
@@ -307,7 +337,13 @@ impl LogDatabase {
         }
     }
 
-    fn read_intact(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+    fn read_intact(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        max_bytes: usize,
+        into: &mut Vec<Batch>,
+    ) -> Result<bool> {
         let Some(database) = self.database() else { return Ok(true) };
         self.snapshot.get_or_open(&database)?.read(log, within, max_bytes, into)
     }
@@ -325,21 +361,32 @@ impl LogDatabase {
         let mut found = None;
         {
             if let Some(offset) = offset {
-                found = compacted::corrupt_batch_in_run(&mut write.open_table(REWRITTEN)?, log, offset)?;
+                found = compacted::corrupt_batch_in_run(
+                    &mut write.open_table(REWRITTEN)?,
+                    log,
+                    offset,
+                )?;
             }
             let mut data = write.open_table(DATA)?;
-            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| StoredLogMetadata::decode(row.value()));
+            let end = write
+                .open_table(LOGS)?
+                .get(log.0)?
+                .and_then(|row| StoredLogMetadata::decode(row.value()));
             let end = end.map_or(0, |row| row.end_position);
-            let from = search_start_position(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
+            let from =
+                search_start_position(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
             let from = if found.is_some() { None } else { from };
             visit_headers(&data, log, from.unwrap_or(end), end, |header, position| {
-                if offset.is_none_or(|offset| header.base_offset <= offset && offset <= header.last_offset()) {
+                if offset.is_none_or(|offset| {
+                    header.base_offset <= offset && offset <= header.last_offset()
+                }) {
                     found = Some((header.base_offset, position + header.batch_size() as u64 - 1));
                 }
                 ControlFlow::Continue(())
             })?;
             if let Some((_, at)) = found.filter(|(_, at)| *at < u64::MAX) {
-                let (key, value) = chunk_containing(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
+                let (key, value) =
+                    chunk_containing(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
                 let mut value = value.to_vec();
                 let byte = usize::try_from(at - key).ok().and_then(|index| value.get_mut(index));
                 let byte = byte.ok_or_else(|| missing_byte_error(log, at))?;
@@ -376,7 +423,9 @@ impl LogDatabase {
             })
         });
         match scanned {
-            Ok(ControlFlow::Continue(())) if !is_all => self.scan_headers(log, intact.end..within.end, visit),
+            Ok(ControlFlow::Continue(())) if !is_all => {
+                self.scan_headers(log, intact.end..within.end, visit)
+            }
             Err(DatabaseError::Damaged(reason)) => {
                 assert!(!is_visiting, "{reason}");
                 self.scan_damaged_log(log, next..within.end, visit)
@@ -475,7 +524,8 @@ impl LogDatabase {
             store.insert(FORMAT_KEY, FORMAT)?;
             store.insert(FLUSHED_KEY, changes.last_op)?;
             // Pages that this transaction frees are reused only by later ones.
-            let appended = changes.logs.values().flat_map(|change| &change.appends).map(batch_size).sum();
+            let appended =
+                changes.logs.values().flat_map(|change| &change.appends).map(batch_size).sum();
             let freed = writer.deleted_bytes.saturating_sub(writer.rewritten_bytes);
             usage.unused_bytes = usage.unused_bytes.saturating_sub(appended) + freed;
             store.insert(UNUSED_KEY, usage.unused_bytes)?;
@@ -487,7 +537,10 @@ impl LogDatabase {
             *lock_unpoisoned(&self.holes) = holes;
         }
         self.flushed.store(changes.last_op, Ordering::Release);
-        self.set_space_usage(usage.unused_bytes, usage.has_deleted_log || !changes.deleted.is_empty());
+        self.set_space_usage(
+            usage.unused_bytes,
+            usage.has_deleted_log || !changes.deleted.is_empty(),
+        );
         Ok(())
     }
 
@@ -528,7 +581,8 @@ fn close(database: Option<Arc<Database>>) {
 
 /// Calls `act`, and returns a panic as damage: redb can panic over invalid data in the file.
 fn catch_redb_panic<T>(act: impl FnOnce() -> Result<T>) -> Result<T> {
-    catch_expected(act).unwrap_or_else(|panic| Err(DatabaseError::Damaged(panic_message(panic.as_ref()))))
+    catch_expected(act)
+        .unwrap_or_else(|panic| Err(DatabaseError::Damaged(panic_message(panic.as_ref()))))
 }
 
 fn io_error(error: io::Error) -> DatabaseError {

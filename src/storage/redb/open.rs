@@ -8,7 +8,10 @@
 //!
 //! Not here: copying what is readable of a damaged database (`redb/salvage.rs`).
 
-use super::{DatabaseError, LogDatabase, LogDatabaseMetadata, Result, catch_redb_panic, io_error, lost_header};
+use super::{
+    DatabaseError, LogDatabase, LogDatabaseMetadata, Result, catch_redb_panic, io_error,
+    lost_header,
+};
 use crate::checksummed_file::{BlockChecksums, ChecksumState, checksums_path, write_checksums};
 use crate::files::{self, DataFile};
 use crate::read_only_file::ReadOnlyFile;
@@ -64,7 +67,11 @@ pub(crate) fn open_or_repair(path: &Path, cache_bytes: usize) -> Result<OpenedDa
     if contents.flushed == 0 && path.with_extension(DAMAGED_EXTENSION).exists() {
         everything.get_or_insert_with(|| "the database could not be opened".to_owned());
     }
-    Ok(OpenedDatabase { tables, contents, lost: StoreDataLoss { everything, ..StoreDataLoss::default() } })
+    Ok(OpenedDatabase {
+        tables,
+        contents,
+        lost: StoreDataLoss { everything, ..StoreDataLoss::default() },
+    })
 }
 
 /// The file of a database that is not open yet.
@@ -90,7 +97,10 @@ impl DatabaseFile<'_> {
             }
             if state == ChecksumState::Stale {
                 let reason = "the database fails its own checksums";
-                return self.open_read_only(AS_STORED)?.salvage(reason, Some(reason.to_owned())).map(Some);
+                return self
+                    .open_read_only(AS_STORED)?
+                    .salvage(reason, Some(reason.to_owned()))
+                    .map(Some);
             }
         }
         let tables = self.open_read_only(ReadMode::Checked)?;
@@ -106,10 +116,14 @@ impl DatabaseFile<'_> {
         Ok(match state {
             ChecksumState::Current => false,
             ChecksumState::Missing => true,
-            ChecksumState::Stale if self.last_write_if_intact(ReadMode::Checked)?.is_some() => false,
+            ChecksumState::Stale if self.last_write_if_intact(ReadMode::Checked)?.is_some() => {
+                false
+            }
             ChecksumState::Stale if self.last_write_if_intact(AS_STORED)?.is_some() => true,
             ChecksumState::Stale => {
-                let contents = self.open_read_only(ReadMode::Checked).and_then(|tables| tables.load_metadata());
+                let contents = self
+                    .open_read_only(ReadMode::Checked)
+                    .and_then(|tables| tables.load_metadata());
                 unless_damaged(contents)?.is_none()
             }
         })
@@ -143,19 +157,22 @@ impl DatabaseFile<'_> {
 
     fn open_read_only(&self, mode: ReadMode) -> Result<LogDatabase> {
         let file = match mode {
-            ReadMode::Checked => {
-                BlockChecksums::read(self.path).and_then(|(sums, header)| ReadOnlyFile::open(self.path, sums, &header))
+            ReadMode::Checked => BlockChecksums::read(self.path)
+                .and_then(|(sums, header)| ReadOnlyFile::open(self.path, sums, &header)),
+            ReadMode::Unchecked { header } => {
+                ReadOnlyFile::open(self.path, BlockChecksums::default(), header)
             }
-            ReadMode::Unchecked { header } => ReadOnlyFile::open(self.path, BlockChecksums::default(), header),
         };
         let tables = LogDatabase::new(self.path, self.cache_bytes);
-        let database = tables.open_backend(file.map_err(io_error)?).map_err(|error| match (mode, error) {
-            // A damaged byte can name an older file format.
-            (ReadMode::Unchecked { .. }, DatabaseError::Redb(error @ redb::Error::UpgradeRequired(_))) => {
-                DatabaseError::Damaged(error.to_string())
-            }
-            (_, error) => error,
-        })?;
+        let database =
+            tables.open_backend(file.map_err(io_error)?).map_err(|error| match (mode, error) {
+                // A damaged byte can name an older file format.
+                (
+                    ReadMode::Unchecked { .. },
+                    DatabaseError::Redb(error @ redb::Error::UpgradeRequired(_)),
+                ) => DatabaseError::Damaged(error.to_string()),
+                (_, error) => error,
+            })?;
         *tables.lock_exclusive() = Some(Arc::new(database));
         Ok(tables)
     }
@@ -171,12 +188,18 @@ impl DatabaseFile<'_> {
 
     /// Keeps the file and its checksums for a manual recovery, under names that no start opens.
     fn set_aside(&self) -> io::Result<()> {
-        let numbered = (2..).map(|number| self.path.with_extension(format!("{DAMAGED_EXTENSION}-{number}")));
-        let mut names = std::iter::once(self.path.with_extension(DAMAGED_EXTENSION)).chain(numbered);
+        let numbered =
+            (2..).map(|number| self.path.with_extension(format!("{DAMAGED_EXTENSION}-{number}")));
+        let mut names =
+            std::iter::once(self.path.with_extension(DAMAGED_EXTENSION)).chain(numbered);
         let name: PathBuf = names.find(|name| !name.exists()).expect("the numbers do not end");
         files::rename(self.path, &name)?;
         let sums = checksums_path(self.path);
-        if sums.exists() { files::rename(&sums, &files::with_suffix(&name, ".sums")) } else { Ok(()) }
+        if sums.exists() {
+            files::rename(&sums, &files::with_suffix(&name, ".sums"))
+        } else {
+            Ok(())
+        }
     }
 }
 

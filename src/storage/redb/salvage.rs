@@ -8,8 +8,8 @@
 //! page is damaged. A kill during a repair hides no loss: the new file has the loss markers, or the old one is still there.
 
 use super::{
-    DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, OpenedDatabase, REWRITTEN, Result,
-    catch_redb_panic, io_error,
+    DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, OpenedDatabase, REWRITTEN,
+    Result, catch_redb_panic, io_error,
 };
 use crate::checksummed_file::checksums_path;
 use crate::files::DataFile;
@@ -112,7 +112,9 @@ impl LogDatabase {
         while at < within.end {
             let next = self.next_batch_start(log, at, within.end)?;
             let mut batches = Vec::new();
-            let hole = match catch_redb_panic(|| self.read_intact(log, at..next, usize::MAX, &mut batches)) {
+            let hole = match catch_redb_panic(|| {
+                self.read_intact(log, at..next, usize::MAX, &mut batches)
+            }) {
                 Ok(_) => next..next,
                 Err(DatabaseError::Damaged(_)) => {
                     let from = self.read_until_damage(log, at..next, &mut batches)?;
@@ -140,11 +142,20 @@ impl LogDatabase {
                 ControlFlow::Break(())
             })
         });
-        if scanned.is_ok() && within.contains(&end) { end.max(within.start + 1) } else { within.end }
+        if scanned.is_ok() && within.contains(&end) {
+            end.max(within.start + 1)
+        } else {
+            within.end
+        }
     }
 
     /// Reads batch by batch until one cannot be read. Returns where that one would begin.
-    fn read_until_damage(&self, log: LogId, within: Range<i64>, batches: &mut Vec<Batch>) -> Result<i64> {
+    fn read_until_damage(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        batches: &mut Vec<Batch>,
+    ) -> Result<i64> {
         batches.clear();
         let mut at = within.start;
         loop {
@@ -244,7 +255,10 @@ impl LogDatabase {
         let holes = lock_unpoisoned(&new.holes).clone();
         let database = new.database();
         self.move_into_place(&temp_path)?;
-        let old = std::mem::replace(&mut *self.database.write().unwrap_or_else(PoisonError::into_inner), database);
+        let old = std::mem::replace(
+            &mut *self.database.write().unwrap_or_else(PoisonError::into_inner),
+            database,
+        );
         self.snapshot.clear();
         super::close(old);
         *lock_unpoisoned(&self.holes) = holes;
@@ -262,7 +276,8 @@ impl LogDatabase {
         last_op: WriteSeq,
     ) -> Result<()> {
         let bounds = LogOffsetBounds { start: row.bounds.start, end: row.bounds.start };
-        let mut waiting = UnflushedLogChanges::new(Some((row.partition, row.topic.clone())), bounds);
+        let mut waiting =
+            UnflushedLogChanges::new(Some((row.partition, row.topic.clone())), bounds);
         let mut bytes = 0;
         let mut write = |change: UnflushedLogChanges| {
             let changes = StorageFlushChanges {
@@ -277,7 +292,8 @@ impl LogDatabase {
                 SalvagedLogRange::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
                 SalvagedLogRange::Intact(batches) => {
                     bytes += batches.iter().map(batch_size).sum::<u64>();
-                    waiting.bounds.end = batches.last().map_or(waiting.bounds.end, |last| last.header.next_offset());
+                    waiting.bounds.end =
+                        batches.last().map_or(waiting.bounds.end, |last| last.header.next_offset());
                     waiting.appends.extend(batches);
                 }
             }
@@ -313,7 +329,9 @@ fn first_readable_offset<V: redb::Value + 'static>(
         });
         match found {
             Ok(found) => return Ok(found),
-            Err(DatabaseError::Damaged(_)) => (from, step) = (from.saturating_add(step), step.saturating_mul(2)),
+            Err(DatabaseError::Damaged(_)) => {
+                (from, step) = (from.saturating_add(step), step.saturating_mul(2))
+            }
             Err(error) => return Err(error),
         }
     }
@@ -321,7 +339,10 @@ fn first_readable_offset<V: redb::Value + 'static>(
 }
 
 /// Copies the rows of all readable logs. Returns whether none is missing.
-fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLogMetadata>) -> bool {
+fn salvage_log_infos(
+    read: &ReadTransaction,
+    into: &mut BTreeMap<LogId, StoredLogMetadata>,
+) -> bool {
     let at = |from: u64| {
         catch_redb_panic(|| {
             let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
@@ -362,7 +383,11 @@ fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLo
 }
 
 /// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
-fn salvage_meta_values(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
+fn salvage_meta_values(
+    read: &ReadTransaction,
+    logs: &[LogId],
+    into: &mut BTreeMap<String, Bytes>,
+) -> bool {
     let mut take = |from: &str, to: &str| {
         catch_redb_panic(|| {
             for entry in read.open_table(META)?.range(from..to)? {

@@ -34,7 +34,13 @@ impl DbReadSnapshot {
     }
 
     /// [`LogDatabase::read`](super::LogDatabase::read) where nothing is damaged.
-    pub(super) fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+    pub(super) fn read(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        max_bytes: usize,
+        into: &mut Vec<Batch>,
+    ) -> Result<bool> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
             let mut runs = StoredCompactedBatchCursor::starting_at(rewritten, log, within.clone())?;

@@ -49,11 +49,16 @@ pub(super) fn read_stream(
     if within.is_empty() {
         return Ok(true);
     }
-    let Some(position) = search_start_position(&tables.index, log, within.start)? else { return Ok(true) };
-    let key = chunk_start_position(&tables.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
+    let Some(position) = search_start_position(&tables.index, log, within.start)? else {
+        return Ok(true);
+    };
+    let key = chunk_start_position(&tables.data, log, position)?
+        .ok_or_else(|| missing_byte_error(log, position))?;
 
-    let available = usize::try_from(tables.stream_end_position(log)? - position).unwrap_or(usize::MAX);
-    let mut buffer = BytesMut::with_capacity(available.min(max_bytes.min(MAX_READ_BYTES) + 2 * VALUE_SIZE));
+    let available =
+        usize::try_from(tables.stream_end_position(log)? - position).unwrap_or(usize::MAX);
+    let mut buffer =
+        BytesMut::with_capacity(available.min(max_bytes.min(MAX_READ_BYTES) + 2 * VALUE_SIZE));
     let mut skip = usize::try_from(position - key).expect("an offset within a value");
     let taken = into.iter().map(Batch::size).sum();
     let is_first = into.is_empty();
@@ -106,7 +111,9 @@ struct StoredBatchRangeScanner {
 
 impl StoredBatchRangeScanner {
     fn scan_buffer(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
-        while let Some(header) = buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
+        while let Some(header) =
+            buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>())
+        {
             let header = parse_checked_header(header)?;
             let size = header.batch_size();
             if header.last_offset() >= self.cold_end {
@@ -178,10 +185,12 @@ pub(super) fn visit_headers(
         while filled < HEADER_SIZE {
             let at = position + filled as u64;
             if !(value.0..value.0 + value.1.len() as u64).contains(&at) {
-                value = chunk_containing(data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
+                value =
+                    chunk_containing(data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
                 if filled == 0 && at >= value.0 + value.1.len() as u64 {
                     // There may be a gap where a batch should begin: the stream continues after it.
-                    let next = data.range((log.0, at)..(log.0, end_position))?.next().transpose()?;
+                    let next =
+                        data.range((log.0, at)..(log.0, end_position))?.next().transpose()?;
                     let Some((key, bytes)) = next else { return Ok(()) };
                     position = key.value().1;
                     value = (position, Bytes::copy_from_slice(bytes.value()));
@@ -189,8 +198,11 @@ pub(super) fn visit_headers(
             }
             let at = position + filled as u64;
             let from = usize::try_from(at - value.0).expect("an offset within a value");
-            let piece =
-                value.1.get(from..).filter(|piece| !piece.is_empty()).ok_or_else(|| missing_byte_error(log, at))?;
+            let piece = value
+                .1
+                .get(from..)
+                .filter(|piece| !piece.is_empty())
+                .ok_or_else(|| missing_byte_error(log, at))?;
             let n = piece.len().min(HEADER_SIZE - filled);
             header[filled..filled + n].copy_from_slice(&piece[..n]);
             filled += n;
@@ -218,7 +230,10 @@ pub(super) fn parse_checked_header(header: &[u8; HEADER_SIZE]) -> Result<BatchHe
 }
 
 fn crc_error(log: LogId, base_offset: i64) -> DatabaseError {
-    DatabaseError::Damaged(format!("the batch at offset {base_offset} of log {} does not fit its CRC", log.0))
+    DatabaseError::Damaged(format!(
+        "the batch at offset {base_offset} of log {} does not fit its CRC",
+        log.0
+    ))
 }
 
 pub(super) fn missing_byte_error(log: LogId, position: u64) -> DatabaseError {

@@ -5,11 +5,14 @@
 //! Not here: when it is done (`reclaim.rs`).
 
 use super::{
-    DATA, DatabaseError, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, STORE, TEMP_EXTENSION, UNUSED_KEY,
-    catch_redb_panic, holes,
+    DATA, DatabaseError, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, STORE, TEMP_EXTENSION,
+    UNUSED_KEY, catch_redb_panic, holes,
 };
 use crate::{files, lock_unpoisoned};
-use redb::{Database, Key, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError, Value};
+use redb::{
+    Database, Key, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError,
+    Value,
+};
 use std::sync::Arc;
 
 /// So many bytes are copied in one transaction.
@@ -36,8 +39,11 @@ impl LogDatabase {
     /// Measures the file after a change.
     pub(super) fn set_space_usage(&self, unused_bytes: u64, has_deleted_log: bool) {
         let file_bytes = self.path.metadata().map_or(0, |file| files::allocated_bytes(&file));
-        *lock_unpoisoned(&self.space_usage) =
-            DatabaseSpaceUsage { file_bytes, unused_bytes, has_deleted_log: has_deleted_log && unused_bytes > 0 };
+        *lock_unpoisoned(&self.space_usage) = DatabaseSpaceUsage {
+            file_bytes,
+            unused_bytes,
+            has_deleted_log: has_deleted_log && unused_bytes > 0,
+        };
     }
 
     /// Stops counting the space that is unused now.
@@ -104,7 +110,11 @@ fn commit_as_compact(database: &Database) -> Result<()> {
 }
 
 /// Returns whether the copy is complete.
-fn copy_tables(source: &Database, copy: &Database, is_cancelled: &dyn Fn() -> bool) -> Result<bool> {
+fn copy_tables(
+    source: &Database,
+    copy: &Database,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<bool> {
     let read = source.begin_read()?;
     let is_complete = copy_table(&read, DATA, copy, is_cancelled)?
         && copy_table(&read, INDEX, copy, is_cancelled)?

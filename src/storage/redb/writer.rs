@@ -1,6 +1,9 @@
 //! Writes the changes of a flush to one log in the database.
 
-use super::stream::{chunk_containing, chunk_start_position, missing_byte_error, search_start_position, visit_headers};
+use super::stream::{
+    chunk_containing, chunk_start_position, missing_byte_error, search_start_position,
+    visit_headers,
+};
 use super::{DatabaseError, Result, VALUE_SIZE};
 use crate::flush::{StoredLogMetadata, UnflushedLogChanges};
 use crate::tail::LogOffsetBounds;
@@ -36,7 +39,9 @@ impl DbFlushWriter<'_> {
                 bounds: LogOffsetBounds { start: 0, end: 0 },
                 end_position: 0,
             },
-            (None, None) => return Err(DatabaseError::Damaged(format!("log {} was never made", log.0))),
+            (None, None) => {
+                return Err(DatabaseError::Damaged(format!("log {} was never made", log.0)));
+            }
         };
         if change.cleared {
             self.clear_log(log)?;
@@ -55,8 +60,9 @@ impl DbFlushWriter<'_> {
     }
 
     pub(super) fn clear_log(&mut self, log: LogId) -> Result<()> {
-        self.data
-            .retain_in((log.0, 0)..=(log.0, u64::MAX), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
+        self.data.retain_in((log.0, 0)..=(log.0, u64::MAX), |_, value| {
+            count_and_delete(&mut self.deleted_bytes, value)
+        })?;
         self.index.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, _| false)?;
         self.rewritten.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, value| {
             count_and_delete(&mut self.deleted_bytes, value)
@@ -67,7 +73,9 @@ impl DbFlushWriter<'_> {
     /// Removes the batches that hold an offset at or above `end_offset`.
     fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut StoredLogMetadata) -> Result<()> {
         self.truncate_runs(log, end_offset)?;
-        let Some(from) = search_start_position(&self.index, log, end_offset)? else { return Ok(()) };
+        let Some(from) = search_start_position(&self.index, log, end_offset)? else {
+            return Ok(());
+        };
         let mut at = None;
         visit_headers(&self.data, log, from, row.end_position, |header, position| {
             if header.last_offset() < end_offset {
@@ -80,7 +88,13 @@ impl DbFlushWriter<'_> {
         let retained = match chunk_containing(&self.data, log, position)? {
             Some((key, value)) if key < position => {
                 let retained = usize::try_from(position - key).expect("an offset within a value");
-                Some((key, value.get(..retained).ok_or_else(|| missing_byte_error(log, position))?.to_vec()))
+                Some((
+                    key,
+                    value
+                        .get(..retained)
+                        .ok_or_else(|| missing_byte_error(log, position))?
+                        .to_vec(),
+                ))
             }
             _ => None,
         };
@@ -101,7 +115,11 @@ impl DbFlushWriter<'_> {
         let mut position = row.end_position;
         let mut indexed_before = position;
         for batch in batches {
-            assert_eq!(HEADER_SIZE + batch.body().len(), batch.size(), "a batch that was read without its body");
+            assert_eq!(
+                HEADER_SIZE + batch.body().len(),
+                batch.size(),
+                "a batch that was read without its body"
+            );
             // The first batch that begins in each value, and the very first.
             if position >= indexed_before {
                 self.index.insert((log.0, batch.header.base_offset), position)?;
@@ -127,13 +145,17 @@ impl DbFlushWriter<'_> {
             return self.clear_log(log);
         }
         self.trim_runs(log, bounds.start)?;
-        let floor_entry = self.index.range((log.0, i64::MIN)..=(log.0, bounds.start))?.next_back().transpose()?;
-        let Some((offset, position)) = floor_entry.map(|(key, position)| (key.value().1, position.value())) else {
+        let floor_entry =
+            self.index.range((log.0, i64::MIN)..=(log.0, bounds.start))?.next_back().transpose()?;
+        let Some((offset, position)) =
+            floor_entry.map(|(key, position)| (key.value().1, position.value()))
+        else {
             return Ok(());
         };
         if let Some(key) = chunk_start_position(&self.data, log, position)? {
-            self.data
-                .retain_in((log.0, 0)..(log.0, key), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
+            self.data.retain_in((log.0, 0)..(log.0, key), |_, value| {
+                count_and_delete(&mut self.deleted_bytes, value)
+            })?;
         }
         self.index.retain_in((log.0, i64::MIN)..(log.0, offset), |_, _| false)?;
         Ok(())

@@ -2,10 +2,14 @@
 //!
 //! Invariant: the amount of data between reading and writing is bounded, however slow the other cluster is.
 
-use super::{CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort};
+use super::{
+    CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort,
+};
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_admin::permissions::is_authorization_error;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
+use kafkarium_client::consumer::{
+    Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset,
+};
 use kafkarium_client::copying::TopicCopier;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets};
@@ -56,8 +60,12 @@ pub async fn run_copy(
     is_ending: &AtomicBool,
     on_progress: &mut dyn FnMut(&TopicCopier),
 ) -> CopyOrResendOutcome {
-    let mut source = TcpClientDriver::from_config(new_source_consumer(copier), options.from.clone());
-    let mut target = TcpClientDriver::from_config(new_transfer_producer(&options.transactional_id), options.to.clone());
+    let mut source =
+        TcpClientDriver::from_config(new_source_consumer(copier), options.from.clone());
+    let mut target = TcpClientDriver::from_config(
+        new_transfer_producer(&options.transactional_id),
+        options.to.clone(),
+    );
     let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
@@ -68,7 +76,11 @@ pub async fn run_copy(
     loop {
         let is_busy = target.client.has_transaction();
         if !is_busy && (copier.is_done() || leaving.is_some()) {
-            return if copier.is_done() { CopyOrResendOutcome::Done } else { CopyOrResendOutcome::Interrupted };
+            return if copier.is_done() {
+                CopyOrResendOutcome::Done
+            } else {
+                CopyOrResendOutcome::Interrupted
+            };
         }
         let has_capacity = copier.buffered_bytes() < READ_AHEAD_BYTES;
         tokio::select! {
@@ -81,13 +93,20 @@ pub async fn run_copy(
             return match error.code() {
                 // A new run finds out which records are gone, or that the topic was created again.
                 Some(ErrorCode::OffsetOutOfRange) => CopyOrResendOutcome::Aborted(error.message),
-                Some(code) if is_authorization_error(code) => CopyOrResendOutcome::Denied(error.message),
+                Some(code) if is_authorization_error(code) => {
+                    CopyOrResendOutcome::Denied(error.message)
+                }
                 _ => CopyOrResendOutcome::Failed(error.message),
             };
         }
-        if let Err(end) = advance_transaction(&mut target.client, copier, (&options.group, lock), started_at.elapsed())
-        {
-            let is_too_large = target.client.last_abort_reason() == Some(ErrorCode::MessageTooLarge);
+        if let Err(end) = advance_transaction(
+            &mut target.client,
+            copier,
+            (&options.group, lock),
+            started_at.elapsed(),
+        ) {
+            let is_too_large =
+                target.client.last_abort_reason() == Some(ErrorCode::MessageTooLarge);
             return oversized.filter(|_| is_too_large).map_or(end, CopyOrResendOutcome::Failed);
         }
         if is_busy && !target.client.has_transaction() {
@@ -99,11 +118,14 @@ pub async fn run_copy(
             }
             started_at = Instant::now();
         }
-        if is_ending.load(Ordering::Acquire) && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT {
+        if is_ending.load(Ordering::Acquire)
+            && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT
+        {
             return CopyOrResendOutcome::Interrupted;
         }
-        let has_gathered =
-            copier.buffered_bytes() >= bytes || started_at.elapsed() > LINGER || copier.is_fully_fetched();
+        let has_gathered = copier.buffered_bytes() >= bytes
+            || started_at.elapsed() > LINGER
+            || copier.is_fully_fetched();
         if leaving.is_none() && has_gathered && !target.client.has_transaction() {
             match copier.next_transaction(bytes, filter) {
                 Ok(Some(batches)) => {
@@ -120,7 +142,10 @@ pub async fn run_copy(
 }
 
 /// The error for a batch that is larger than its topic allows. Such a batch has a single record.
-fn describe_oversized_batch(batches: &BTreeMap<TopicPartition, Vec<Batch>>, copier: &TopicCopier) -> Option<String> {
+fn describe_oversized_batch(
+    batches: &BTreeMap<TopicPartition, Vec<Batch>>,
+    copier: &TopicCopier,
+) -> Option<String> {
     copier.partition_copies().find_map(|(from, copy)| {
         let size = batches.get(&copy.to)?.iter().map(Batch::size).max().filter(|size| *size > copy.bytes_max)?;
         let topic = &copy.to.topic;
@@ -135,10 +160,15 @@ fn describe_oversized_batch(batches: &BTreeMap<TopicPartition, Vec<Batch>>, copi
 /// A consumer of everything that is not done yet.
 fn new_source_consumer(copier: &TopicCopier) -> Consumer {
     let reset = OffsetResetStrategy::Fail;
-    let consumer_options =
-        ConsumerOptions { read_committed: true, raw_batches: true, reset, ..ConsumerOptions::default() };
+    let consumer_options = ConsumerOptions {
+        read_committed: true,
+        raw_batches: true,
+        reset,
+        ..ConsumerOptions::default()
+    };
     let mut consumer = Consumer::new_unassigned(consumer_options);
-    for (from, partition) in copier.partition_copies().filter(|(_, partition)| !partition.is_done()) {
+    for (from, partition) in copier.partition_copies().filter(|(_, partition)| !partition.is_done())
+    {
         consumer.assign(from.clone(), StartOffset::Offset(partition.progress.next_offset), -1);
     }
     consumer
@@ -147,9 +177,12 @@ fn new_source_consumer(copier: &TopicCopier) -> Consumer {
 /// Takes what was read, and reads no more of what was read to its end.
 fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
     let batches = consumer.take_batches();
-    copier.add_fetched_batches(batches, |partition| consumer.position(partition).map(|(next, _)| next));
+    copier.add_fetched_batches(batches, |partition| {
+        consumer.position(partition).map(|(next, _)| next)
+    });
     let is_assigned = |partition: &&TopicPartition| consumer.is_assigned(partition);
-    let done: Vec<TopicPartition> = copier.fully_fetched_partitions().filter(is_assigned).cloned().collect();
+    let done: Vec<TopicPartition> =
+        copier.fully_fetched_partitions().filter(is_assigned).cloned().collect();
     done.iter().for_each(|partition| consumer.revoke(partition));
 }
 
@@ -165,7 +198,13 @@ fn advance_transaction(
         producer.set_commit_metadata(metadata);
         let group = group.to_owned();
         let MemberIdAndGeneration { member_id, generation } = lock.member_generation();
-        producer.set_offsets_to_commit(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
+        producer.set_offsets_to_commit(TxnGroupOffsets {
+            group,
+            member_id,
+            instance_id: None,
+            generation,
+            positions,
+        });
     }
     match producer.take_outcome() {
         None => Ok(()),
@@ -173,7 +212,11 @@ fn advance_transaction(
             copier.on_committed();
             Ok(())
         }
-        Some(TransactionOutcome::Aborted) => Err(outcome_after_abort(producer.last_abort_reason(), elapsed)),
-        Some(TransactionOutcome::Unknown(error)) => Err(CopyOrResendOutcome::Aborted(error.to_string())),
+        Some(TransactionOutcome::Aborted) => {
+            Err(outcome_after_abort(producer.last_abort_reason(), elapsed))
+        }
+        Some(TransactionOutcome::Unknown(error)) => {
+            Err(CopyOrResendOutcome::Aborted(error.to_string()))
+        }
     }
 }

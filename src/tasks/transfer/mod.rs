@@ -58,8 +58,12 @@ pub fn detailed_outcome_after_abort(
     largest: &LargestRecord,
 ) -> CopyOrResendOutcome {
     match (outcome_after_abort(error, elapsed), largest) {
-        (CopyOrResendOutcome::Failed(reason), Some((topic, size))) if error == Some(ErrorCode::MessageTooLarge) => {
-            CopyOrResendOutcome::Failed(format!("{reason}: the largest one is for {topic} and has {size} bytes"))
+        (CopyOrResendOutcome::Failed(reason), Some((topic, size)))
+            if error == Some(ErrorCode::MessageTooLarge) =>
+        {
+            CopyOrResendOutcome::Failed(format!(
+                "{reason}: the largest one is for {topic} and has {size} bytes"
+            ))
         }
         (end, _) => end,
     }
@@ -75,10 +79,13 @@ pub fn find_largest_record(records: &[ProducerRecord]) -> LargestRecord {
 
 /// How a transfer ends whose transaction was given up after this time.
 pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> CopyOrResendOutcome {
-    let reason = error.map_or_else(|| "the transaction was aborted".to_owned(), |error| error.to_string());
+    let reason =
+        error.map_or_else(|| "the transaction was aborted".to_owned(), |error| error.to_string());
     match error {
         // A timeout fences a producer in the same way as another producer with its id.
-        Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) if elapsed < TIMEOUT_ABORT_MIN_AGE => {
+        Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch)
+            if elapsed < TIMEOUT_ABORT_MIN_AGE =>
+        {
             CopyOrResendOutcome::Replaced
         }
         None
@@ -91,9 +98,9 @@ pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> CopyO
             | ErrorCode::UnknownProducerId
             | ErrorCode::OutOfOrderSequenceNumber,
         ) => CopyOrResendOutcome::Aborted(reason),
-        Some(ErrorCode::MessageTooLarge) => {
-            CopyOrResendOutcome::Failed(format!("{reason}: a record is larger than max.message.bytes allows there"))
-        }
+        Some(ErrorCode::MessageTooLarge) => CopyOrResendOutcome::Failed(format!(
+            "{reason}: a record is larger than max.message.bytes allows there"
+        )),
         Some(error) if is_authorization_error(error) => CopyOrResendOutcome::Denied(reason),
         Some(_) => CopyOrResendOutcome::Failed(reason),
     }

@@ -4,8 +4,8 @@
 //! an original topic stays, and is counted.
 
 use super::{
-    CopyOrResendOutcome, DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, detailed_outcome_after_abort, find_largest_record,
-    new_transfer_producer,
+    CopyOrResendOutcome, DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, detailed_outcome_after_abort,
+    find_largest_record, new_transfer_producer,
 };
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_client::ConsumerError;
@@ -14,7 +14,9 @@ use kafkarium_client::dead_letter::{DeadLetterOrigin, ResentDeadLetterOffsets, i
 use kafkarium_client::member::OffsetAndEpoch;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TxnGroupOffsets};
+use kafkarium_client::transaction::{
+    TransactionOutcome, TransactionRecordsAndOffsets, TxnGroupOffsets,
+};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::GroupBackedTopicLock;
@@ -114,30 +116,40 @@ pub async fn run_resend(
     on_sent: &mut dyn FnMut(&ResentDeadLetter) -> bool,
 ) -> CopyOrResendOutcome {
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut source = TcpClientDriver::from_config(Consumer::new_unassigned(options), config.connection.clone());
-    for (partition, partition_state) in
-        partitions.iter().filter(|(_, partition_state)| partition_state.done.before < partition_state.end)
+    let mut source =
+        TcpClientDriver::from_config(Consumer::new_unassigned(options), config.connection.clone());
+    for (partition, partition_state) in partitions
+        .iter()
+        .filter(|(_, partition_state)| partition_state.done.before < partition_state.end)
     {
-        source.client.assign(partition.clone(), StartOffset::Offset(partition_state.done.before), -1);
+        source.client.assign(
+            partition.clone(),
+            StartOffset::Offset(partition_state.done.before),
+            -1,
+        );
     }
-    let mut target =
-        TcpClientDriver::from_config(new_transfer_producer(&config.transactional_id), config.connection.clone());
+    let mut target = TcpClientDriver::from_config(
+        new_transfer_producer(&config.transactional_id),
+        config.connection.clone(),
+    );
     let mut resender = DeadLetterResender::new(config, partitions, std::mem::take(stats));
     let mut started_at = Instant::now();
     let mut leaving = None;
     let mut largest: LargestRecord = None;
     let end = loop {
         let is_busy = target.client.has_transaction();
-        if is_ending.load(Ordering::Acquire) && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT {
+        if is_ending.load(Ordering::Acquire)
+            && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT
+        {
             break CopyOrResendOutcome::Interrupted;
         }
         if !is_busy {
             if leaving.is_some() {
                 break CopyOrResendOutcome::Interrupted;
             }
-            match resender
-                .build_next_transaction(&lock.map(GroupBackedTopicLock::member_generation).unwrap_or_default())
-            {
+            match resender.build_next_transaction(
+                &lock.map(GroupBackedTopicLock::member_generation).unwrap_or_default(),
+            ) {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
                     started_at = Instant::now();
                     largest = find_largest_record(&transaction.records);
@@ -162,7 +174,9 @@ pub async fn run_resend(
             else => tokio::task::yield_now().await,
         }
         resender.waiting.extend(source.client.take_records());
-        if let Some(ConsumerError { message: reason, .. }) = source.client.take_errors().into_iter().next() {
+        if let Some(ConsumerError { message: reason, .. }) =
+            source.client.take_errors().into_iter().next()
+        {
             break CopyOrResendOutcome::Failed(reason);
         }
         match target.client.take_outcome() {
@@ -170,9 +184,15 @@ pub async fn run_resend(
             Some(TransactionOutcome::Committed(_)) if resender.on_committed(on_sent) => {}
             Some(TransactionOutcome::Committed(_)) => break CopyOrResendOutcome::Interrupted,
             Some(TransactionOutcome::Aborted) => {
-                break detailed_outcome_after_abort(target.client.last_abort_reason(), started_at.elapsed(), &largest);
+                break detailed_outcome_after_abort(
+                    target.client.last_abort_reason(),
+                    started_at.elapsed(),
+                    &largest,
+                );
             }
-            Some(TransactionOutcome::Unknown(error)) => break CopyOrResendOutcome::Aborted(error.to_string()),
+            Some(TransactionOutcome::Unknown(error)) => {
+                break CopyOrResendOutcome::Aborted(error.to_string());
+            }
         }
     };
     *stats = resender.stats;
@@ -185,12 +205,23 @@ impl<'a> DeadLetterResender<'a> {
         partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
         stats: DeadLetterResendStats,
     ) -> DeadLetterResender<'a> {
-        let checked_to =
-            partitions.iter().map(|(at, partition_state)| (at.clone(), partition_state.done.before)).collect();
+        let checked_to = partitions
+            .iter()
+            .map(|(at, partition_state)| (at.clone(), partition_state.done.before))
+            .collect();
         let waiting = VecDeque::new();
         let in_flight = Vec::new();
         let uncommitted = BTreeMap::new();
-        DeadLetterResender { config, partitions, checked_to, waiting, in_flight, uncommitted, stats, round_robin: 0 }
+        DeadLetterResender {
+            config,
+            partitions,
+            checked_to,
+            waiting,
+            in_flight,
+            uncommitted,
+            stats,
+            round_robin: 0,
+        }
     }
 
     /// Whether everything was checked.
@@ -201,7 +232,8 @@ impl<'a> DeadLetterResender<'a> {
                 || read_to >= partition_state.end
                 || self.checked_to[at] >= partition_state.end
         };
-        self.stats.sent >= self.config.max_records || self.waiting.is_empty() && self.partitions.iter().all(is_read)
+        self.stats.sent >= self.config.max_records
+            || self.waiting.is_empty() && self.partitions.iter().all(is_read)
     }
 
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to send.
@@ -250,7 +282,10 @@ impl<'a> DeadLetterResender<'a> {
                 .map(|(at, partition_state)| (at.clone(), position(partition_state)))
                 .collect(),
         };
-        Ok(Some((TransactionRecordsAndOffsets { records, offsets: Some(offsets), commits: true }, metadata)))
+        Ok(Some((
+            TransactionRecordsAndOffsets { records, offsets: Some(offsets), commits: true },
+            metadata,
+        )))
     }
 
     /// What to send for a dead letter, if it is wanted and was not sent before.
@@ -274,7 +309,10 @@ impl<'a> DeadLetterResender<'a> {
         };
         if let Some(record) = &record {
             partition_state.done.add_range(offset, offset + 1);
-            let to = TopicPartition::new(&record.topic, record.partition.expect("a partition was chosen"));
+            let to = TopicPartition::new(
+                &record.topic,
+                record.partition.expect("a partition was chosen"),
+            );
             self.in_flight.push(ResentDeadLetter { from: at.clone(), offset, to });
             self.uncommitted.insert(at.clone(), partition_state);
         } else if let Some(known) = self.uncommitted.get_mut(at).or(self.partitions.get_mut(at)) {
@@ -289,11 +327,15 @@ impl<'a> DeadLetterResender<'a> {
             Some(topic) => Some(DeadLetterOrigin { topic: topic.clone(), partition: None }),
             None => DeadLetterOrigin::from_record(&read.record),
         };
-        let known = origin.as_ref().and_then(|origin| self.config.topics.get(&origin.topic).copied());
-        let (Some(DeadLetterOrigin { topic, partition }), Some(count)) = (origin.clone(), known) else {
+        let known =
+            origin.as_ref().and_then(|origin| self.config.topics.get(&origin.topic).copied());
+        let (Some(DeadLetterOrigin { topic, partition }), Some(count)) = (origin.clone(), known)
+        else {
             let location = format!("{} at {}", read.partition, read.record.offset);
             let reason = match origin {
-                Some(origin) => format!("{location} came from {}, which is not there", origin.topic),
+                Some(origin) => {
+                    format!("{location} came from {}, which is not there", origin.topic)
+                }
                 None => format!("{location} does not say where it came from"),
             };
             self.stats.without_origin.get_or_insert((reason, 0)).1 += 1;
@@ -308,7 +350,9 @@ impl<'a> DeadLetterResender<'a> {
                 self.round_robin
             }
         };
-        let stays = |(name, _): &&(String, Option<bytes::Bytes>)| self.config.keeps_headers || !is_error_header(name);
+        let stays = |(name, _): &&(String, Option<bytes::Bytes>)| {
+            self.config.keeps_headers || !is_error_header(name)
+        };
         Some(ProducerRecord {
             topic,
             partition: Some(chosen),
@@ -350,34 +394,52 @@ mod tests {
     }
 
     fn read(offset: i64, topic: &str) -> ConsumerRecord {
-        let header = |name: &str, value: &str| (name.to_owned(), Some(Bytes::from(value.to_owned())));
+        let header =
+            |name: &str, value: &str| (name.to_owned(), Some(Bytes::from(value.to_owned())));
         let headers = vec![
             header("source", "web"),
             header("__connect.errors.topic", topic),
             header("__connect.errors.partition", "2"),
         ];
-        let record = Record { offset, value: Some(Bytes::from(offset.to_string())), headers, ..Record::default() };
+        let record = Record {
+            offset,
+            value: Some(Bytes::from(offset.to_string())),
+            headers,
+            ..Record::default()
+        };
         ConsumerRecord { partition: TopicPartition::new("dead", 0), record, leader_epoch: 0 }
     }
 
     #[test]
     fn a_record_goes_back_once_and_what_was_left_out_can_follow() {
         let mut config = config(u64::MAX);
-        config.filter =
-            kafkarium_command::record_filter::parse_record_filter("value = 3 or value = 6", 0, &Default::default())
-                .expect("a condition");
+        config.filter = kafkarium_command::record_filter::parse_record_filter(
+            "value = 3 or value = 6",
+            0,
+            &Default::default(),
+        )
+        .expect("a condition");
         let at = TopicPartition::new("dead", 0);
-        let partitions: BTreeMap<_, _> =
-            [(at.clone(), DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 })].into();
-        let mut resender = DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
+        let partitions: BTreeMap<_, _> = [(
+            at.clone(),
+            DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 },
+        )]
+        .into();
+        let mut resender =
+            DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
         // 4 and 5 are markers.
         resender.waiting.extend([1, 2, 3, 6, 7].map(|offset| read(offset, "orders")));
-        let (transaction, metadata) =
-            resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible").expect("something");
+        let (transaction, metadata) = resender
+            .build_next_transaction(&MemberIdAndGeneration::default())
+            .expect("possible")
+            .expect("something");
         assert_eq!(transaction.records.len(), 2);
         let first = &transaction.records[0];
         assert_eq!((first.topic.as_str(), first.partition), ("orders", Some(2)));
-        assert_eq!(first.headers.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), ["source"]);
+        assert_eq!(
+            first.headers.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(),
+            ["source"]
+        );
         let offset = transaction.offsets.expect("offsets").positions[&at].offset;
         assert_eq!(offset, 1, "the first that was left out");
         assert!(resender.on_committed(&mut |_| true));
@@ -390,11 +452,16 @@ mod tests {
             DeadLetterResendStats::default(),
         );
         resender.waiting.extend([1, 2, 3, 6, 7, 8].map(|offset| read(offset, "orders")));
-        let (transaction, metadata) =
-            resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible").expect("something");
+        let (transaction, metadata) = resender
+            .build_next_transaction(&MemberIdAndGeneration::default())
+            .expect("possible")
+            .expect("something");
         let values = transaction.records.iter().filter_map(|record| record.value.clone());
         assert_eq!(values.collect::<Vec<_>>(), ["1", "2", "7", "8"]);
-        assert_eq!((transaction.offsets.expect("offsets").positions[&at].offset, metadata[&at].as_str()), (9, ""));
+        assert_eq!(
+            (transaction.offsets.expect("offsets").positions[&at].offset, metadata[&at].as_str()),
+            (9, "")
+        );
     }
 
     #[test]
@@ -405,16 +472,27 @@ mod tests {
             DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 },
         )]
         .into();
-        let mut resender = DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
-        resender.waiting.extend([read(0, "gone"), read(1, ""), read(2, "orders"), read(3, "orders")]);
-        let (transaction, _) =
-            resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible").expect("something");
+        let mut resender =
+            DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
+        resender.waiting.extend([
+            read(0, "gone"),
+            read(1, ""),
+            read(2, "orders"),
+            read(3, "orders"),
+        ]);
+        let (transaction, _) = resender
+            .build_next_transaction(&MemberIdAndGeneration::default())
+            .expect("possible")
+            .expect("something");
         assert_eq!(transaction.records.len(), 1, "no more were wanted");
         resender.on_committed(&mut |_| true);
         assert_eq!(
             resender.stats.without_origin,
             Some(("dead-0 at 0 came from gone, which is not there".to_owned(), 2))
         );
-        assert_eq!(resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible"), None);
+        assert_eq!(
+            resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible"),
+            None
+        );
     }
 }

@@ -1,6 +1,8 @@
 //! The headline of an attached cluster if a broker does not respond.
 
-use super::sentence::{HeadlineSpan, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span};
+use super::sentence::{
+    HeadlineSpan, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span,
+};
 use crate::numbers::{format_cluster_time, format_duration, pluralize};
 use kafkarium_view::{BrokerState, ClusterView, NodeName};
 
@@ -10,9 +12,12 @@ pub(super) fn down_since_attach_headline(
     state: &BrokerState,
     effects: &[HeadlineSpan],
 ) -> StatusHeadline {
-    let is_unlisted = matches!(state, BrokerState::Silent { reason } if reason == BrokerState::NOT_LISTED);
-    let subject =
-        strong_span(format!("{node:#} {}.", if is_unlisted { "is fenced or down" } else { "does not answer" }));
+    let is_unlisted =
+        matches!(state, BrokerState::Silent { reason } if reason == BrokerState::NOT_LISTED);
+    let subject = strong_span(format!(
+        "{node:#} {}.",
+        if is_unlisted { "is fenced or down" } else { "does not answer" }
+    ));
     let further = [effects, &[plain_span("That began before this console connected.")]].concat();
     new_headline(format!("{node} down").to_uppercase(), fit_sentences(subject, &further, None))
 }
@@ -50,14 +55,18 @@ pub(super) fn unreachable_headline(view: &ClusterView) -> StatusHeadline {
 /// No problem is observed, and the cluster has not described its quorum.
 pub(super) fn unknown_quorum_headline(view: &ClusterView) -> StatusHeadline {
     if view.host.attached.as_ref().is_some_and(|attached| attached.is_controller_silent) {
-        let sentence = |rest: &str| vec![strong_span("DescribeQuorum times out. "), plain_span(rest.to_owned())];
-        let long = sentence("There may be no controller, or the brokers have not found the new one yet.");
+        let sentence = |rest: &str| {
+            vec![strong_span("DescribeQuorum times out. "), plain_span(rest.to_owned())]
+        };
+        let long =
+            sentence("There may be no controller, or the brokers have not found the new one yet.");
         return new_headline("QUORUM UNKNOWN", [sentence(""), long.clone(), long]);
     }
 
     let partitions = pluralize(u64::from(view.user_totals().partitions), "partition");
-    let sentence =
-        |state: &str| vec![strong_span(format!("{partitions}{state}. ")), plain_span("The quorum is unknown.")];
+    let sentence = |state: &str| {
+        vec![strong_span(format!("{partitions}{state}. ")), plain_span("The quorum is unknown.")]
+    };
     let long = sentence(", all replicas in sync");
     new_headline("IN SYNC", [sentence(" in sync"), long.clone(), long])
 }
@@ -65,6 +74,9 @@ pub(super) fn unknown_quorum_headline(view: &ClusterView) -> StatusHeadline {
 /// No problem is observed, and the cluster names only the leaders of its partitions.
 pub(super) fn unknown_replicas_headline(view: &ClusterView) -> StatusHeadline {
     let partitions = pluralize(u64::from(view.user_totals().partitions), "partition");
-    let sentence = vec![strong_span(format!("{partitions} with a leader. ")), plain_span("Replicas are not reported.")];
+    let sentence = vec![
+        strong_span(format!("{partitions} with a leader. ")),
+        plain_span("Replicas are not reported."),
+    ];
     new_headline("ONLINE", [sentence.clone(), sentence.clone(), sentence])
 }

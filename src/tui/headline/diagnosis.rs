@@ -1,8 +1,8 @@
 //! Headlines from diagnoses: a faulty disk or link, the problems of clients, and a group that falls behind.
 
 use super::sentence::{
-    HeadlineSeverity, HeadlineSpan, HeadlineTextTone, StatusHeadline, fit_sentences, key_hint_span, new_headline,
-    plain_span, strong_span, waiting_span,
+    HeadlineSeverity, HeadlineSpan, HeadlineTextTone, StatusHeadline, fit_sentences, key_hint_span,
+    new_headline, plain_span, strong_span, waiting_span,
 };
 use super::{ShownFinding, emphasized_span, symptom_span};
 use crate::numbers::pluralize;
@@ -11,17 +11,26 @@ use kafkarium_view::assessment::{Finding, FindingLevel};
 use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, GroupLagDiagnosis, Measured};
 
 /// A problem of a disk, a link or a client.
-pub(super) fn diagnosis_headline(shown: ShownFinding<'_>, diagnosis: &ClusterProblemDiagnosis) -> StatusHeadline {
+pub(super) fn diagnosis_headline(
+    shown: ShownFinding<'_>,
+    diagnosis: &ClusterProblemDiagnosis,
+) -> StatusHeadline {
     let is_refusal = diagnosis.cause == DiagnosisCause::NotEnoughReplicas
         || diagnosis.cause.is_of_clients() && shown.finding.level() == FindingLevel::Alarm;
 
     match diagnosis.cause {
-        DiagnosisCause::DiskFull => cause_headline(shown, diagnosis, "Deleting a topic frees space."),
+        DiagnosisCause::DiskFull => {
+            cause_headline(shown, diagnosis, "Deleting a topic frees space.")
+        }
         // What clients get comes first.
         cause if is_refusal => {
-            let further: Vec<HeadlineSpan> =
-                shown.root_cause_span().into_iter().chain([plain_span(&diagnosis.summary)]).collect();
-            let [short, medium, mut long] = fit_sentences(symptom_span(shown.finding), &further, None);
+            let further: Vec<HeadlineSpan> = shown
+                .root_cause_span()
+                .into_iter()
+                .chain([plain_span(&diagnosis.summary)])
+                .collect();
+            let [short, medium, mut long] =
+                fit_sentences(symptom_span(shown.finding), &further, None);
             if long.len() == 1 {
                 // Wider terminals have room for a long reason.
                 long.push(plain_span(format!(" {}", diagnosis.summary)));
@@ -39,13 +48,19 @@ pub(super) fn with_pause(headline: StatusHeadline, pause: &Finding) -> StatusHea
     let short = vec![symptom.clone(), key.clone()];
 
     if headline.level == HeadlineSeverity::Good {
-        let summary = pause.any_diagnosis().map(|diagnosis| strong_span(format!("{} ", diagnosis.summary)));
+        let summary =
+            pause.any_diagnosis().map(|diagnosis| strong_span(format!("{} ", diagnosis.summary)));
         let long: Vec<HeadlineSpan> = summary.into_iter().chain([symptom, key]).collect();
-        return new_headline("PAUSED", [short, long.clone(), long]).with_explanation_subject(pause.subject());
+        return new_headline("PAUSED", [short, long.clone(), long])
+            .with_explanation_subject(pause.subject());
     }
 
     let [medium, long, _] = headline.variants.map(|sentence| {
-        [symptom.clone()].into_iter().chain(sentence).filter(|(tone, _)| *tone != HeadlineTextTone::Keys).collect()
+        [symptom.clone()]
+            .into_iter()
+            .chain(sentence)
+            .filter(|(tone, _)| *tone != HeadlineTextTone::Keys)
+            .collect()
     });
     StatusHeadline { chip: "PAUSED".to_owned(), variants: [short, medium, long], ..headline }
 }
@@ -83,7 +98,8 @@ pub(super) fn group_lag_headline(lagging: &GroupLagDiagnosis) -> StatusHeadline 
     let doubt = if diagnosis.is_certain { "." } else { "?" };
     let short = vec![subject.clone(), plain_span(format!(": {label}{doubt}"))];
     let medium = vec![subject, plain_span(format!(". {}", diagnosis.summary))];
-    let long = vec![waiting_span(&diagnosis.symptom), plain_span(format!(" {}", diagnosis.summary))];
+    let long =
+        vec![waiting_span(&diagnosis.symptom), plain_span(format!(" {}", diagnosis.summary))];
 
     let chip = match diagnosis.cause {
         DiagnosisCause::NoLeader => "CANNOT READ",

@@ -22,13 +22,13 @@ use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
 use kafkarium_view::assessment::{
-    Finding, FindingGroup, FindingLevel, Problem, assess, describe_root_cause, group_findings, root_cause,
-    without_internal_partitions,
+    Finding, FindingGroup, FindingLevel, Problem, assess, describe_root_cause, group_findings,
+    root_cause, without_internal_partitions,
 };
 use kafkarium_view::{AttachedClusterDataKind, ClusterView, DiagnosisCause, ExplanationSubject};
 use sentence::{
-    HeadlineSeverity, HeadlineSpan, HeadlineTextTone, StatusHeadline, error_span, fit_sentences, key_hint_span,
-    new_headline, plain_span, strong_span,
+    HeadlineSeverity, HeadlineSpan, HeadlineTextTone, StatusHeadline, error_span, fit_sentences,
+    key_hint_span, new_headline, plain_span, strong_span,
 };
 
 /// A finding in the headline, with what its words may use.
@@ -54,21 +54,29 @@ impl<'a> ShownFinding<'a> {
 /// The headline of the cluster.
 pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
     if let Some(incident) = view.lesson.as_ref().filter(|lesson| lesson.conceals_cause()) {
-        let sentence = vec![strong_span(format!("{}.", incident.lesson.title)), key_hint_span(" 9 returns to it.")];
+        let sentence = vec![
+            strong_span(format!("{}.", incident.lesson.title)),
+            key_hint_span(" 9 returns to it."),
+        ];
         let headline = new_headline("INCIDENT", [sentence.clone(), sentence.clone(), sentence]);
         return StatusHeadline { level: HeadlineSeverity::Bad, ..headline };
     }
 
     // Users pause real brokers to look at a problem, so a pause is added to the headline instead of replacing it.
-    let (pauses, findings): (Vec<Finding>, Vec<Finding>) = assess(view).into_iter().partition(is_pause);
+    let (pauses, findings): (Vec<Finding>, Vec<Finding>) =
+        assess(view).into_iter().partition(is_pause);
     let mut headline = select_headline(view, &findings);
     if let Some(pause) = pauses.first() {
-        headline = StatusHeadline { level: severity_of(pause), ..diagnosis::with_pause(headline, pause) };
+        headline =
+            StatusHeadline { level: severity_of(pause), ..diagnosis::with_pause(headline, pause) };
     }
 
     if view.host.attached.is_some() {
         // The keys that heal a fault work only on the user's own cluster.
-        headline.variants.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != HeadlineTextTone::Keys));
+        headline
+            .variants
+            .iter_mut()
+            .for_each(|sentence| sentence.retain(|(tone, _)| *tone != HeadlineTextTone::Keys));
     }
     headline
 }
@@ -105,7 +113,8 @@ fn select_headline(view: &ClusterView, findings: &[Finding]) -> StatusHeadline {
             StatusHeadline { level, more_count: problems.len(), ..headline }
         }
         Some(Subject::Finding(finding)) => {
-            let group = problems.iter().find(|group| group.contains(finding)).unwrap_or(&problems[0]);
+            let group =
+                problems.iter().find(|group| group.contains(finding)).unwrap_or(&problems[0]);
             let headline = finding_headline(ShownFinding { view, finding, group, all: findings });
             StatusHeadline { more_count: problems.len() - 1, ..headline }
         }
@@ -121,8 +130,14 @@ enum Subject<'a> {
 }
 
 /// The subject of the screen, unless the `worst` finding is worse.
-fn choose_subject<'a>(view: &ClusterView, findings: &'a [Finding], worst: Option<&'a Finding>) -> Option<Subject<'a>> {
-    if worst.is_some_and(|worst| matches!(worst.problem, Problem::NoResponse | Problem::NoBroker { .. })) {
+fn choose_subject<'a>(
+    view: &ClusterView,
+    findings: &'a [Finding],
+    worst: Option<&'a Finding>,
+) -> Option<Subject<'a>> {
+    if worst.is_some_and(|worst| {
+        matches!(worst.problem, Problem::NoResponse | Problem::NoBroker { .. })
+    }) {
         return worst.map(Subject::Finding);
     }
     // Users step through the messages of a failure too, and need to read which one is next.
@@ -138,9 +153,12 @@ fn choose_subject<'a>(view: &ClusterView, findings: &'a [Finding], worst: Option
 
     let selected_group = view.groups.as_ref().and_then(|groups| groups.detail.as_ref());
     let selected_group = selected_group.map(|group| ExplanationSubject::Group(group.name.clone()));
-    let activity = || groups::rebalance_headline(view).or_else(|| quorum::new_controller_headline(view));
+    let activity =
+        || groups::rebalance_headline(view).or_else(|| quorum::new_controller_headline(view));
     let is_of_screen = |finding: &Finding| match finding.problem {
-        Problem::Bottleneck { .. } | Problem::Throttled(_) => view.pipelines_for_findings().is_some(),
+        Problem::Bottleneck { .. } | Problem::Throttled(_) => {
+            view.pipelines_for_findings().is_some()
+        }
         Problem::NoSpareVoter(_) => view.quorum.is_some(),
         _ => false,
     };
@@ -154,7 +172,8 @@ fn choose_subject<'a>(view: &ClusterView, findings: &'a [Finding], worst: Option
 /// No problem is known. The `findings` are those of missing evidence.
 fn calm_headline(view: &ClusterView, findings: &[Finding]) -> StatusHeadline {
     // In reverse order: the view of a lesson also has messages, and their headline comes last.
-    let of_screen = || Screen::ALL.into_iter().rev().find_map(|screen| (screen.spec().headline)(view));
+    let of_screen =
+        || Screen::ALL.into_iter().rev().find_map(|screen| (screen.spec().headline)(view));
     let unknown = || {
         let finding = findings.first()?;
         let group = FindingGroup { findings: vec![finding] };
@@ -165,17 +184,24 @@ fn calm_headline(view: &ClusterView, findings: &[Finding]) -> StatusHeadline {
         .or_else(of_screen)
         .or_else(unknown)
         .unwrap_or_else(|| cluster::healthy_headline(view));
-    StatusHeadline { level: findings.first().map_or(HeadlineSeverity::Good, severity_of), ..headline }
+    StatusHeadline {
+        level: findings.first().map_or(HeadlineSeverity::Good, severity_of),
+        ..headline
+    }
 }
 
 /// The colour of a finding.
 fn severity_of(finding: &Finding) -> HeadlineSeverity {
     match (finding.level(), &finding.problem) {
         // The cluster ends these itself within moments.
-        (_, Problem::NoController { election: Some(election), .. }) if election.reachable >= election.needed => {
+        (_, Problem::NoController { election: Some(election), .. })
+            if election.reachable >= election.needed =>
+        {
             HeadlineSeverity::InProgress
         }
-        (_, Problem::NoBroker { starting: 1.., .. }) if nodes::missing_majority(finding).is_none() => {
+        (_, Problem::NoBroker { starting: 1.., .. })
+            if nodes::missing_majority(finding).is_none() =>
+        {
             HeadlineSeverity::InProgress
         }
         (FindingLevel::Alarm, _) => HeadlineSeverity::Bad,
@@ -190,8 +216,12 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         Problem::NoResponse => attached::unreachable_headline(view),
         Problem::NoBroker { starting: 0, .. } => nodes::all_down_headline(view),
         Problem::NoBroker { starting, last } => nodes::starting_headline(shown, *starting, *last),
-        Problem::NoController { .. } if !finding.is_certain => sentences_headline("NO CONTROLLER", shown),
-        Problem::NoController { since_ms, election } => quorum::problem_headline(view, *since_ms, election.as_ref()),
+        Problem::NoController { .. } if !finding.is_certain => {
+            sentences_headline("NO CONTROLLER", shown)
+        }
+        Problem::NoController { since_ms, election } => {
+            quorum::problem_headline(view, *since_ms, election.as_ref())
+        }
         Problem::ControllerCannotCommit(_) => sentences_headline("CANNOT COMMIT", shown),
         Problem::NoSpareVoter(_) => sentences_headline("NO SPARE VOTER", shown),
         Problem::NodeDown { .. } => nodes::node_down_headline(shown),
@@ -203,12 +233,16 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         Problem::RecordsLost(lost) => losses::records_lost_headline(lost),
         Problem::DiskLoss(loss) if loss.is_permanent => losses::permanent_loss_headline(loss),
         Problem::DiskLoss(loss) => losses::repairable_loss_headline(loss),
-        Problem::UncleanElection(election) if election.lost_offsets > 0 => sentences_headline("RECORDS LOST", shown),
+        Problem::UncleanElection(election) if election.lost_offsets > 0 => {
+            sentences_headline("RECORDS LOST", shown)
+        }
         Problem::UncleanElection(_) => sentences_headline("UNCLEAN", shown),
 
         Problem::NoLeader { .. } => partitions::leaderless_headline(shown),
         Problem::StaleLeader(_) => sentences_headline("ZOMBIE LEADER", shown),
-        Problem::Stalled { partition, count } => partitions::stalled_headline(shown, partition, count.shortened()),
+        Problem::Stalled { partition, count } => {
+            partitions::stalled_headline(shown, partition, count.shortened())
+        }
         Problem::UnreadableRecords(_) => sentences_headline("NOT READABLE", shown),
         Problem::UnderReplicated { .. } => partitions::under_replicated_headline(shown),
         Problem::Reassigning(_) => partitions::reassignment_headline(view),
@@ -222,9 +256,15 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         Problem::Bottleneck { .. } => sentences_headline("SLOW", shown),
         Problem::Throttled(_) => sentences_headline("QUOTA", shown),
 
-        Problem::NotObserved(AttachedClusterDataKind::Quorum) => attached::unknown_quorum_headline(view),
-        Problem::NotObserved(AttachedClusterDataKind::Replicas) => attached::unknown_replicas_headline(view),
-        Problem::NotObserved(_) | Problem::CommitIntervalUnknown { .. } => sentences_headline("UNKNOWN", shown),
+        Problem::NotObserved(AttachedClusterDataKind::Quorum) => {
+            attached::unknown_quorum_headline(view)
+        }
+        Problem::NotObserved(AttachedClusterDataKind::Replicas) => {
+            attached::unknown_replicas_headline(view)
+        }
+        Problem::NotObserved(_) | Problem::CommitIntervalUnknown { .. } => {
+            sentences_headline("UNKNOWN", shown)
+        }
     };
 
     // A headline that words the root cause has that as its subject.
@@ -259,7 +299,8 @@ fn empty_cluster_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let brokers = view.brokers.iter().filter(|card| card.state.is_responsive()).count() as u64;
     let are = if brokers == 1 { "is" } else { "are" };
     let subject = pluralize(brokers, "broker");
-    let sentence = vec![strong_span(format!("{subject} {are} up and there is nothing in them yet."))];
+    let sentence =
+        vec![strong_span(format!("{subject} {are} up and there is nothing in them yet."))];
     let short = vec![strong_span(format!("{subject} {are} up, with nothing in them yet."))];
     Some(new_headline("READY", [short, sentence.clone(), sentence]))
 }

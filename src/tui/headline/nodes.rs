@@ -1,15 +1,16 @@
 //! Headlines about brokers and dedicated controllers that are down, start, or catch up.
 
 use super::sentence::{
-    HeadlineSpan, HeadlineTextTone, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span,
+    HeadlineSpan, HeadlineTextTone, StatusHeadline, error_span, fit_sentences, new_headline,
+    plain_span, strong_span,
 };
 use super::{ShownFinding, attached, diagnosis, symptom_span};
 use crate::numbers::{format_count, format_duration, pluralize};
 use kafkarium_base::format::format_duration_range;
 use kafkarium_view::assessment::{Finding, Problem, Remedy, describe_root_cause, nodes_down_with};
 use kafkarium_view::{
-    BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterView, NodeName, OutageSummary, PartitionSeverity,
-    QuorumRoleView, TimelineEventKind,
+    BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterView, NodeName, OutageSummary,
+    PartitionSeverity, QuorumRoleView, TimelineEventKind,
 };
 
 /// How long the failure of a broker counts as recent, and is shown as a failover.
@@ -35,15 +36,23 @@ pub(super) fn missing_majority(no_broker: &Finding) -> Option<&Finding> {
 }
 
 /// No broker serves clients, and `count` of them start.
-pub(super) fn starting_headline(shown: ShownFinding<'_>, count: usize, first: Option<NodeName>) -> StatusHeadline {
+pub(super) fn starting_headline(
+    shown: ShownFinding<'_>,
+    count: usize,
+    first: Option<NodeName>,
+) -> StatusHeadline {
     let view = shown.view;
     let since_ms = first.and_then(|node| view.node(node.id)).map_or(0, |card| card.since_ms);
     let since = format_duration(view.at_ms.saturating_sub(since_ms));
     let have = if count == 1 { "has" } else { "have" };
-    let subject = strong_span(format!("{} {have} been starting for {since}.", pluralize(count as u64, "broker")));
+    let subject = strong_span(format!(
+        "{} {have} been starting for {since}.",
+        pluralize(count as u64, "broker")
+    ));
 
     if let Some(cause) = missing_majority(shown.finding) {
-        let further = cause.remedy_sentence().into_iter().chain(cause.reasons().into_iter().take(1));
+        let further =
+            cause.remedy_sentence().into_iter().chain(cause.reasons().into_iter().take(1));
         let further: Vec<HeadlineSpan> = further.map(plain_span).chain([subject]).collect();
         let subject = error_span("No broker can start without a quorum.");
         return new_headline("NO CONTROLLER", fit_sentences(subject, &further, None));
@@ -75,8 +84,15 @@ fn format_outage(view: &ClusterView, outage: &OutageSummary) -> String {
     };
 
     let ago_ms = view.at_ms.saturating_sub(outage.at_ms);
-    let ago = format_duration_range(ago_ms, view.at_ms.saturating_sub(outage.earliest_ms.unwrap_or(outage.at_ms)));
-    if ago_ms < RECENT_MS { format!("{happened} {ago} ago") } else { format!("{has_lasted} for {ago}") }
+    let ago = format_duration_range(
+        ago_ms,
+        view.at_ms.saturating_sub(outage.earliest_ms.unwrap_or(outage.at_ms)),
+    );
+    if ago_ms < RECENT_MS {
+        format!("{happened} {ago} ago")
+    } else {
+        format!("{has_lasted} for {ago}")
+    }
 }
 
 /// The headline of a [`Problem::NodeDown`], with the effects in its group.
@@ -86,7 +102,9 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         return super::sentences_headline("DOWN", shown);
     };
     let keys = recovery_key_hint(view, node.id);
-    if let Some(diagnosis) = finding.diagnosis.as_ref().filter(|_| finding.plainly_down_node().is_none()) {
+    if let Some(diagnosis) =
+        finding.diagnosis.as_ref().filter(|_| finding.plainly_down_node().is_none())
+    {
         return diagnosis::cause_headline(shown, diagnosis, keys);
     }
 
@@ -104,7 +122,12 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         );
     }
 
-    if view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&node.id)) {
+    if view
+        .host
+        .attached
+        .as_ref()
+        .is_some_and(|attached| attached.silent_from_start.contains(&node.id))
+    {
         return attached::down_since_attach_headline(*node, state, &effects);
     }
 
@@ -118,7 +141,9 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     let mut variants = fit_sentences(subject, &effects, Some(keys));
 
     // The label says that it is down, so a narrow headline has only what that means for the quorum.
-    if let Some((_, active)) = active_controller_span(view, *node).filter(|_| node.is_dedicated_controller) {
+    if let Some((_, active)) =
+        active_controller_span(view, *node).filter(|_| node.is_dedicated_controller)
+    {
         let keys = keys.replace(" it.", &format!(" {}.", node.id));
         [variants[0], _, _] = fit_sentences(strong_span(active), &[], Some(&keys));
     }
@@ -127,7 +152,8 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
 
 /// The symptoms of what follows from the nodes that are down, the worst first.
 fn effect_spans(shown: ShownFinding<'_>) -> Vec<HeadlineSpan> {
-    let effects = shown.group.findings.iter().filter(|one| !matches!(one.problem, Problem::NodeDown { .. }));
+    let effects =
+        shown.group.findings.iter().filter(|one| !matches!(one.problem, Problem::NodeDown { .. }));
     let mut spans: Vec<HeadlineSpan> = effects.map(|one| plain_span(one.short_symptom())).collect();
     // Partitions without a leader have a finding for each set of candidates.
     spans.dedup();
@@ -136,21 +162,31 @@ fn effect_spans(shown: ShownFinding<'_>) -> Vec<HeadlineSpan> {
 
 /// The controller that is active while another one is down.
 fn active_controller_span(view: &ClusterView, down: NodeName) -> Option<HeadlineSpan> {
-    let is_active = |card: &&BrokerCard| card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
+    let is_active = |card: &&BrokerCard| {
+        card.quorum == QuorumRoleView::Controller && card.state.is_responsive()
+    };
     let active = view.node_name(view.nodes().find(is_active)?.id);
 
     let down_since_ms = view.node(down.id)?.since_ms;
     let mut events = view.timeline.events.iter();
-    let has_taken_over =
-        events.any(|event| event.kind == TimelineEventKind::ControllerElected && event.at_ms >= down_since_ms);
-    Some(plain_span(format!("{active:#} {}.", if has_taken_over { "has taken over" } else { "is active" })))
+    let has_taken_over = events.any(|event| {
+        event.kind == TimelineEventKind::ControllerElected && event.at_ms >= down_since_ms
+    });
+    Some(plain_span(format!(
+        "{active:#} {}.",
+        if has_taken_over { "has taken over" } else { "is active" }
+    )))
 }
 
 /// The headline while the controller is about to replace the leaders of a broker, or has just done so. `None` if nothing fails over.
-pub(super) fn failover_headline(shown: ShownFinding<'_>, outage: &OutageSummary) -> Option<StatusHeadline> {
+pub(super) fn failover_headline(
+    shown: ShownFinding<'_>,
+    outage: &OutageSummary,
+) -> Option<StatusHeadline> {
     let view = shown.view;
     if outage.elected == 0 {
-        let fence_at_ms = outage.fence_at_ms.filter(|at_ms| *at_ms > view.at_ms && view.totals.no_leader > 0)?;
+        let fence_at_ms =
+            outage.fence_at_ms.filter(|at_ms| *at_ms > view.at_ms && view.totals.no_leader > 0)?;
         return Some(awaiting_fencing_headline(view, outage, fence_at_ms));
     }
     if view.at_ms >= outage.at_ms + RECENT_MS {
@@ -160,12 +196,15 @@ pub(super) fn failover_headline(shown: ShownFinding<'_>, outage: &OutageSummary)
     let subject = strong_span(format!("Broker {} {}.", outage.broker, format_outage(view, outage)));
     let partitions = pluralize(u64::from(outage.elected), "partition");
     let new_leaders = if outage.elected == 1 { "a new leader" } else { "new leaders" };
-    let took = format_duration_range(outage.took_at_least_ms.unwrap_or(outage.took_ms), outage.took_ms);
+    let took =
+        format_duration_range(outage.took_at_least_ms.unwrap_or(outage.took_ms), outage.took_ms);
     let elected = plain_span(format!("{partitions} got {new_leaders} in {took}."));
 
     let leaderless = shown.all.iter().find(|one| matches!(one.problem, Problem::NoLeader { .. }));
-    let is_lossless =
-        outage.is_clean && leaderless.is_none() && view.host.attached.is_none() && view.health.lost.is_none();
+    let is_lossless = outage.is_clean
+        && leaderless.is_none()
+        && view.host.attached.is_none()
+        && view.health.lost.is_none();
     let further: Vec<HeadlineSpan> = match leaderless {
         Some(leaderless) => {
             let remedies = shown.group.remedy_sentences().into_iter().map(plain_span);
@@ -184,23 +223,37 @@ pub(super) fn failover_headline(shown: ShownFinding<'_>, outage: &OutageSummary)
         None => {
             short.truncate(1);
             let new_leaders = pluralize(u64::from(outage.elected), "new leader");
-            short.push(plain_span(format!(" {new_leaders}{}.", if is_lossless { ", nothing lost" } else { "" })));
+            short.push(plain_span(format!(
+                " {new_leaders}{}.",
+                if is_lossless { ", nothing lost" } else { "" }
+            )));
         }
         _ => {}
     }
     Some(new_headline("FAILOVER", [short, medium, long]))
 }
 
-fn awaiting_fencing_headline(view: &ClusterView, outage: &OutageSummary, fence_at_ms: u64) -> StatusHeadline {
-    let silent = error_span(format!("No heartbeat for {}. ", format_duration(view.at_ms.saturating_sub(outage.at_ms))));
+fn awaiting_fencing_headline(
+    view: &ClusterView,
+    outage: &OutageSummary,
+    fence_at_ms: u64,
+) -> StatusHeadline {
+    let silent = error_span(format!(
+        "No heartbeat for {}. ",
+        format_duration(view.at_ms.saturating_sub(outage.at_ms))
+    ));
     let left = format_duration(fence_at_ms - view.at_ms);
     let count = view.partition_count(PartitionSeverity::NoLeader).shortened();
     let leaderless = strong_span(format!("{} no leader. ", count.with_verb("has", "have")));
 
     let short = vec![silent.clone(), strong_span(count.with_verb("waits.", "wait."))];
-    let medium = vec![silent.clone(), leaderless.clone(), plain_span(format!("The election is in {left}."))];
-    let long =
-        vec![silent, leaderless, plain_span(format!("The controller elects when the session times out, in {left}."))];
+    let medium =
+        vec![silent.clone(), leaderless.clone(), plain_span(format!("The election is in {left}."))];
+    let long = vec![
+        silent,
+        leaderless,
+        plain_span(format!("The controller elects when the session times out, in {left}.")),
+    ];
     new_headline(format!("BROKER {} DOWN", outage.broker), [short, medium, long])
 }
 
@@ -211,7 +264,10 @@ pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> St
     let replicas = pluralize(u64::from(replicas), "replica");
     let fetches_clause = match truncated {
         0 => format!("It {fetches} what it missed: "),
-        _ => format!("It truncated {} and {fetches} what it missed: ", pluralize(truncated, "unreplicated record")),
+        _ => format!(
+            "It truncated {} and {fetches} what it missed: ",
+            pluralize(truncated, "unreplicated record")
+        ),
     };
     new_headline(
         "CATCHING UP",
@@ -222,7 +278,9 @@ pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> St
             ],
             vec![
                 strong_span(format!("Broker {broker} is back ")),
-                plain_span(format!("and {fetches} what it missed: {behind} records in {replicas}.")),
+                plain_span(format!(
+                    "and {fetches} what it missed: {behind} records in {replicas}."
+                )),
             ],
             vec![
                 strong_span(format!("Broker {broker} is back. ")),

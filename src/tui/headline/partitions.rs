@@ -1,7 +1,8 @@
 //! Headlines about partitions: without a leader, stalled, under-replicated, or being reassigned.
 
 use super::sentence::{
-    HeadlineSpan, StatusHeadline, fit_sentences, key_hint_span, new_headline, plain_span, strong_span, waiting_span,
+    HeadlineSpan, StatusHeadline, fit_sentences, key_hint_span, new_headline, plain_span,
+    strong_span, waiting_span,
 };
 use super::{ShownFinding, diagnosis, nodes, symptom_span};
 use crate::numbers::{format_bytes, format_duration, pluralize};
@@ -27,7 +28,8 @@ pub(super) fn leaderless_headline(shown: ShownFinding<'_>) -> StatusHeadline {
 /// The failover of a broker, if no other one is down.
 fn only_failover_headline(down: ShownFinding<'_>) -> Option<StatusHeadline> {
     let Problem::NodeDown { outage: Some(outage), .. } = &down.finding.problem else { return None };
-    (nodes_down_with(down.finding, down.all).len() == 1).then(|| nodes::failover_headline(down, outage))?
+    (nodes_down_with(down.finding, down.all).len() == 1)
+        .then(|| nodes::failover_headline(down, outage))?
 }
 
 pub(super) fn stalled_headline(
@@ -38,7 +40,8 @@ pub(super) fn stalled_headline(
     if let Some(root) = shown.root_cause() {
         match &root.finding.problem {
             Problem::NodeDown { .. } => {
-                return nodes::node_down_headline(root).with_explanation_subject(root.finding.subject());
+                return nodes::node_down_headline(root)
+                    .with_explanation_subject(root.finding.subject());
             }
             Problem::Diagnosed(cause) => return diagnosis::diagnosis_headline(root, cause),
             _ => {}
@@ -46,8 +49,9 @@ pub(super) fn stalled_headline(
     }
 
     let waited = format_duration(shown.view.at_ms.saturating_sub(worst.since_ms));
-    let blocker =
-        worst.waits_for.map_or_else(|| "a replica in the ISR".to_owned(), |broker| format!("broker {broker}"));
+    let blocker = worst
+        .waits_for
+        .map_or_else(|| "a replica in the ISR".to_owned(), |broker| format!("broker {broker}"));
     let subject = if count.total() > 1 {
         format!("The high watermark of {}", worst.name)
     } else {
@@ -62,13 +66,20 @@ pub(super) fn under_replicated_headline(shown: ShownFinding<'_>) -> StatusHeadli
 }
 
 /// A symptom and its suspects if its cause is not known, or else the `further` sentences.
-fn symptom_headline(chip: &str, shown: ShownFinding<'_>, further: Vec<HeadlineSpan>) -> StatusHeadline {
+fn symptom_headline(
+    chip: &str,
+    shown: ShownFinding<'_>,
+    further: Vec<HeadlineSpan>,
+) -> StatusHeadline {
     let symptom = waiting_span(shown.finding.short_symptom());
-    let Some(suspects) = shown.finding.diagnosis.as_ref().and_then(ClusterProblemDiagnosis::suspects_sentence) else {
+    let Some(suspects) =
+        shown.finding.diagnosis.as_ref().and_then(ClusterProblemDiagnosis::suspects_sentence)
+    else {
         return new_headline(chip, fit_sentences(symptom, &further, None));
     };
 
-    let medium = vec![symptom.clone(), plain_span(" The cause is not known: w lists the suspects.")];
+    let medium =
+        vec![symptom.clone(), plain_span(" The cause is not known: w lists the suspects.")];
     let long = vec![symptom.clone(), plain_span(format!(" {suspects}"))];
     new_headline(chip, [vec![symptom], medium, long])
 }

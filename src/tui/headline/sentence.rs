@@ -65,7 +65,8 @@ impl StatusHeadline {
     /// The longest variant that fits in `cells`, or else the shortest.
     pub(crate) fn longest_fitting(&self, cells: u16) -> &StyledSentence {
         let fits = |sentence: &&StyledSentence| {
-            sentence.iter().map(|(_, text)| crate::pen::width(text)).fold(0, u16::saturating_add) <= cells
+            sentence.iter().map(|(_, text)| crate::pen::width(text)).fold(0, u16::saturating_add)
+                <= cells
         };
         self.variants.iter().rev().find(fits).unwrap_or(&self.variants[0])
     }
@@ -101,13 +102,26 @@ pub(crate) fn key_hint_span(text: impl Into<String>) -> HeadlineSpan {
 }
 
 /// The words of a headline. Its colour and its count of further problems come from the findings, in [`super::cluster_headline`].
-pub(crate) fn new_headline(chip: impl Into<String>, variants: [StyledSentence; 3]) -> StatusHeadline {
+pub(crate) fn new_headline(
+    chip: impl Into<String>,
+    variants: [StyledSentence; 3],
+) -> StatusHeadline {
     let level = HeadlineSeverity::Unknown;
-    StatusHeadline { chip: chip.into(), level, variants, subject: ExplanationSubject::Headline, more_count: 0 }
+    StatusHeadline {
+        chip: chip.into(),
+        level,
+        variants,
+        subject: ExplanationSubject::Headline,
+        more_count: 0,
+    }
 }
 
 /// The three versions of a headline: the `first` sentence, then each of the `further` ones that fits, then the `keys`.
-pub(super) fn fit_sentences(first: HeadlineSpan, further: &[HeadlineSpan], keys: Option<&str>) -> [StyledSentence; 3] {
+pub(super) fn fit_sentences(
+    first: HeadlineSpan,
+    further: &[HeadlineSpan],
+    keys: Option<&str>,
+) -> [StyledSentence; 3] {
     let cells = |text: &str| crate::pen::width(text).saturating_add(1);
 
     VARIANT_COLUMNS.map(|columns| {

@@ -3,11 +3,13 @@
 use super::*;
 use kafkarium_view::assessment::check_readiness;
 use kafkarium_view::{
-    AttachedClusterStatus, BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis,
-    CommitBeyondLogEnd, DiskRecordLossView, FaultSuspect, GroupsWithoutCoordinator, HealthSummary, LongTransaction,
-    LostRecords, OpenTransaction, OutageSummary, PartitionCount, PartitionHealthCounts, PartitionName,
-    PartitionSeverity, QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumRoleView,
-    QuorumView, StaleLeader, StuckGroup, ThrottledClient, UnhealthyPartition, UnreadableRecords, VoterShortage,
+    AttachedClusterStatus, BrokerCard, BrokerCatchUpView, BrokerId, BrokerState,
+    ClusterProblemDiagnosis, CommitBeyondLogEnd, DiskRecordLossView, FaultSuspect,
+    GroupsWithoutCoordinator, HealthSummary, LongTransaction, LostRecords, OpenTransaction,
+    OutageSummary, PartitionCount, PartitionHealthCounts, PartitionName, PartitionSeverity,
+    QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumRoleView,
+    QuorumView, StaleLeader, StuckGroup, ThrottledClient, UnhealthyPartition, UnreadableRecords,
+    VoterShortage,
 };
 
 fn card(id: i32, state: BrokerState) -> BrokerCard {
@@ -53,7 +55,8 @@ fn healthy_view() -> ClusterView {
 fn worst(severity: PartitionSeverity, broker: i32) -> UnhealthyPartition {
     let name = PartitionName::new("payments", 2);
     let waits_for = Some(BrokerId(broker));
-    let candidates = kafkarium_view::LeaderCandidates { eligible: vec![BrokerId(broker)], ..Default::default() };
+    let candidates =
+        kafkarium_view::LeaderCandidates { eligible: vec![BrokerId(broker)], ..Default::default() };
     UnhealthyPartition { name, severity, since_ms: 3_597_900, waits_for, candidates }
 }
 
@@ -78,12 +81,22 @@ fn outage(state: BrokerState, ago_ms: u64, elected: u32) -> Option<OutageSummary
 fn quorum(reach: QuorumReachability, from_ms: u64) -> ClusterView {
     let voter = |(broker, reach)| QuorumMemberView::unreported(BrokerId(broker), true, reach);
     let replicas =
-        [(1, QuorumReachability::Majority), (2, QuorumReachability::Majority), (3, reach)].map(voter).to_vec();
-    let before = QuorumLeaderTerm { epoch: 1_010, leader: BrokerId(3), from_ms: 3_000, until_ms: Some(from_ms - 412) };
-    let terms = vec![before, QuorumLeaderTerm { epoch: 1_011, leader: BrokerId(1), from_ms, until_ms: None }];
+        [(1, QuorumReachability::Majority), (2, QuorumReachability::Majority), (3, reach)]
+            .map(voter)
+            .to_vec();
+    let before = QuorumLeaderTerm {
+        epoch: 1_010,
+        leader: BrokerId(3),
+        from_ms: 3_000,
+        until_ms: Some(from_ms - 412),
+    };
+    let terms = vec![
+        before,
+        QuorumLeaderTerm { epoch: 1_011, leader: BrokerId(1), from_ms, until_ms: None },
+    ];
     let quorum = QuorumView { epoch: 1_011, needed: 2, replicas, terms, ..QuorumView::default() };
-    let voter_shortage =
-        (reach != QuorumReachability::Majority).then(|| VoterShortage { voters: 3, missing: vec![BrokerId(3)] });
+    let voter_shortage = (reach != QuorumReachability::Majority)
+        .then(|| VoterShortage { voters: 3, missing: vec![BrokerId(3)] });
     let health = HealthSummary { voter_shortage, ..HealthSummary::default() };
     ClusterView { quorum: Some(Box::new(quorum)), health, ..healthy_view() }
 }
@@ -105,7 +118,12 @@ fn records_lost(is_recent: bool) -> Option<LostRecords> {
     })
 }
 
-fn diagnosis(cause: DiagnosisCause, suspect: FaultSuspect, symptom: &str, summary: &str) -> ClusterProblemDiagnosis {
+fn diagnosis(
+    cause: DiagnosisCause,
+    suspect: FaultSuspect,
+    symptom: &str,
+    summary: &str,
+) -> ClusterProblemDiagnosis {
     ClusterProblemDiagnosis {
         cause,
         is_certain: true,
@@ -121,10 +139,17 @@ fn diagnosis(cause: DiagnosisCause, suspect: FaultSuspect, symptom: &str, summar
 fn client_cases() -> Vec<(&'static str, ClusterView)> {
     let partition = || PartitionName::new("payments", 2);
     let count = PartitionCount { user: 12, internal: 17 };
-    let open = OpenTransaction { for_ms: 41_200, timeout_ms: 60_000, partitions: 3, is_ending: false };
-    let long_transaction = Some(LongTransaction { id: "payments-1".into(), open, transaction_count: 1 });
-    let throttled = Some(ThrottledClient { client: "orders-app".into(), throttle_ms: 1_200, client_count: 3 });
-    let groups = GroupsWithoutCoordinator { group: "orders-app".into(), coordinator: BrokerId(2), group_count: 4 };
+    let open =
+        OpenTransaction { for_ms: 41_200, timeout_ms: 60_000, partitions: 3, is_ending: false };
+    let long_transaction =
+        Some(LongTransaction { id: "payments-1".into(), open, transaction_count: 1 });
+    let throttled =
+        Some(ThrottledClient { client: "orders-app".into(), throttle_ms: 1_200, client_count: 3 });
+    let groups = GroupsWithoutCoordinator {
+        group: "orders-app".into(),
+        coordinator: BrokerId(2),
+        group_count: 4,
+    };
     let ahead = CommitBeyondLogEnd {
         group: "orders-app".into(),
         partition: partition(),
@@ -132,16 +157,25 @@ fn client_cases() -> Vec<(&'static str, ClusterView)> {
         log_end: 25,
         partition_count: 1,
     };
-    let unreadable =
-        Some(UnreadableRecords { partition: partition(), count: PartitionCount { user: 1, internal: 0 }, records: 20 });
+    let unreadable = Some(UnreadableRecords {
+        partition: partition(),
+        count: PartitionCount { user: 1, internal: 0 },
+        records: 20,
+    });
     let stale_leader = Some(StaleLeader { name: partition(), broker: BrokerId(2), count });
 
     let none = HealthSummary::default;
     vec![
         ("OPEN TRANSACTION", with_health(HealthSummary { long_transaction, ..none() })),
         ("QUOTA", with_health(HealthSummary { throttled, ..none() })),
-        ("NO COORDINATOR", with_health(HealthSummary { without_coordinator: Some(groups), ..none() })),
-        ("OFFSET AHEAD", with_health(HealthSummary { commits_beyond_log_end: vec![ahead], ..none() })),
+        (
+            "NO COORDINATOR",
+            with_health(HealthSummary { without_coordinator: Some(groups), ..none() }),
+        ),
+        (
+            "OFFSET AHEAD",
+            with_health(HealthSummary { commits_beyond_log_end: vec![ahead], ..none() }),
+        ),
         ("NOT READABLE", with_health(HealthSummary { unreadable, ..none() })),
         ("ZOMBIE LEADER", with_health(HealthSummary { stale_leader, ..none() })),
     ]
@@ -165,7 +199,10 @@ fn the_effects_of_one_fault_are_one_problem() {
     let view = one_broker_down();
     let headline = cluster_headline(&view);
     assert_eq!(assess(&view).len(), 3);
-    assert_eq!((&*headline.chip, headline.level, headline.more_count), ("BROKER 2 DOWN", HeadlineSeverity::Notice, 0));
+    assert_eq!(
+        (&*headline.chip, headline.level, headline.more_count),
+        ("BROKER 2 DOWN", HeadlineSeverity::Notice, 0)
+    );
     assert_eq!(check_readiness(&assess(&view)), Ok(()));
 }
 
@@ -176,12 +213,21 @@ fn a_broker_that_is_down_hides_no_worse_problem() {
     let client_link = FaultSuspect::ClientLink { broker: BrokerId(1) };
     view.health.diagnoses = vec![
         diagnosis(DiagnosisCause::SlowDisk, slow_disk, "Writes wait.", "Broker 3's disk is slow."),
-        diagnosis(DiagnosisCause::ClientLinkDown, client_link, "Clients fail.", "Clients do not reach broker 1."),
+        diagnosis(
+            DiagnosisCause::ClientLinkDown,
+            client_link,
+            "Clients fail.",
+            "Clients do not reach broker 1.",
+        ),
     ];
 
     let headline = cluster_headline(&view);
-    assert_eq!((&*headline.chip, headline.level, headline.more_count), ("LINK DOWN", HeadlineSeverity::Bad, 2));
-    let listed: Vec<String> = list_problems(&view).into_iter().map(|(_, summary)| summary).collect();
+    assert_eq!(
+        (&*headline.chip, headline.level, headline.more_count),
+        ("LINK DOWN", HeadlineSeverity::Bad, 2)
+    );
+    let listed: Vec<String> =
+        list_problems(&view).into_iter().map(|(_, summary)| summary).collect();
     assert_eq!(
         listed,
         [
@@ -200,8 +246,10 @@ fn a_loss_gives_way_to_an_outage_at_once_and_later_to_every_problem() {
         let headline = cluster_headline(&view);
         (headline.chip, headline.more_count)
     };
-    let mut leaderless =
-        with_health(HealthSummary { worst: vec![worst(PartitionSeverity::NoLeader, 2)], ..HealthSummary::default() });
+    let mut leaderless = with_health(HealthSummary {
+        worst: vec![worst(PartitionSeverity::NoLeader, 2)],
+        ..HealthSummary::default()
+    });
     leaderless.totals.no_leader = 1;
 
     assert_eq!(chip(leaderless, true), ("NO LEADER".to_owned(), 1));
@@ -214,7 +262,10 @@ fn a_loss_gives_way_to_an_outage_at_once_and_later_to_every_problem() {
 fn several_brokers_that_are_down_are_all_named() {
     let view = view([BrokerState::Running, BrokerState::Killed, BrokerState::Stopped]);
     let headline = cluster_headline(&view);
-    assert_eq!((&*headline.chip, &*headline.to_text()), ("2 BROKERS DOWN", "Brokers 2 and 3 are down."));
+    assert_eq!(
+        (&*headline.chip, &*headline.to_text()),
+        ("2 BROKERS DOWN", "Brokers 2 and 3 are down.")
+    );
 }
 
 #[test]
@@ -228,11 +279,20 @@ fn leaders_are_ready_without_a_controller_until_a_follower_fails() {
 
 /// The same for headlines about the quorum.
 fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
-    let contest =
-        || QuorumOutage { epoch: 1_012, voters: 3, needed: 2, up: 3, reachable: 3, ..QuorumOutage::default() };
+    let contest = || QuorumOutage {
+        epoch: 1_012,
+        voters: 3,
+        needed: 2,
+        up: 3,
+        reachable: 3,
+        ..QuorumOutage::default()
+    };
     let no_controller_since_ms = Some(3_595_800);
-    let contested =
-        |contest| HealthSummary { no_controller_since_ms, election: Some(contest), ..HealthSummary::default() };
+    let contested = |contest| HealthSummary {
+        no_controller_since_ms,
+        election: Some(contest),
+        ..HealthSummary::default()
+    };
     let with = |contest| ClusterView { health: contested(contest), ..healthy_view() };
     let cut_off = Some((BrokerId(1), Some(3_600_620)));
     let next = Some((BrokerId(3), 3_600_620));
@@ -273,7 +333,14 @@ fn stuck() -> StuckGroup {
 
 fn disk_loss(is_permanent: bool) -> DiskRecordLossView {
     let name = PartitionName::new("payments", 2);
-    DiskRecordLossView { broker: BrokerId(2), name, from: 12_840, until: Some(12_854), is_certain: true, is_permanent }
+    DiskRecordLossView {
+        broker: BrokerId(2),
+        name,
+        from: 12_840,
+        until: Some(12_854),
+        is_certain: true,
+        is_permanent,
+    }
 }
 
 #[test]
@@ -286,9 +353,9 @@ fn only_an_election_is_a_failover() {
         let headline = cluster_headline(&view);
         format!("{}: {}", headline.chip, headline.to_text())
     };
-    assert!(
-        of(5, 0).starts_with("NO LEADER: 5 partitions have no leader. Broker 2 is down: killed. Bring broker 2 back.")
-    );
+    assert!(of(5, 0).starts_with(
+        "NO LEADER: 5 partitions have no leader. Broker 2 is down: killed. Bring broker 2 back."
+    ));
     assert_eq!(
         of(5, 3),
         "FAILOVER: Broker 2 died 4.7 s ago. 5 partitions have no leader. 3 partitions got new leaders in 310 ms. Bring broker 2 back."
@@ -297,7 +364,11 @@ fn only_an_election_is_a_failover() {
 
 /// A view for every headline, with its chip.
 fn headline_cases() -> Vec<(&'static str, ClusterView)> {
-    let with = |health: HealthSummary, totals: PartitionHealthCounts| ClusterView { health, totals, ..healthy_view() };
+    let with = |health: HealthSummary, totals: PartitionHealthCounts| ClusterView {
+        health,
+        totals,
+        ..healthy_view()
+    };
     let totals = |no_leader, stalled, missing_copy| PartitionHealthCounts {
         partitions: 28,
         no_leader,
@@ -307,31 +378,62 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         ..PartitionHealthCounts::default()
     };
     let none = HealthSummary::default;
-    let offline = || vec![worst(PartitionSeverity::NoLeader, 2), worst(PartitionSeverity::Stalled, 5)];
+    let offline =
+        || vec![worst(PartitionSeverity::NoLeader, 2), worst(PartitionSeverity::Stalled, 5)];
     let stalled = || vec![worst(PartitionSeverity::Stalled, 5)];
     let back = |truncated| {
-        vec![BrokerCatchUpView { broker: BrokerId(2), replicas: 12, records: 1_022, truncated, is_fetching: true }]
+        vec![BrokerCatchUpView {
+            broker: BrokerId(2),
+            replicas: 12,
+            records: 1_022,
+            truncated,
+            is_fetching: true,
+        }]
     };
-    let dead =
-        |state, ago, elected| HealthSummary { last_outage: outage(state, ago, elected), worst: offline(), ..none() };
+    let dead = |state, ago, elected| HealthSummary {
+        last_outage: outage(state, ago, elected),
+        worst: offline(),
+        ..none()
+    };
     vec![
         ("NO BROKER", view([BrokerState::Killed, BrokerState::Suspended, BrokerState::Stopped])),
         ("STARTING", view([BrokerState::Starting, BrokerState::Starting, BrokerState::Stopped])),
-        ("RECORDS LOST", with(HealthSummary { lost: records_lost(true), ..none() }, totals(0, 0, 0))),
-        ("RECORDS LOST", with(HealthSummary { disk: Some(disk_loss(true)), ..none() }, totals(0, 0, 0))),
-        ("DISK DAMAGED", with(HealthSummary { disk: Some(disk_loss(false)), ..none() }, totals(0, 0, 0))),
-        ("ELECTION", with(HealthSummary { no_controller_since_ms: Some(3_599_800), ..none() }, totals(0, 0, 0))),
+        (
+            "RECORDS LOST",
+            with(HealthSummary { lost: records_lost(true), ..none() }, totals(0, 0, 0)),
+        ),
+        (
+            "RECORDS LOST",
+            with(HealthSummary { disk: Some(disk_loss(true)), ..none() }, totals(0, 0, 0)),
+        ),
+        (
+            "DISK DAMAGED",
+            with(HealthSummary { disk: Some(disk_loss(false)), ..none() }, totals(0, 0, 0)),
+        ),
+        (
+            "ELECTION",
+            with(
+                HealthSummary { no_controller_since_ms: Some(3_599_800), ..none() },
+                totals(0, 0, 0),
+            ),
+        ),
         ("BROKER 2 DOWN", with(dead(BrokerState::Killed, 1_200, 0), totals(14, 3, 0))),
         ("FAILOVER", with(dead(BrokerState::PowerLost, 2_400, 3), totals(1, 1, 5))),
         (
             "BROKER 2 DOWN",
-            with(HealthSummary { last_outage: outage(BrokerState::Stopped, 134_000, 3), ..none() }, totals(0, 0, 15)),
+            with(
+                HealthSummary { last_outage: outage(BrokerState::Stopped, 134_000, 3), ..none() },
+                totals(0, 0, 15),
+            ),
         ),
         ("NO LEADER", with(HealthSummary { worst: offline(), ..none() }, totals(14, 1, 0))),
         ("CATCHING UP", with(HealthSummary { catching_up: back(0), ..none() }, totals(0, 0, 5))),
         ("CATCHING UP", with(HealthSummary { catching_up: back(14), ..none() }, totals(0, 0, 5))),
         ("STALLED", with(HealthSummary { worst: stalled(), ..none() }, totals(0, 3, 0))),
-        ("COMMITS NOTHING", with(HealthSummary { stuck: Some(stuck()), ..none() }, totals(0, 0, 28))),
+        (
+            "COMMITS NOTHING",
+            with(HealthSummary { stuck: Some(stuck()), ..none() }, totals(0, 0, 28)),
+        ),
         ("REASSIGNING", with(none(), PartitionHealthCounts { moving: 1, ..totals(0, 0, 2) })),
         (
             "REASSIGNING",
@@ -370,18 +472,32 @@ fn every_headline_has_three_lengths() {
 fn a_broker_that_was_down_at_attach_has_no_failure_time() {
     let state = BrokerState::Silent { reason: "connection refused".into() };
     let health = HealthSummary { last_outage: outage(state, 1_200, 0), ..HealthSummary::default() };
-    let totals = PartitionHealthCounts { partitions: 28, missing_copy: 15, ..PartitionHealthCounts::default() };
+    let totals = PartitionHealthCounts {
+        partitions: 28,
+        missing_copy: 15,
+        ..PartitionHealthCounts::default()
+    };
     let mut view = ClusterView { health, totals, ..healthy_view() };
     view.host.attached = Some(AttachedClusterStatus::default());
-    assert!(cluster_headline(&view).to_text().contains("1.2 s"), "{}", cluster_headline(&view).to_text());
-    view.host.attached =
-        Some(AttachedClusterStatus { silent_from_start: vec![BrokerId(2)], ..AttachedClusterStatus::default() });
+    assert!(
+        cluster_headline(&view).to_text().contains("1.2 s"),
+        "{}",
+        cluster_headline(&view).to_text()
+    );
+    view.host.attached = Some(AttachedClusterStatus {
+        silent_from_start: vec![BrokerId(2)],
+        ..AttachedClusterStatus::default()
+    });
     let headline = cluster_headline(&view);
     assert_eq!(
         (headline.chip.as_str(), headline.subject.clone()),
         ("BROKER 2 DOWN", ExplanationSubject::Broker(BrokerId(2)))
     );
-    assert!(headline.to_text().ends_with("That began before this console connected."), "{}", headline.to_text());
+    assert!(
+        headline.to_text().ends_with("That began before this console connected."),
+        "{}",
+        headline.to_text()
+    );
     assert!(!headline.to_text().contains("1.2 s"));
 }
 
@@ -404,10 +520,14 @@ fn w_explains_the_subject_of_the_headline() {
             "NO BROKER" | "STARTING" => broker(broker_id_of(&about)),
             "BROKER 2 DOWN" | "FAILOVER" => broker(2),
             "NO LEADER" | "STALLED" | "NOT READABLE" | "ZOMBIE LEADER" => partition(),
-            "COMMITS NOTHING" | "NO COORDINATOR" | "OFFSET AHEAD" => ExplanationSubject::Group("orders-app".into()),
+            "COMMITS NOTHING" | "NO COORDINATOR" | "OFFSET AHEAD" => {
+                ExplanationSubject::Group("orders-app".into())
+            }
             "OPEN TRANSACTION" => ExplanationSubject::Transaction("payments-1".into()),
             "NO SPARE VOTER" => broker(3),
-            "ELECTION" | "SPLIT VOTE" | "NO CONTROLLER" | "CUT OFF" | "ELECTED" | "QUORUM" => quorum.clone(),
+            "ELECTION" | "SPLIT VOTE" | "NO CONTROLLER" | "CUT OFF" | "ELECTED" | "QUORUM" => {
+                quorum.clone()
+            }
             _ => ExplanationSubject::Headline,
         };
         assert_eq!(about, expected, "{chip}");
@@ -441,10 +561,15 @@ fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
     let mut view = view([BrokerState::Running, crashed.clone(), BrokerState::Running]);
     view.health.last_outage = outage(crashed, 134_000, 3);
     let keys = |view: &ClusterView| {
-        cluster_headline(view).variants.map(|sentence| sentence.last().expect("keys").1.trim().to_owned())
+        cluster_headline(view)
+            .variants
+            .map(|sentence| sentence.last().expect("keys").1.trim().to_owned())
     };
     assert_eq!(keys(&view), ["R starts it."; 3]);
-    let chip = kafkarium_view::FaultBadge { kind: kafkarium_view::FaultGlyphKind::Disk, text: "full".into() };
+    let chip = kafkarium_view::FaultBadge {
+        kind: kafkarium_view::FaultGlyphKind::Disk,
+        text: "full".into(),
+    };
     view.brokers[1].faults.push(chip);
     assert_eq!(keys(&view), ["H heals its disk."; 3]);
 }

@@ -48,8 +48,13 @@ impl<'a> Cell<'a> {
     }
 
     /// A number that may not be current. An old one is dim.
-    pub(crate) fn measured(number: Measured, format: impl FnOnce(u64) -> String, role: ColorRole) -> Cell<'a> {
-        let role = if number.is_pending() || number == Measured::Unknown { ColorRole::Dim } else { role };
+    pub(crate) fn measured(
+        number: Measured,
+        format: impl FnOnce(u64) -> String,
+        role: ColorRole,
+    ) -> Cell<'a> {
+        let role =
+            if number.is_pending() || number == Measured::Unknown { ColorRole::Dim } else { role };
         Cell::new(number.format(format), role).sorted_as(number.value().map(i128::from))
     }
 
@@ -117,7 +122,11 @@ pub(crate) struct Column<'a, T> {
 }
 
 impl<'a, T> Column<'a, T> {
-    fn new(kind: ColumnKind, heading: impl Into<Cow<'a, str>>, cell: impl Fn(&T) -> Cell<'a> + 'a) -> Column<'a, T> {
+    fn new(
+        kind: ColumnKind,
+        heading: impl Into<Cow<'a, str>>,
+        cell: impl Fn(&T) -> Cell<'a> + 'a,
+    ) -> Column<'a, T> {
         Column {
             heading: heading.into(),
             kind,
@@ -132,7 +141,10 @@ impl<'a, T> Column<'a, T> {
     }
 
     /// The names of the items.
-    pub(crate) fn name(heading: impl Into<Cow<'a, str>>, cell: impl Fn(&T) -> Cell<'a> + 'a) -> Column<'a, T> {
+    pub(crate) fn name(
+        heading: impl Into<Cow<'a, str>>,
+        cell: impl Fn(&T) -> Cell<'a> + 'a,
+    ) -> Column<'a, T> {
         Column::new(ColumnKind::Name, heading, cell).at_least(NAME_CELLS_MIN)
     }
 
@@ -146,16 +158,26 @@ impl<'a, T> Column<'a, T> {
     }
 
     /// The same for a user's data, of which as much as fits is shown.
-    pub(crate) fn data(heading: &'a str, least: u16, cell: impl Fn(&T) -> Cell<'a> + 'a) -> Column<'a, T> {
+    pub(crate) fn data(
+        heading: &'a str,
+        least: u16,
+        cell: impl Fn(&T) -> Cell<'a> + 'a,
+    ) -> Column<'a, T> {
         Column::new(ColumnKind::Data, heading, cell).at_least(least)
     }
 
     /// A short text that is shown whole or not at all.
-    pub(crate) fn word(heading: impl Into<Cow<'a, str>>, cell: impl Fn(&T) -> Cell<'a> + 'a) -> Column<'a, T> {
+    pub(crate) fn word(
+        heading: impl Into<Cow<'a, str>>,
+        cell: impl Fn(&T) -> Cell<'a> + 'a,
+    ) -> Column<'a, T> {
         Column::new(ColumnKind::Word, heading, cell)
     }
 
-    pub(crate) fn number(heading: impl Into<Cow<'a, str>>, cell: impl Fn(&T) -> Cell<'a> + 'a) -> Column<'a, T> {
+    pub(crate) fn number(
+        heading: impl Into<Cow<'a, str>>,
+        cell: impl Fn(&T) -> Cell<'a> + 'a,
+    ) -> Column<'a, T> {
         Column::new(ColumnKind::Number, heading, cell)
     }
 
@@ -225,9 +247,13 @@ pub(super) fn column_widths(demands: &[ColumnDemand], cells: u16) -> Vec<u16> {
     let mut order: Vec<usize> = (0..demands.len()).collect();
     order.sort_by_key(|index| demands[*index].priority);
 
-    for same_priority in order.chunk_by(|one, other| demands[*one].priority == demands[*other].priority) {
+    for same_priority in
+        order.chunk_by(|one, other| demands[*one].priority == demands[*other].priority)
+    {
         for index in same_priority {
-            let Some(rest) = spare.checked_sub(demands[*index].least.saturating_add(GAP)) else { return widths };
+            let Some(rest) = spare.checked_sub(demands[*index].least.saturating_add(GAP)) else {
+                return widths;
+            };
             spare = rest;
             widths[*index] = demands[*index].least;
         }
@@ -241,7 +267,12 @@ pub(super) fn column_widths(demands: &[ColumnDemand], cells: u16) -> Vec<u16> {
 }
 
 /// Widens some columns up to their limits, always the narrowest one. Returns whether all have reached them.
-fn widen(widths: &mut [u16], spare: &mut u16, columns: &[usize], limit: impl Fn(usize) -> u16) -> bool {
+fn widen(
+    widths: &mut [u16],
+    spare: &mut u16,
+    columns: &[usize],
+    limit: impl Fn(usize) -> u16,
+) -> bool {
     loop {
         let growing = columns.iter().copied().filter(|index| widths[*index] < limit(*index));
         let Some(narrowest) = growing.min_by_key(|index| widths[*index]) else { return true };
@@ -259,8 +290,10 @@ mod tests {
 
     #[test]
     fn the_name_comes_first_and_no_column_shrinks_on_a_wider_terminal() {
-        let demand = |least, preferred, whole, priority| ColumnDemand { least, preferred, whole, priority };
-        let demands = [demand(12, 50, 50, 0), demand(8, 8, 8, 2), demand(6, 6, 6, 0), demand(10, 20, 90, 1)];
+        let demand =
+            |least, preferred, whole, priority| ColumnDemand { least, preferred, whole, priority };
+        let demands =
+            [demand(12, 50, 50, 0), demand(8, 8, 8, 2), demand(6, 6, 6, 0), demand(10, 20, 90, 1)];
         assert_eq!(column_widths(&demands, 40), [32, 0, 6, 0]);
         assert_eq!(column_widths(&demands, 75), [50, 0, 6, 15]);
         assert_eq!(column_widths(&demands, 100), [50, 8, 6, 30]);
@@ -268,9 +301,13 @@ mod tests {
         for cells in 0..200 {
             let narrow = column_widths(&demands, cells);
             let wide = column_widths(&demands, cells + 1);
-            assert!(narrow.iter().zip(&wide).all(|(less, more)| less <= more), "{narrow:?} {wide:?}");
+            assert!(
+                narrow.iter().zip(&wide).all(|(less, more)| less <= more),
+                "{narrow:?} {wide:?}"
+            );
 
-            let used: u16 = narrow.iter().filter(|width| **width > 0).map(|width| width + GAP).sum();
+            let used: u16 =
+                narrow.iter().filter(|width| **width > 0).map(|width| width + GAP).sum();
             assert!(used <= cells + GAP, "{cells}: {narrow:?}");
         }
     }

@@ -38,7 +38,11 @@ pub(crate) fn move_in(model: &mut Model, list: &DrawnList, to: SelectionMove) ->
     if list.total == 0 || to.is_horizontal() {
         return Vec::new();
     }
-    select_row(model, list, to.target_index(list.selected, list.total, list.rows.height.max(1).into()))
+    select_row(
+        model,
+        list,
+        to.target_index(list.selected, list.total, list.rows.height.max(1).into()),
+    )
 }
 
 /// Moves the selection of the list that has the focus.
@@ -72,7 +76,10 @@ pub(crate) fn sort_by_next_column(model: &mut Model) -> Vec<Cmd> {
     let Some(list) = regions.focused_list() else { return Vec::new() };
     let present = (list.spec.cursor)(model).and_then(|cursor| cursor.order.clone());
 
-    let before = list.orders.iter().take_while(|order| present.as_ref().is_none_or(|it| it.heading != order.heading));
+    let before = list
+        .orders
+        .iter()
+        .take_while(|order| present.as_ref().is_none_or(|it| it.heading != order.heading));
     if let Some(next) = before.last().or(list.orders.last()) {
         sort_by(model, list, next.clone());
     }

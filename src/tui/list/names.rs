@@ -26,7 +26,12 @@ pub(crate) struct FittedNames<'a> {
 impl<'a> FittedNames<'a> {
     /// Fits `names[visible]` into `cells` cells. The other names and `widest`, the width of the longest name of the whole list,
     /// keep the prefix the same while the user scrolls.
-    pub(crate) fn new(names: &[&'a str], visible: Range<usize>, widest: u16, cells: u16) -> FittedNames<'a> {
+    pub(crate) fn new(
+        names: &[&'a str],
+        visible: Range<usize>,
+        widest: u16,
+        cells: u16,
+    ) -> FittedNames<'a> {
         let prefix = prefix_to_fold(names, widest, cells);
         let fold = |name: &&'a str| match name.strip_prefix(prefix) {
             Some(rest) if !prefix.is_empty() && !rest.is_empty() => Cow::Owned(format!("…{rest}")),
@@ -44,7 +49,11 @@ impl<'a> FittedNames<'a> {
         }
 
         let note = format!("… is {}", self.prefix);
-        longest_fitting(&[&format!("{heading}  ({note})"), &format!("{heading} {note}"), &note], cells).to_owned()
+        longest_fitting(
+            &[&format!("{heading}  ({note})"), &format!("{heading} {note}"), &note],
+            cells,
+        )
+        .to_owned()
     }
 }
 
@@ -65,12 +74,16 @@ fn prefix_to_fold<'a>(names: &[&'a str], widest: u16, cells: u16) -> &'a str {
     };
     // In a name with dots, a hyphen is within a word, such as `eu-west-1`.
     let separators: &[char] = if median.contains(['.', '/']) { &['.', '/'] } else { &SEPARATORS };
-    let prefixes = median.match_indices(separators).map(|(at, _)| &median[..=at]).filter(is_foldable);
+    let prefixes =
+        median.match_indices(separators).map(|(at, _)| &median[..=at]).filter(is_foldable);
 
-    let widths: Vec<(&str, u16)> = names.iter().map(|name| (*name, width(name))).chain([(median, widest)]).collect();
+    let widths: Vec<(&str, u16)> =
+        names.iter().map(|name| (*name, width(name))).chain([(median, widest)]).collect();
     let cut_cells = |prefix: &&str| -> u32 {
         let saved = width(prefix).saturating_sub(1);
-        let folded = widths.iter().map(|(name, whole)| if name.starts_with(*prefix) { whole - saved } else { *whole });
+        let folded = widths
+            .iter()
+            .map(|(name, whole)| if name.starts_with(*prefix) { whole - saved } else { *whole });
         folded.map(|needed| u32::from(needed.saturating_sub(cells))).sum()
     };
     [""].into_iter().chain(prefixes).min_by_key(cut_cells).unwrap_or_default()
@@ -90,12 +103,16 @@ pub(crate) fn shorten_names(names: Vec<Cow<'_, str>>, cells: u16) -> Vec<Cow<'_,
 
     // In a very narrow column even the distinguishing characters do not fit.
     for index in 0..texts.len() {
-        if (0..texts.len()).any(|other| texts[other] == texts[index] && names[other] != names[index])
+        if (0..texts.len())
+            .any(|other| texts[other] == texts[index] && names[other] != names[index])
             && texts[index] != names[index]
         {
             let number = format!("#{}", index + 1);
-            texts[index] =
-                format!("{}{number}", truncate_end(&texts[index], cells.saturating_sub(width(&number)))).into();
+            texts[index] = format!(
+                "{}{number}",
+                truncate_end(&texts[index], cells.saturating_sub(width(&number)))
+            )
+            .into();
         }
     }
     texts
@@ -105,15 +122,18 @@ pub(crate) fn shorten_names(names: Vec<Cow<'_, str>>, cells: u16) -> Vec<Cow<'_,
 fn characters_by_importance(name: &[char], all: &[Vec<char>]) -> impl Iterator<Item = usize> {
     let last = name.len() - 1;
     let word_at = |index: usize| {
-        let start = name[..index].iter().rposition(|one| SEPARATORS.contains(one)).map_or(0, |at| at + 1);
-        let length = name[index..].iter().skip(1).take_while(|one| !SEPARATORS.contains(one)).count();
+        let start =
+            name[..index].iter().rposition(|one| SEPARATORS.contains(one)).map_or(0, |at| at + 1);
+        let length =
+            name[index..].iter().skip(1).take_while(|one| !SEPARATORS.contains(one)).count();
         (start..=index).rev().chain(index + 1..=index + length)
     };
 
     // Where it first differs from each other name, the most similar one first.
     let others = all.iter().filter(|other| *other != name);
-    let mut differences: Vec<usize> =
-        others.map(|other| name.iter().zip(other).take_while(|(own, its)| own == its).count().min(last)).collect();
+    let mut differences: Vec<usize> = others
+        .map(|other| name.iter().zip(other).take_while(|(own, its)| own == its).count().min(last))
+        .collect();
     differences.sort_unstable_by(|one, other| other.cmp(one));
     differences.dedup();
 
@@ -135,8 +155,11 @@ fn keep_characters(name: &[char], order: impl Iterator<Item = usize>, cells: u16
         // The character replaces its gap, shortens it, or divides it in two.
         let has_gap_before = index > 0 && !is_kept[index - 1];
         let has_gap_after = is_kept.get(index + 1) == Some(&false);
-        let needed =
-            used + name[index].width().unwrap_or(0) + usize::from(has_gap_before) + usize::from(has_gap_after) - 1;
+        let needed = used
+            + name[index].width().unwrap_or(0)
+            + usize::from(has_gap_before)
+            + usize::from(has_gap_after)
+            - 1;
         if needed > usize::from(cells) {
             break;
         }
@@ -147,7 +170,8 @@ fn keep_characters(name: &[char], order: impl Iterator<Item = usize>, cells: u16
     let mut text = String::new();
     for (index, character) in name.iter().enumerate() {
         // A gap of one narrow character saves nothing.
-        let is_single_gap = index > 0 && is_kept[index - 1] && is_kept.get(index + 1) != Some(&false);
+        let is_single_gap =
+            index > 0 && is_kept[index - 1] && is_kept.get(index + 1) != Some(&false);
         if is_kept[index] || (is_single_gap && character.width() == Some(1)) {
             text.push(*character);
         } else if index == 0 || is_kept[index - 1] {
@@ -177,7 +201,10 @@ mod tests {
 
     #[test]
     fn no_more_is_folded_than_the_width_needs() {
-        assert_eq!(fit(&GROUPS, 55), FittedNames { prefix: "", texts: GROUPS.map(Cow::from).to_vec() });
+        assert_eq!(
+            fit(&GROUPS, 55),
+            FittedNames { prefix: "", texts: GROUPS.map(Cow::from).to_vec() }
+        );
         assert_eq!(fit(&GROUPS, 50).prefix, "com.example.");
 
         let names = fit(&GROUPS, 40);
@@ -194,8 +221,9 @@ mod tests {
 
     #[test]
     fn different_names_never_look_the_same() {
-        let numbered: Vec<String> =
-            (0..30).map(|n| format!("客户-a-very-long-name-{}-with-{}-an-end", n / 5, n % 5)).collect();
+        let numbered: Vec<String> = (0..30)
+            .map(|n| format!("客户-a-very-long-name-{}-with-{}-an-end", n / 5, n % 5))
+            .collect();
         let similar: Vec<String> =
             (0..12).map(|n| format!("{}x{}", "a".repeat(3 * n), "a".repeat(40 - 3 * n))).collect();
         for names in [GROUPS.map(String::from).to_vec(), numbered, similar] {

@@ -219,7 +219,9 @@ impl<K: Ord> ListState<K> {
         selected: Option<(usize, K)>,
         item_at: impl FnOnce(usize) -> Option<K>,
     ) {
-        let index = selected.filter(|(_, item)| self.selected.as_ref() == Some(item)).map(|(index, _)| index);
+        let index = selected
+            .filter(|(_, item)| self.selected.as_ref() == Some(item))
+            .map(|(index, _)| index);
         if let Some(index) = index.filter(|_| !self.is_item_pending && !self.is_index_pending) {
             self.first = self.first_keeping_row_of(index);
         }
@@ -257,7 +259,10 @@ mod tests {
     use super::*;
 
     /// A list of letters, of which a view has only a window.
-    fn items_in<'a>(rows: &'a str, window: std::ops::Range<usize>) -> impl Fn(usize) -> Option<char> + 'a {
+    fn items_in<'a>(
+        rows: &'a str,
+        window: std::ops::Range<usize>,
+    ) -> impl Fn(usize) -> Option<char> + 'a {
         move |index| rows.chars().nth(index).filter(|_| window.contains(&index))
     }
 
@@ -276,7 +281,10 @@ mod tests {
                 !list.sync_selection_index(rows.len(), rows.find('c'), items_in(rows, 0..9)),
                 "the window stays where it is"
             );
-            assert_eq!((list.selected, list.index), (Some('c'), rows.find('c').expect("it is there")));
+            assert_eq!(
+                (list.selected, list.index),
+                (Some('c'), rows.find('c').expect("it is there"))
+            );
         }
         assert!(list.sync_selection_index(4, None, items_in("abde", 0..9)), "it is gone");
         assert_eq!((list.selected, list.index), (Some('e'), 3), "what took its place is next");
@@ -337,7 +345,8 @@ mod tests {
                     let was_right = (first..first + rows).contains(&index) && first + rows <= total;
                     assert!(!was_right || visible.start == first, "{case}");
 
-                    let start = ListCursor { first, index, ..ListCursor::default() }.window_start(rows + 3, total);
+                    let start = ListCursor { first, index, ..ListCursor::default() }
+                        .window_start(rows + 3, total);
                     assert!(start <= visible.start && visible.end <= start + rows + 3, "{case}");
                 }
             }

@@ -11,7 +11,9 @@ use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::panel::Panel;
 use ratatui::layout::{Constraint, Flex, Margin, Rect};
 use ratatui::text::{Line, Span};
-use ratatui::widgets::{Row, Scrollbar, ScrollbarOrientation, ScrollbarState, StatefulWidget, Table, Widget};
+use ratatui::widgets::{
+    Row, Scrollbar, ScrollbarOrientation, ScrollbarState, StatefulWidget, Table, Widget,
+};
 use std::borrow::Cow;
 use std::ops::Range;
 
@@ -64,8 +66,15 @@ impl DrawnList {
         }
 
         let bar = Rect { x: rows.right() - 1, width: 1, ..rows };
-        let list =
-            DrawnList { spec, is_focused: false, rows, first: visible.start, selected, total, orders: Vec::new() };
+        let list = DrawnList {
+            spec,
+            is_focused: false,
+            rows,
+            first: visible.start,
+            selected,
+            total,
+            orders: Vec::new(),
+        };
         draw_scrollbar(pen, bar, visible, total);
         pen.record(bar, || Target::List(list));
         pen.record(bar, || Target::Scrollbar);
@@ -105,7 +114,10 @@ struct MeasuredRows<'a> {
 
 impl<'a, T> List<'a, T> {
     /// A list without a selection. It shows its first rows, and counts the others.
-    pub(crate) fn new(columns: Vec<Column<'a, T>>, rows: impl IntoIterator<Item = T>) -> List<'a, T> {
+    pub(crate) fn new(
+        columns: Vec<Column<'a, T>>,
+        rows: impl IntoIterator<Item = T>,
+    ) -> List<'a, T> {
         let rows = Vec::from_iter(rows);
         List {
             columns,
@@ -126,9 +138,14 @@ impl<'a, T> List<'a, T> {
 
     /// Filters and sorts the rows as the user has chosen, and finds the selected one by its key.
     #[must_use]
-    pub(crate) fn arranged<K: Ord>(mut self, state: &'a ListState<K>, key: impl Fn(&T) -> K) -> List<'a, T> {
+    pub(crate) fn arranged<K: Ord>(
+        mut self,
+        state: &'a ListState<K>,
+        key: impl Fn(&T) -> K,
+    ) -> List<'a, T> {
         if !state.filter.trim().is_empty() {
-            let searched = || self.columns.iter().filter(|column| column.kind != ColumnKind::Number);
+            let searched =
+                || self.columns.iter().filter(|column| column.kind != ColumnKind::Number);
             self.rows.retain(|row| {
                 let cells: Vec<Cell<'_>> = searched().map(|column| (column.cell)(row)).collect();
                 matches_filter(&state.filter, &Vec::from_iter(cells.iter().map(|cell| &*cell.text)))
@@ -142,13 +159,19 @@ impl<'a, T> List<'a, T> {
         }
 
         self.total = self.rows.len();
-        let found = state.selected.as_ref().and_then(|selected| self.rows.iter().position(|row| key(row) == *selected));
+        let found = state
+            .selected
+            .as_ref()
+            .and_then(|selected| self.rows.iter().position(|row| key(row) == *selected));
         let selected = found.unwrap_or(state.index);
         List { first: state.first_keeping_row_of(selected), ..self.with_cursor(state, selected) }
     }
 
     fn sort(&mut self, order: &ListOrder) {
-        let Some(column) = self.columns.iter().find(|column| column.heading == order.heading) else { return };
+        let Some(column) = self.columns.iter().find(|column| column.heading == order.heading)
+        else {
+            return;
+        };
         let sort_key = |row: &T| {
             let cell = (column.cell)(row);
             (cell.rank, natural_sort_key(&cell.text))
@@ -220,7 +243,9 @@ impl<'a, T> List<'a, T> {
     /// The height in which all rows are visible.
     pub(crate) fn full_height(&self) -> u16 {
         let headings = u16::from(self.total > 0 && self.has_headings()) + self.top_margin;
-        u16::try_from(self.total.max(1)).unwrap_or(u16::MAX).saturating_add(u16::from(self.panel.is_some()) + headings)
+        u16::try_from(self.total.max(1))
+            .unwrap_or(u16::MAX)
+            .saturating_add(u16::from(self.panel.is_some()) + headings)
     }
 
     fn has_headings(&self) -> bool {
@@ -228,12 +253,17 @@ impl<'a, T> List<'a, T> {
     }
 
     fn order_of(&self, column: &Column<'a, T>) -> Option<&'a ListOrder> {
-        self.cursor?.order.as_ref().filter(|order| column.is_sortable && order.heading == column.heading)
+        self.cursor?
+            .order
+            .as_ref()
+            .filter(|order| column.is_sortable && order.heading == column.heading)
     }
 
     fn heading(&self, column: &Column<'a, T>) -> String {
         match self.order_of(column) {
-            Some(order) => format!("{} {}", column.heading, if order.is_descending { "↓" } else { "↑" }),
+            Some(order) => {
+                format!("{} {}", column.heading, if order.is_descending { "↓" } else { "↑" })
+            }
             None => column.heading.to_string(),
         }
     }
@@ -257,12 +287,19 @@ impl<'a, T> List<'a, T> {
         for column in &self.columns {
             let cells: Vec<Cell<'a>> = self.rows[range.clone()].iter().map(&column.cell).collect();
             let glyph = cells.iter().map(Cell::glyph_width).max().unwrap_or(0);
-            let known = self.cursor.filter(|_| column.kind == ColumnKind::Name).map_or(0, |cursor| cursor.widest_name);
+            let known = self
+                .cursor
+                .filter(|_| column.kind == ColumnKind::Name)
+                .map_or(0, |cursor| cursor.widest_name);
             let text = cells.iter().map(|cell| width(&cell.text)).fold(known, u16::max);
 
             // The heading that shows the order stays.
             let priority = if self.order_of(column).is_some() { 0 } else { column.priority };
-            demands.push(column.demand(glyph.saturating_add(text), width(&self.heading(column)), priority));
+            demands.push(column.demand(
+                glyph.saturating_add(text),
+                width(&self.heading(column)),
+                priority,
+            ));
             measured.cells.push(cells);
             measured.contents.push((glyph, text));
         }
@@ -289,18 +326,22 @@ impl<'a, T> List<'a, T> {
         let panel = self.panel.take();
         let mut rows = below(area.inner(Margin::new(1, 0)), panel.is_some().into());
         let measured = self.measure(rows);
-        let has_heading = self.total > 0 && self.has_headings() && rows.height > 1 + self.top_margin;
+        let has_heading =
+            self.total > 0 && self.has_headings() && rows.height > 1 + self.top_margin;
         if has_heading {
             rows = below(rows, 1 + self.top_margin);
         }
 
         // The whole name has as many rows as the longest one needs, so that the list does not move with the selection.
         let name_column = self.shortened_name_column(&measured);
-        let name_column = name_column.filter(|_| self.focus != ListFocus::Unfocused && !self.is_name_shown_elsewhere);
-        let name_rows = name_column.map_or(0, |index| measured.contents[index].1.div_ceil(rows.width.max(1)));
+        let name_column = name_column
+            .filter(|_| self.focus != ListFocus::Unfocused && !self.is_name_shown_elsewhere);
+        let name_rows =
+            name_column.map_or(0, |index| measured.contents[index].1.div_ceil(rows.width.max(1)));
         rows.height -= name_rows.min(NAME_ROWS_MAX).min(rows.height.saturating_sub(1));
         // Without a title or a heading, the count of the rows needs a row too.
-        let has_count_row = panel.is_none() && !has_heading && rows.height > 1 && self.total > rows.height.into();
+        let has_count_row =
+            panel.is_none() && !has_heading && rows.height > 1 && self.total > rows.height.into();
         rows.height -= u16::from(has_count_row);
         let visible = visible_rows(self.first, self.selected, rows.height.into(), self.total);
 
@@ -309,7 +350,11 @@ impl<'a, T> List<'a, T> {
         self.record(pen, area, rows, &visible);
         if let Some(panel) = panel {
             let filter = self.cursor.map_or("", |cursor| cursor.filter.trim());
-            let filter = if filter.is_empty() { String::new() } else { format!("/{}   ", truncate_end(filter, 24)) };
+            let filter = if filter.is_empty() {
+                String::new()
+            } else {
+                format!("/{}   ", truncate_end(filter, 24))
+            };
             let columns = if hidden_columns > 0 && self.total > 0 {
                 format!("+{}   ", pluralize(hidden_columns as u64, "column"))
             } else {
@@ -327,8 +372,11 @@ impl<'a, T> List<'a, T> {
         }
 
         let mut x = rows.x;
-        for (heading, cells) in headings.iter_mut().zip(&measured.widths).filter(|(_, cells)| **cells > 0) {
-            *heading = Rect { x, y: rows.y.saturating_sub(1), width: *cells, height: has_heading.into() };
+        for (heading, cells) in
+            headings.iter_mut().zip(&measured.widths).filter(|(_, cells)| **cells > 0)
+        {
+            *heading =
+                Rect { x, y: rows.y.saturating_sub(1), width: *cells, height: has_heading.into() };
             x += cells + GAP;
         }
         self.draw_rows(pen, &measured, &headings, rows, &visible);
@@ -337,12 +385,19 @@ impl<'a, T> List<'a, T> {
         }
         if rows.y - u16::from(has_heading) == area.y && visible.len() < self.total {
             let y = if has_count_row { area.bottom() - 1 } else { area.y };
-            pen.draw_text_right(rows.x, rows.right(), y, &format!("  {status}"), pen.theme.fg(ColorRole::Dim));
+            pen.draw_text_right(
+                rows.x,
+                rows.right(),
+                y,
+                &format!("  {status}"),
+                pen.theme.fg(ColorRole::Dim),
+            );
         }
 
-        let selected_name =
-            name_column.and_then(|index| measured.cells[index].get(self.selected.checked_sub(measured.from)?));
-        let lines = selected_name.map(|cell| split_to_width(&cell.text, rows.width)).unwrap_or_default();
+        let selected_name = name_column
+            .and_then(|index| measured.cells[index].get(self.selected.checked_sub(measured.from)?));
+        let lines =
+            selected_name.map(|cell| split_to_width(&cell.text, rows.width)).unwrap_or_default();
         for (line, y) in lines.into_iter().zip(rows.bottom()..area.bottom()) {
             pen.draw_text(rows.x, y, rows.width, line, pen.theme.bold(ColorRole::Text));
         }
@@ -352,7 +407,9 @@ impl<'a, T> List<'a, T> {
     /// The position of the selection, or else the number of rows that are left out.
     fn status(&self, visible: &Range<usize>) -> String {
         match self.total - visible.len() {
-            _ if self.cursor.is_some() && self.total > 0 => format_position(self.selected, self.total),
+            _ if self.cursor.is_some() && self.total > 0 => {
+                format_position(self.selected, self.total)
+            }
             0 => String::new(),
             hidden => format!("{} more", format_count(hidden as u64)),
         }
@@ -360,7 +417,9 @@ impl<'a, T> List<'a, T> {
 
     fn draw_empty_text(&self, pen: &mut Pen<'_>, area: Rect) {
         let (text, role) = match self.cursor {
-            Some(cursor) if !cursor.filter.trim().is_empty() => ("Nothing matches: Esc shows all.", ColorRole::Dim),
+            Some(cursor) if !cursor.filter.trim().is_empty() => {
+                ("Nothing matches: Esc shows all.", ColorRole::Dim)
+            }
             _ => (&*self.empty_text.0, self.empty_text.1),
         };
         pen.draw_paragraph(area, area.y, text, pen.theme.fg(role));
@@ -376,12 +435,19 @@ impl<'a, T> List<'a, T> {
             first: visible.start,
             selected: self.selected,
             total: self.total,
-            orders: self.columns.iter().filter(|column| column.is_sortable).map(first_order).collect(),
+            orders: self
+                .columns
+                .iter()
+                .filter(|column| column.is_sortable)
+                .map(first_order)
+                .collect(),
         };
         pen.record(area, || Target::List(drawn));
 
         for (index, y) in visible.clone().zip(rows.y..) {
-            pen.record(Rect { x: area.x, y, width: area.width - 1, height: 1 }, || Target::Row(index));
+            pen.record(Rect { x: area.x, y, width: area.width - 1, height: 1 }, || {
+                Target::Row(index)
+            });
         }
         if self.cursor.is_some() && visible.len() < self.total {
             pen.record(Rect { x: rows.right(), width: 1, ..rows }, || Target::Scrollbar);
@@ -399,19 +465,29 @@ impl<'a, T> List<'a, T> {
     ) {
         let theme = pen.theme;
         let row_y = |index: usize| area.y + (index - visible.start) as u16;
-        let is_selected = |index: usize| index == self.selected && self.focus != ListFocus::Unfocused;
+        let is_selected =
+            |index: usize| index == self.selected && self.focus != ListFocus::Unfocused;
         if visible.contains(&self.selected) && is_selected(self.selected) {
             let is_focused = self.focus == ListFocus::Focused;
-            let background = if is_focused { ThemeBackgroundRole::Selection } else { ThemeBackgroundRole::Raised };
+            let background = if is_focused {
+                ThemeBackgroundRole::Selection
+            } else {
+                ThemeBackgroundRole::Raised
+            };
             pen.draw_selection(area, area.x - 1, row_y(self.selected), background);
         }
 
         // A window that has just moved has its rows in the next view.
         let measured_end = measured.from + measured.cells.first().map_or(0, Vec::len);
         let known = visible.start.max(measured.from)..visible.end.min(measured_end);
-        let in_measured = if known.is_empty() { 0..0 } else { known.start - measured.from..known.end - measured.from };
+        let in_measured = if known.is_empty() {
+            0..0
+        } else {
+            known.start - measured.from..known.end - measured.from
+        };
 
-        let shown = || self.columns.iter().enumerate().filter(|(index, _)| headings[*index].width > 0);
+        let shown =
+            || self.columns.iter().enumerate().filter(|(index, _)| headings[*index].width > 0);
         let mut lines: Vec<Vec<Line<'_>>> = vec![Vec::new(); known.len()];
         for (index, column) in shown() {
             let cells = &measured.cells[index];
@@ -426,17 +502,29 @@ impl<'a, T> List<'a, T> {
                 heading = fitted.heading(&heading, headings[index].width);
                 fitted.texts
             } else {
-                let truncate = if column.kind == ColumnKind::Data { truncate_data } else { truncate_end };
+                let truncate =
+                    if column.kind == ColumnKind::Data { truncate_data } else { truncate_end };
                 let cells = cells[in_measured.clone()].iter();
                 cells
-                    .map(|cell| truncate(&cell.text, headings[index].width.saturating_sub(cell.glyph_width())))
+                    .map(|cell| {
+                        truncate(
+                            &cell.text,
+                            headings[index].width.saturating_sub(cell.glyph_width()),
+                        )
+                    })
                     .collect()
             };
             draw_heading(pen, column, &heading, headings[index], self.order_of(column).is_some());
 
             for (at, (line, text)) in lines.iter_mut().zip(texts).enumerate() {
                 let is_strong = column.kind == ColumnKind::Name && is_selected(known.start + at);
-                line.push(cell_line(theme, &cells[in_measured.start + at], text, column.kind, is_strong));
+                line.push(cell_line(
+                    theme,
+                    &cells[in_measured.start + at],
+                    text,
+                    column.kind,
+                    is_strong,
+                ));
             }
         }
         if known.is_empty() {
@@ -444,13 +532,21 @@ impl<'a, T> List<'a, T> {
         }
 
         let constraints = shown().map(|(index, _)| Constraint::Length(headings[index].width));
-        let table = Table::new(lines.into_iter().map(Row::new), constraints).column_spacing(GAP).flex(Flex::Start);
+        let table = Table::new(lines.into_iter().map(Row::new), constraints)
+            .column_spacing(GAP)
+            .flex(Flex::Start);
         let table_area = below(area, row_y(known.start) - area.y).intersection(pen.buffer.area);
         Widget::render(table, table_area, pen.buffer);
 
-        for (index, draw) in shown().filter_map(|(index, column)| Some((index, column.draw.as_ref()?))) {
+        for (index, draw) in
+            shown().filter_map(|(index, column)| Some((index, column.draw.as_ref()?)))
+        {
             for row in known.clone() {
-                draw(pen, &self.rows[row - self.rows_from], Rect { y: row_y(row), height: 1, ..headings[index] });
+                draw(
+                    pen,
+                    &self.rows[row - self.rows_from],
+                    Rect { y: row_y(row), height: 1, ..headings[index] },
+                );
             }
         }
     }
@@ -472,10 +568,19 @@ fn below(area: Rect, rows: u16) -> Rect {
 
 /// The order of the first click on a heading.
 fn first_order<T>(column: &Column<'_, T>) -> ListOrder {
-    ListOrder { heading: column.heading.to_string(), is_descending: column.kind == ColumnKind::Number }
+    ListOrder {
+        heading: column.heading.to_string(),
+        is_descending: column.kind == ColumnKind::Number,
+    }
 }
 
-fn draw_heading<T>(pen: &mut Pen<'_>, column: &Column<'_, T>, text: &str, area: Rect, is_sorted: bool) {
+fn draw_heading<T>(
+    pen: &mut Pen<'_>,
+    column: &Column<'_, T>,
+    text: &str,
+    area: Rect,
+    is_sorted: bool,
+) {
     if area.is_empty() {
         return;
     }
@@ -491,16 +596,27 @@ fn draw_heading<T>(pen: &mut Pen<'_>, column: &Column<'_, T>, text: &str, area: 
     }
 }
 
-fn cell_line<'t>(theme: &Theme, cell: &Cell<'_>, text: Cow<'t, str>, kind: ColumnKind, is_strong: bool) -> Line<'t> {
-    let glyph = cell.glyph.iter().map(|(glyph, role)| Span::styled(format!("{glyph} "), theme.bold(*role)));
+fn cell_line<'t>(
+    theme: &Theme,
+    cell: &Cell<'_>,
+    text: Cow<'t, str>,
+    kind: ColumnKind,
+    is_strong: bool,
+) -> Line<'t> {
+    let glyph =
+        cell.glyph.iter().map(|(glyph, role)| Span::styled(format!("{glyph} "), theme.bold(*role)));
     let style = if cell.is_bold || is_strong { theme.bold(cell.role) } else { theme.fg(cell.role) };
     let mut line = Line::from_iter(glyph);
     if cell.highlights.is_empty() || text != cell.text {
         line.push_span(Span::styled(text, style));
     } else {
-        let style_at = |index| if cell.highlights.contains(&index) { theme.bold(ColorRole::Focus) } else { style };
+        let style_at = |index| {
+            if cell.highlights.contains(&index) { theme.bold(ColorRole::Focus) } else { style }
+        };
         line.extend(
-            (0..).zip(text.chars()).map(|(index, character)| Span::styled(character.to_string(), style_at(index))),
+            (0..)
+                .zip(text.chars())
+                .map(|(index, character)| Span::styled(character.to_string(), style_at(index))),
         );
     }
     if kind == ColumnKind::Number { line.right_aligned() } else { line }
@@ -521,7 +637,9 @@ pub(crate) fn draw_scrollbar(pen: &mut Pen<'_>, area: Rect, visible: &Range<usiz
 
     // ratatui counts the positions of the first row.
     let positions = total - visible.len() + 1;
-    let mut state = ScrollbarState::new(positions).position(visible.start).viewport_content_length(visible.len());
+    let mut state = ScrollbarState::new(positions)
+        .position(visible.start)
+        .viewport_content_length(visible.len());
     Scrollbar::new(ScrollbarOrientation::VerticalRight)
         .begin_symbol(None)
         .end_symbol(None)

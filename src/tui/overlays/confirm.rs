@@ -50,7 +50,8 @@ pub struct TypedName {
 impl TypedName {
     /// A confirmation that only asks for a name.
     pub(crate) fn of(name: &str) -> TypedName {
-        let preview = DeleteCommandPreview { name: name.to_owned(), ..DeleteCommandPreview::default() };
+        let preview =
+            DeleteCommandPreview { name: name.to_owned(), ..DeleteCommandPreview::default() };
         TypedName { preview, ..TypedName::default() }
     }
 
@@ -61,15 +62,32 @@ impl TypedName {
     /// How much of the name the user has typed.
     fn format_progress(&self) -> String {
         let name = self.preview.name.chars();
-        let right = name.clone().zip(self.input.value().chars()).take_while(|(name, typed)| name == typed).count();
+        let right = name
+            .clone()
+            .zip(self.input.value().chars())
+            .take_while(|(name, typed)| name == typed)
+            .count();
         format!("{right} of {} letters", name.count())
     }
 }
 
 impl ConfirmDialog {
     /// A question that a key confirms.
-    pub(crate) fn new(title: String, text: String, (key, verb): KeyLabel<'static>, cmd: Cmd) -> ConfirmDialog {
-        ConfirmDialog { title, text, kafka_command: String::new(), key, verb, cmd, typed_name: None }
+    pub(crate) fn new(
+        title: String,
+        text: String,
+        (key, verb): KeyLabel<'static>,
+        cmd: Cmd,
+    ) -> ConfirmDialog {
+        ConfirmDialog {
+            title,
+            text,
+            kafka_command: String::new(),
+            key,
+            verb,
+            cmd,
+            typed_name: None,
+        }
     }
 
     /// Whether it asks before the user leaves the console or a lesson.
@@ -95,14 +113,19 @@ impl ConfirmDialog {
     }
 
     pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
-        let is_control_c = key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
+        let is_control_c =
+            key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
         let is_confirming = crate::keymap::key_name(key).as_deref() == Some(self.confirming_key());
         if (is_confirming && self.can_confirm()) || (is_control_c && self.is_leaving()) {
             return DialogResponse::close_with(self.cmd.clone());
         }
-        if is_control_c || key.code == KeyCode::Esc || (key.code == KeyCode::Enter && self.is_leaving()) {
+        if is_control_c
+            || key.code == KeyCode::Esc
+            || (key.code == KeyCode::Enter && self.is_leaving())
+        {
             // A fault that waits for the answer has to learn of it.
-            let refusal = matches!(self.cmd, Cmd::ConfirmFaults(_)).then_some(Cmd::ConfirmFaults(false));
+            let refusal =
+                matches!(self.cmd, Cmd::ConfirmFaults(_)).then_some(Cmd::ConfirmFaults(false));
             return DialogResponse { close: true, cmds: Vec::from_iter(refusal) };
         }
 
@@ -131,7 +154,11 @@ impl ConfirmDialog {
             Some(TypedName { preview, .. }) => {
                 let users = preview.users.iter().map(|user| ("Used", user));
                 users
-                    .chain([("Request", &preview.request), ("To", &preview.to), ("Same as", &preview.same_as)])
+                    .chain([
+                        ("Request", &preview.request),
+                        ("To", &preview.to),
+                        ("Same as", &preview.same_as),
+                    ])
                     .collect()
             }
             None => vec![("Same as", &self.kafka_command)],
@@ -141,8 +168,11 @@ impl ConfirmDialog {
         let mut lines: Vec<StyledLine> = Vec::new();
         if width(&self.title) > cells {
             // The user has to see the whole name of what is deleted.
-            lines
-                .extend(wrap(&self.title, cells).into_iter().map(|row| vec![styled(row, theme.bold(ColorRole::Text))]));
+            lines.extend(
+                wrap(&self.title, cells)
+                    .into_iter()
+                    .map(|row| vec![styled(row, theme.bold(ColorRole::Text))]),
+            );
         }
         lines.extend(wrap(&self.text, cells).into_iter().map(|row| vec![styled(row, text)]));
         lines.push(Vec::new());
@@ -163,8 +193,10 @@ impl ConfirmDialog {
         let cells = CELLS_MAX.min(area.width.saturating_sub(2));
         let lines = self.lines(theme, cells.saturating_sub(FRAME_COLUMNS));
         let answer_rows = if self.typed_name.is_some() { 3 } else { 1 };
-        let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(answer_rows + FRAME_ROWS);
-        let inside = draw_dialog_frame(pen, dialog_rect(area, cells, height), ColorRole::Dead, &self.title);
+        let height =
+            u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(answer_rows + FRAME_ROWS);
+        let inside =
+            draw_dialog_frame(pen, dialog_rect(area, cells, height), ColorRole::Dead, &self.title);
 
         let answer_y = inside.bottom().saturating_sub(answer_rows);
         for (line, y) in lines.iter().zip(inside.y..answer_y) {
@@ -178,7 +210,13 @@ impl ConfirmDialog {
                 "Type its name to continue:",
                 theme.fg(ColorRole::Text),
             );
-            pen.draw_text_right(x, inside.right(), answer_y, &typed_name.format_progress(), theme.fg(ColorRole::Dim));
+            pen.draw_text_right(
+                x,
+                inside.right(),
+                answer_y,
+                &typed_name.format_progress(),
+                theme.fg(ColorRole::Dim),
+            );
             draw_input(pen, inside.x, answer_y + 1, inside.width, &typed_name.input, true);
         }
 
@@ -191,7 +229,13 @@ impl ConfirmDialog {
             &[Button { key: self.confirming_key(), label: &verb, role }, Button::safe(&safe_verb)],
         );
         if let hidden @ 1.. = lines.len().saturating_sub((inside.y..answer_y).len()) {
-            pen.draw_text(row.x, row.y, x - row.x, &format!("… {hidden} more"), theme.fg(ColorRole::Dim));
+            pen.draw_text(
+                row.x,
+                row.y,
+                x - row.x,
+                &format!("… {hidden} more"),
+                theme.fg(ColorRole::Dim),
+            );
         }
     }
 }

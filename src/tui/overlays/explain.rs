@@ -1,7 +1,8 @@
 //! `w`: all problems of the cluster, and the explanation of one subject as sentences with their times.
 
 use super::{
-    DialogContext, FRAME_ROWS, dialog_rect, draw_dialog_frame, draw_scrolled_lines, scroll_for_key, vim_keys_as_arrows,
+    DialogContext, FRAME_ROWS, dialog_rect, draw_dialog_frame, draw_scrolled_lines, scroll_for_key,
+    vim_keys_as_arrows,
 };
 use crate::glyphs;
 use crate::headline::{self, sentence::HeadlineSeverity};
@@ -37,7 +38,12 @@ pub(crate) fn on_key(
 ) -> DialogResponse {
     let area = context.area;
     let lines = page_lines(context.theme, subject, context.view, page_width(area)).len();
-    if let Some(to) = scroll_for_key(*scroll, &vim_keys_as_arrows(key), lines, area.height.saturating_sub(FRAME_ROWS)) {
+    if let Some(to) = scroll_for_key(
+        *scroll,
+        &vim_keys_as_arrows(key),
+        lines,
+        area.height.saturating_sub(FRAME_ROWS),
+    ) {
         *scroll = to;
         return DialogResponse::stay_open();
     }
@@ -64,12 +70,22 @@ pub(crate) fn draw_explanation(
 ) {
     let lines = page_lines(pen.theme, subject, view, page_width(area));
     let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(FRAME_ROWS);
-    let inside = draw_dialog_frame(pen, dialog_rect(area, page_width(area), height), ColorRole::Focus, "Why?");
+    let inside = draw_dialog_frame(
+        pen,
+        dialog_rect(area, page_width(area), height),
+        ColorRole::Focus,
+        "Why?",
+    );
     draw_scrolled_lines(pen, inside, &lines, scroll);
 }
 
 /// The list of problems if there are several, then the question, then its answer.
-fn page_lines(theme: &Theme, subject: &ExplanationSubject, view: &ClusterView, width: u16) -> Vec<Line> {
+fn page_lines(
+    theme: &Theme,
+    subject: &ExplanationSubject,
+    view: &ClusterView,
+    width: u16,
+) -> Vec<Line> {
     let mut lines = problem_lines(theme, view, width);
     lines.push(vec![styled(question(subject, view), theme.bold(ColorRole::Text))]);
     lines.push(Vec::new());
@@ -92,9 +108,14 @@ fn problem_lines(theme: &Theme, view: &ClusterView, width: u16) -> Vec<Line> {
             FindingLevel::Alarm => (glyphs::DEAD, ColorRole::Dead),
             FindingLevel::Notice | FindingLevel::Unknown => (glyphs::ATTENTION, ColorRole::Lag),
         };
-        for (row, text) in wrap(&summary, width.saturating_sub(FRAME_COLUMNS + 2)).into_iter().enumerate() {
+        for (row, text) in
+            wrap(&summary, width.saturating_sub(FRAME_COLUMNS + 2)).into_iter().enumerate()
+        {
             let glyph = if row == 0 { glyph } else { " " };
-            lines.push(vec![styled(format!("{glyph} "), theme.bold(role)), styled(text, theme.fg(ColorRole::Text))]);
+            lines.push(vec![
+                styled(format!("{glyph} "), theme.bold(role)),
+                styled(text, theme.fg(ColorRole::Text)),
+            ]);
         }
     }
     lines.push(Vec::new());
@@ -102,7 +123,10 @@ fn problem_lines(theme: &Theme, view: &ClusterView, width: u16) -> Vec<Line> {
 }
 
 /// The view's explanation, unless it is still that of an earlier request.
-fn explanation_of<'a>(subject: &ExplanationSubject, view: &'a ClusterView) -> Option<&'a CausalExplanation> {
+fn explanation_of<'a>(
+    subject: &ExplanationSubject,
+    view: &'a ClusterView,
+) -> Option<&'a CausalExplanation> {
     view.explanation.as_ref().filter(|explanation| explanation.about == *subject)
 }
 
@@ -113,18 +137,27 @@ fn question(subject: &ExplanationSubject, view: &ClusterView) -> String {
 
     match subject {
         ExplanationSubject::Headline => "Why is it like this?".into(),
-        ExplanationSubject::Diagnosis(_) | ExplanationSubject::ClientError(_) => "What do clients get?".into(),
+        ExplanationSubject::Diagnosis(_) | ExplanationSubject::ClientError(_) => {
+            "What do clients get?".into()
+        }
         ExplanationSubject::Clock => "Why is time paused?".into(),
         ExplanationSubject::Transaction(id) => format!("Why is a transaction of {id} still open?"),
         ExplanationSubject::Partition(name) => format!("Why is {name} like this?"),
         ExplanationSubject::Broker(broker) => format!("Why is broker {broker} like this?"),
         ExplanationSubject::Quorum => "Why is the quorum like this?".into(),
-        ExplanationSubject::Group(name) | ExplanationSubject::Application(name) => format!("Why is {name} like this?"),
+        ExplanationSubject::Group(name) | ExplanationSubject::Application(name) => {
+            format!("Why is {name} like this?")
+        }
     }
 }
 
 /// The chain of causes, or that there is none.
-pub(crate) fn build_lines(theme: &Theme, subject: &ExplanationSubject, view: &ClusterView, width: u16) -> Vec<Line> {
+pub(crate) fn build_lines(
+    theme: &Theme,
+    subject: &ExplanationSubject,
+    view: &ClusterView,
+    width: u16,
+) -> Vec<Line> {
     let explanation = explanation_of(subject, view);
     let mut lines = Vec::new();
     if explanation.is_some_and(|explanation| explanation.truncated) {
@@ -137,7 +170,9 @@ pub(crate) fn build_lines(theme: &Theme, subject: &ExplanationSubject, view: &Cl
     if steps.is_empty() {
         let headline = headline::cluster_headline(view);
         let reason: String = match headline.level {
-            HeadlineSeverity::Good => "Nothing is wrong, so there is nothing to explain.".to_owned(),
+            HeadlineSeverity::Good => {
+                "Nothing is wrong, so there is nothing to explain.".to_owned()
+            }
             _ => headline.variants[2].iter().map(|(_, text)| text.as_str()).collect(),
         };
         let rows = wrap(&reason, width.saturating_sub(FRAME_COLUMNS));
@@ -168,5 +203,9 @@ fn step_lines(theme: &Theme, step: &CausalExplanationStep, now_ms: u64, width: u
             styled(text, theme.fg(role)),
         ]
     };
-    wrap(&step.text, width.saturating_sub(MARGIN_COLUMNS)).into_iter().enumerate().map(line).collect()
+    wrap(&step.text, width.saturating_sub(MARGIN_COLUMNS))
+        .into_iter()
+        .enumerate()
+        .map(line)
+        .collect()
 }

@@ -17,7 +17,10 @@ pub(super) fn mask_secrets(line: &str) -> String {
     }
     // A line that is not a command, or not yet, is shown up to its first secret.
     let visible = redact_line(line);
-    match visible.strip_suffix(HIDDEN_VALUE).and_then(|visible| Some((visible, line.strip_prefix(visible)?))) {
+    match visible
+        .strip_suffix(HIDDEN_VALUE)
+        .and_then(|visible| Some((visible, line.strip_prefix(visible)?)))
+    {
         Some((visible, secret)) => format!("{visible}{}", MASKED.repeat(secret.chars().count())),
         None => line.to_owned(),
     }
@@ -72,10 +75,19 @@ mod tests {
                 "config alter brokers --set 'sasl.jaas.config=a b' --s",
                 "config alter brokers --set 'sasl.jaas.config=•••• --s",
             ),
-            ("config alter brokers --set a.plugins.token=x", "config alter brokers --set a.plugins.token=•"),
-            ("config alter topic orders --set retention.ms=1", "config alter topic orders --set retention.ms=1"),
+            (
+                "config alter brokers --set a.plugins.token=x",
+                "config alter brokers --set a.plugins.token=•",
+            ),
+            (
+                "config alter topic orders --set retention.ms=1",
+                "config alter topic orders --set retention.ms=1",
+            ),
             // A line that is not a command, or not yet, is hidden from its first secret on.
-            ("config set broker 1 ssl.key.password=hunter2", "config set broker 1 ssl.key.password=•••••••"),
+            (
+                "config set broker 1 ssl.key.password=hunter2",
+                "config set broker 1 ssl.key.password=•••••••",
+            ),
             ("up --set ssl.key.password=hunter2 x", "up --set ssl.key.password=•••••••••"),
             ("kill 3", "kill 3"),
             ("", ""),

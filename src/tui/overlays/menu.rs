@@ -33,7 +33,12 @@ pub struct MenuItem {
 
 impl MenuItem {
     /// An action that runs a line of the command language.
-    pub(crate) fn command(key: char, text: impl Into<String>, note: &str, line: String) -> MenuItem {
+    pub(crate) fn command(
+        key: char,
+        text: impl Into<String>,
+        note: &str,
+        line: String,
+    ) -> MenuItem {
         MenuItem { key: Some(key), text: text.into(), note: note.to_owned(), cmd: Cmd::Run(line) }
     }
 
@@ -79,7 +84,12 @@ impl ActionMenu {
     /// A list with at least one item.
     pub fn new(mut actions: Actions) -> ActionMenu {
         actions.items.sort_by_key(|item| !item.is_read_only());
-        ActionMenu { actions, cursor: ListCursor::default(), is_effect_shown: false, forecast: None }
+        ActionMenu {
+            actions,
+            cursor: ListCursor::default(),
+            is_effect_shown: false,
+            forecast: None,
+        }
     }
 
     pub fn items(&self) -> &[MenuItem] {
@@ -128,10 +138,12 @@ impl ActionMenu {
                 self.is_effect_shown = true;
                 DialogResponse { close: false, cmds: self.request_preview() }
             }
-            KeyCode::Char(typed) => match self.items().iter().find(|item| item.key == Some(typed)) {
-                Some(item) => DialogResponse::close_with(item.cmd.clone()),
-                None => DialogResponse::stay_open(),
-            },
+            KeyCode::Char(typed) => {
+                match self.items().iter().find(|item| item.key == Some(typed)) {
+                    Some(item) => DialogResponse::close_with(item.cmd.clone()),
+                    None => DialogResponse::stay_open(),
+                }
+            }
             _ => DialogResponse::stay_open(),
         }
     }
@@ -144,11 +156,16 @@ impl ActionMenu {
                     .with_glyph(format!("{} ", item.key.unwrap_or(' ')), ColorRole::Focus)
             })
             .preferring(36),
-            Column::text("", 12, |item: &&MenuItem| Cell::new(item.note.as_str(), ColorRole::Dim)).priority(1),
+            Column::text("", 12, |item: &&MenuItem| Cell::new(item.note.as_str(), ColorRole::Dim))
+                .priority(1),
         ];
         let list = List::new(columns, self.items()).with_cursor(&self.cursor, self.cursor.index);
 
-        let rect = dialog_rect(area, CELLS_MAX, list.full_height().saturating_add(EFFECT_ROWS + FRAME_ROWS));
+        let rect = dialog_rect(
+            area,
+            CELLS_MAX,
+            list.full_height().saturating_add(EFFECT_ROWS + FRAME_ROWS),
+        );
         let inside = draw_dialog_frame(pen, rect, ColorRole::Focus, &self.actions.title);
         let rows = inside.height.saturating_sub(EFFECT_ROWS).max(1);
         let list_area = Rect { x: inside.x - 1, width: inside.width + 2, height: rows, ..inside };
@@ -165,7 +182,9 @@ impl ActionMenu {
             pen.record_key(Rect { y: list_area.bottom(), height: 1, ..inside }, ENTER);
         }
         let forecast = self.forecast.iter().filter(|forecast| forecast.line == *line);
-        lines.extend(forecast.flat_map(|forecast| effect_lines(theme, forecast, rect.width - FRAME_COLUMNS)));
+        lines.extend(
+            forecast.flat_map(|forecast| effect_lines(theme, forecast, rect.width - FRAME_COLUMNS)),
+        );
         for (line, y) in lines.iter().zip(list_area.bottom()..inside.bottom()) {
             pen.draw_styled(inside.x, y, inside.width, line);
         }

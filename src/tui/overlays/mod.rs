@@ -119,7 +119,9 @@ impl Dialog {
         match self {
             Dialog::Palette(palette) => palette.draw(pen, area),
             Dialog::Help(help) => help.draw(pen, view, area),
-            Dialog::Explain(about, scroll) => explain::draw_explanation(pen, about, *scroll, view, area),
+            Dialog::Explain(about, scroll) => {
+                explain::draw_explanation(pen, about, *scroll, view, area)
+            }
             Dialog::Form(form) => form.draw(pen, view, area),
             Dialog::Menu(menu) => menu.draw(pen, area),
             Dialog::Confirm(confirm) => confirm.draw(pen, area),
@@ -132,7 +134,12 @@ impl Dialog {
 fn dialog_rect(area: Rect, width: u16, height: u16) -> Rect {
     let width = width.min(area.width);
     let height = height.min(area.height);
-    Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height }
+    Rect {
+        x: area.x + (area.width - width) / 2,
+        y: area.y + (area.height - height) / 2,
+        width,
+        height,
+    }
 }
 
 /// Empties the place of a dialog and frames it. Returns the inside, one column away from the border.
@@ -142,7 +149,8 @@ fn draw_dialog_frame(pen: &mut Pen<'_>, rect: Rect, role: ColorRole, title: &str
     pen.record(rect, || Target::Dialog);
 
     let title = truncate_partition_name(title, rect.width.saturating_sub(FRAME_COLUMNS));
-    pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[]).inner(Margin::new(1, 0))
+    pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[])
+        .inner(Margin::new(1, 0))
 }
 
 /// `[ ↵ Create ]`
@@ -168,7 +176,10 @@ fn draw_buttons(pen: &mut Pen<'_>, row: Rect, buttons: &[Button<'_>]) -> u16 {
         let pieces = [
             styled("[ ", theme.fg(ColorRole::Dim)),
             styled(*key, theme.bold(*role)),
-            styled(format!(" {label}"), theme.fg(if *role == ColorRole::Dim { *role } else { ColorRole::Text })),
+            styled(
+                format!(" {label}"),
+                theme.fg(if *role == ColorRole::Dim { *role } else { ColorRole::Text }),
+            ),
             styled(" ]", theme.fg(ColorRole::Dim)),
         ];
         start = pen.draw_styled_right(row.x, end, row.y, &pieces);
@@ -180,7 +191,12 @@ fn draw_buttons(pen: &mut Pen<'_>, row: Rect, buttons: &[Button<'_>]) -> u16 {
 
 /// Draws the lines of a dialog from a scroll position on, with a scrollbar, and the number of further lines on the border below.
 /// Returns the lines that are visible.
-fn draw_scrolled_lines(pen: &mut Pen<'_>, inside: Rect, lines: &[Vec<StyledText<'_>>], scroll: usize) -> Range<usize> {
+fn draw_scrolled_lines(
+    pen: &mut Pen<'_>,
+    inside: Rect,
+    lines: &[Vec<StyledText<'_>>],
+    scroll: usize,
+) -> Range<usize> {
     // The terminal may have become larger since the last key.
     let rows = usize::from(inside.height).min(lines.len());
     let first = scroll.min(lines.len() - rows);
@@ -194,13 +210,25 @@ fn draw_scrolled_lines(pen: &mut Pen<'_>, inside: Rect, lines: &[Vec<StyledText<
 
     draw_scrollbar(pen, Rect { x: inside.right(), width: 1, ..inside }, &visible, lines.len());
     let position = format!(" lines {}–{} of {} ", visible.start + 1, visible.end, lines.len());
-    let x = pen.draw_text_right(inside.x, inside.right(), inside.bottom(), &position, pen.theme.fg(ColorRole::Dim));
+    let x = pen.draw_text_right(
+        inside.x,
+        inside.right(),
+        inside.bottom(),
+        &position,
+        pen.theme.fg(ColorRole::Dim),
+    );
 
     let mut keys = Vec::from_iter((visible.start > 0).then_some(("PgUp", "back")));
     keys.extend((visible.end < lines.len()).then_some(("PgDn", "more")));
     let cells = pen.keys_width(&keys) + width("  ");
     if inside.x + cells <= x {
-        pen.draw_repeated_glyph(inside.x, inside.bottom(), cells, " ", pen.theme.fg(ColorRole::Dim));
+        pen.draw_repeated_glyph(
+            inside.x,
+            inside.bottom(),
+            cells,
+            " ",
+            pen.theme.fg(ColorRole::Dim),
+        );
         pen.draw_keys(inside.x + 1, inside.bottom(), cells, &keys);
     }
     visible
@@ -209,7 +237,9 @@ fn draw_scrolled_lines(pen: &mut Pen<'_>, inside: Rect, lines: &[Vec<StyledText<
 /// Pasted text with uniform line ends: terminals have three kinds. Other control characters are removed.
 fn normalize_newlines(text: &str) -> String {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    text.chars().filter(|character| !character.is_control() || ['\n', '\t'].contains(character)).collect()
+    text.chars()
+        .filter(|character| !character.is_control() || ['\n', '\t'].contains(character))
+        .collect()
 }
 
 /// Pasted text for a field of one line: a line end becomes a blank.
@@ -222,7 +252,11 @@ fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: u16) -
     let visible_rows = usize::from(visible_rows);
     let positions = lines.saturating_sub(visible_rows) + 1;
     let page = visible_rows.saturating_sub(1).max(1);
-    Some(SelectionMove::from_pager_key(key.code)?.target_index(now.min(positions - 1), positions, page))
+    Some(SelectionMove::from_pager_key(key.code)?.target_index(
+        now.min(positions - 1),
+        positions,
+        page,
+    ))
 }
 
 /// `j` and `k` as the arrow keys, in a dialog without a text field.

@@ -40,7 +40,8 @@ pub struct Toast {
 impl Toast {
     /// Whether its time is over at `now_ms`. Errors stay.
     pub(crate) fn is_expired(&self, now_ms: u64) -> bool {
-        self.level != HeadlineSeverity::Bad && now_ms.saturating_sub(self.shown_at_ms) >= DURATION_MS
+        self.level != HeadlineSeverity::Bad
+            && now_ms.saturating_sub(self.shown_at_ms) >= DURATION_MS
     }
 
     /// Whether `'` has a target.
@@ -69,11 +70,17 @@ impl Toast {
 
     /// Its text at the left of the keys: title and body in one line if they fit.
     fn lines(&self, columns: u16) -> Vec<ToastLine> {
-        let hint_cells: u16 = self.key_hints().iter().map(|(key, label)| KEY_GAP + width(key) + 1 + width(label)).sum();
+        let hint_cells: u16 = self
+            .key_hints()
+            .iter()
+            .map(|(key, label)| KEY_GAP + width(key) + 1 + width(label))
+            .sum();
         let cells = columns.saturating_sub(TEXT_INDENT + hint_cells + 1);
         let line = |title: String, body: String| ToastLine { title, body };
         let is_single_line = !self.title.contains('\n') && !self.body.contains('\n');
-        if is_single_line && width(&self.title).saturating_add(width(&self.body)).saturating_add(2) <= cells {
+        if is_single_line
+            && width(&self.title).saturating_add(width(&self.body)).saturating_add(2) <= cells
+        {
             return vec![line(format!("{}  ", self.title), self.body.clone())];
         }
 
@@ -102,7 +109,10 @@ impl Toast {
         pen.draw_text(area.x + 1, area.y, 1, glyph, theme.bold(role));
 
         for (line, y) in self.lines(area.width).into_iter().zip(area.y..area.bottom()) {
-            let pieces = [styled(line.title, theme.bold(role)), styled(line.body, theme.fg(ColorRole::Text))];
+            let pieces = [
+                styled(line.title, theme.bold(role)),
+                styled(line.body, theme.fg(ColorRole::Text)),
+            ];
             pen.draw_styled(area.x + TEXT_INDENT, y, area.width - TEXT_INDENT, &pieces);
         }
         if has_keys {

@@ -35,11 +35,15 @@ impl IncidentLine {
         if let Some(choice) = parse_choice(line, &incident.question).filter(|_| is_cause_open) {
             return IncidentLine::Actions(vec![SkipEvidence, Choose(choice), Next]);
         }
-        if let Some(subject) = subjects(view).iter().position(|subject| subject.label.eq_ignore_ascii_case(line)) {
+        if let Some(subject) =
+            subjects(view).iter().position(|subject| subject.label.eq_ignore_ascii_case(line))
+        {
             return IncidentLine::Actions(vec![Back, PointAt(subject)]);
         }
         match line {
-            "check" if is_cause_open => IncidentLine::Message("Name the cause first: type its letter."),
+            "check" if is_cause_open => {
+                IncidentLine::Message("Name the cause first: type its letter.")
+            }
             "check" => IncidentLine::Actions(vec![Next]),
             "hint" => IncidentLine::Actions(vec![Hint]),
             "restart" => IncidentLine::Actions(vec![Restart]),
@@ -64,15 +68,19 @@ impl IncidentPrinter {
     pub fn new_paragraphs(&mut self, view: &LessonView) -> Vec<String> {
         let format = |part: &ShownLessonPart| match part {
             ShownLessonPart::Question(_) if view.incident == Some(IncidentPhase::Locating) => {
-                let labels: Vec<&str> = subjects(view).iter().map(|subject| subject.label.as_str()).collect();
-                let prompt =
-                    Paragraph::labelled("Where is the cause?", &format!("Type one of: {}.", labels.join(", ")));
+                let labels: Vec<&str> =
+                    subjects(view).iter().map(|subject| subject.label.as_str()).collect();
+                let prompt = Paragraph::labelled(
+                    "Where is the cause?",
+                    &format!("Type one of: {}.", labels.join(", ")),
+                );
                 format_lesson_part(&ShownLessonPart::Text(prompt))
             }
             part => format_lesson_part(part),
         };
         let title = format!("## {} (seed {})\n", view.lesson.title, view.lesson.seed);
-        let page: Vec<String> = [title].into_iter().chain(view.pages.iter().map(|page| format(&page.part))).collect();
+        let page: Vec<String> =
+            [title].into_iter().chain(view.pages.iter().map(|page| format(&page.part))).collect();
         let new = page.iter().filter(|text| !self.printed.contains(text)).cloned().collect();
         self.printed = page;
         new

@@ -10,7 +10,9 @@ use crate::pen::{styled, width};
 use crate::screens::learn::text::choice_letter;
 use crate::widgets::styled_text::StyledLine;
 use crate::widgets::text_table::table_rows;
-use kafkarium_view::lesson_model::{LessonTextSpan, Paragraph, ParagraphKind, QuizQuestion, ShownLessonPart};
+use kafkarium_view::lesson_model::{
+    LessonTextSpan, Paragraph, ParagraphKind, QuizQuestion, ShownLessonPart,
+};
 use ratatui::style::Style;
 use std::fmt::Write;
 use textwrap::{Options, WordSeparator, WordSplitter};
@@ -30,12 +32,16 @@ const VISUAL_PHRASES: [(&str, &str); 6] = [
 
 /// The text for readers without the picture: descriptions of it are replaced by their meaning.
 fn remove_visual_references(text: &str) -> String {
-    VISUAL_PHRASES.iter().fold(text.to_owned(), |text, (phrase, replacement)| text.replace(phrase, replacement))
+    VISUAL_PHRASES
+        .iter()
+        .fold(text.to_owned(), |text, (phrase, replacement)| text.replace(phrase, replacement))
 }
 
 /// Words are not split at hyphens: `under-replicated` is one.
 pub(crate) fn text_wrapping_options<'a>(width: usize) -> Options<'a> {
-    Options::new(width).word_splitter(WordSplitter::NoHyphenation).word_separator(WordSeparator::AsciiSpace)
+    Options::new(width)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .word_separator(WordSeparator::AsciiSpace)
 }
 
 /// The rows of a text. Each line keeps its indentation.
@@ -44,7 +50,8 @@ fn wrap_lines(text: &str, cells: u16) -> Vec<String> {
     for line in remove_visual_references(text).split('\n').map(symbols_to_words) {
         let indent = &line[..line.len() - line.trim_start().len()];
         // An address stays in one piece, so that it can be copied.
-        let options = text_wrapping_options(usize::from(cells)).break_words(false).subsequent_indent(indent);
+        let options =
+            text_wrapping_options(usize::from(cells)).break_words(false).subsequent_indent(indent);
         rows.extend(textwrap::wrap(&line, options).into_iter().map(String::from));
     }
     rows
@@ -59,8 +66,12 @@ pub fn format_lesson_part(passage: &ShownLessonPart) -> String {
     match passage {
         ShownLessonPart::LessonScene(title) => format!("\n## {title}\n"),
         ShownLessonPart::Text(paragraph) => format_paragraph(paragraph),
-        ShownLessonPart::Command { line, output } if output.is_empty() => format!("  $ {}", line.text),
-        ShownLessonPart::Command { line, output } => format!("  $ {}\n{}", line.text, textwrap::indent(output, "  ")),
+        ShownLessonPart::Command { line, output } if output.is_empty() => {
+            format!("  $ {}", line.text)
+        }
+        ShownLessonPart::Command { line, output } => {
+            format!("  $ {}\n{}", line.text, textwrap::indent(output, "  "))
+        }
         ShownLessonPart::Question(question) => format_question(question),
     }
 }
@@ -70,19 +81,28 @@ fn format_paragraph(paragraph: &Paragraph) -> String {
     let cells = WIDTH.saturating_sub(width(&rest)).max(WIDTH / 2);
     let rows = match &paragraph.kind {
         ParagraphKind::Prose => wrap_lines(&paragraph.text(), cells),
-        ParagraphKind::Code => paragraph.text().split('\n').map(|line| format!("    {line}")).collect(),
+        ParagraphKind::Code => {
+            paragraph.text().split('\n').map(|line| format!("    {line}")).collect()
+        }
         ParagraphKind::Table(alignments) => {
             let cell = |spans: &[LessonTextSpan]| -> StyledLine {
-                spans.iter().map(|span| styled(symbols_to_words(span.text()), Style::new())).collect()
+                spans
+                    .iter()
+                    .map(|span| styled(symbols_to_words(span.text()), Style::new()))
+                    .collect()
             };
-            let table: Vec<Vec<StyledLine>> = paragraph.table_cells().map(|row| row.map(cell).collect()).collect();
+            let table: Vec<Vec<StyledLine>> =
+                paragraph.table_cells().map(|row| row.map(cell).collect()).collect();
             let rows = table_rows(&table, alignments, cells, ("-", Style::new()));
             rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect::<String>()).collect()
         }
         ParagraphKind::Rule => vec!["---".to_owned()],
     };
     let margins = std::iter::once(&first).chain(std::iter::repeat(&rest));
-    margins.zip(rows).map(|(margin, row)| format!("{margin}{row}").trim_end().to_owned() + "\n").collect()
+    margins
+        .zip(rows)
+        .map(|(margin, row)| format!("{margin}{row}").trim_end().to_owned() + "\n")
+        .collect()
 }
 
 fn format_question(question: &QuizQuestion) -> String {
@@ -103,7 +123,9 @@ pub fn format_answer_prompt(question: &QuizQuestion) -> String {
 /// The choice in a line: `b`, `B)`, or `2`. `None`: none.
 pub fn parse_choice(line: &str, question: &QuizQuestion) -> Option<usize> {
     let word = line.trim().trim_end_matches([')', '.', ':']).to_lowercase();
-    let is_chosen = |index: &usize| word == choice_letter(*index).to_string() || word == (index + 1).to_string();
+    let is_chosen = |index: &usize| {
+        word == choice_letter(*index).to_string() || word == (index + 1).to_string()
+    };
     (0..question.choices.len()).find(is_chosen)
 }
 
@@ -111,13 +133,18 @@ pub fn parse_choice(line: &str, question: &QuizQuestion) -> Option<usize> {
 pub fn format_correct_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
     let right = question.choices.iter().position(|choice| choice.is_right).unwrap_or(0);
     let mut paragraphs = Vec::new();
-    let wrong = chosen.filter(|chosen| *chosen != right).and_then(|chosen| question.choices.get(chosen));
+    let wrong =
+        chosen.filter(|chosen| *chosen != right).and_then(|chosen| question.choices.get(chosen));
     if let Some(choice) = wrong {
         paragraphs.push("Not quite.".to_owned());
         paragraphs.push(wrap_plain_text(&choice.explanation));
     }
     let begins = if chosen == Some(right) { "Right" } else { "The answer is" };
-    paragraphs.push(wrap_plain_text(&format!("{begins} {}: {}", choice_letter(right), question.choices[right].text)));
+    paragraphs.push(wrap_plain_text(&format!(
+        "{begins} {}: {}",
+        choice_letter(right),
+        question.choices[right].text
+    )));
     paragraphs.push(wrap_plain_text(&question.choices[right].explanation));
     paragraphs.retain(|paragraph| !paragraph.is_empty());
     format!("{}\n", paragraphs.join("\n\n"))
@@ -138,27 +165,43 @@ mod tests {
         QuizQuestion {
             line: 1,
             text: "Who leads?".to_owned(),
-            choices: vec![choice("Broker 1.", false, "It is dead."), choice("Broker 3.", true, "It was in sync.")],
+            choices: vec![
+                choice("Broker 1.", false, "It is dead."),
+                choice("Broker 3.", true, "It was in sync."),
+            ],
         }
     }
 
     #[test]
     fn an_answer_is_a_letter_or_a_number_and_is_printed_apart_from_its_reason() {
         let question = question();
-        let parsed = ["a", " B) ", "2", "", "c", "3", "ab"].map(|line| parse_choice(line, &question));
+        let parsed =
+            ["a", " B) ", "2", "", "c", "3", "ab"].map(|line| parse_choice(line, &question));
         assert_eq!(parsed, [Some(0), Some(1), Some(1), None, None, None, None]);
         assert!(format_question(&question).contains("\n  a: Broker 1.\n  b: Broker 3.\n"));
-        assert_eq!(format_correct_answer(&question, Some(1)), "Right b: Broker 3.\n\nIt was in sync.\n");
-        assert_eq!(format_correct_answer(&question, None), "The answer is b: Broker 3.\n\nIt was in sync.\n");
+        assert_eq!(
+            format_correct_answer(&question, Some(1)),
+            "Right b: Broker 3.\n\nIt was in sync.\n"
+        );
+        assert_eq!(
+            format_correct_answer(&question, None),
+            "The answer is b: Broker 3.\n\nIt was in sync.\n"
+        );
         let wrong = format_correct_answer(&question, Some(0));
-        assert_eq!(wrong, "Not quite.\n\nIt is dead.\n\nThe answer is b: Broker 3.\n\nIt was in sync.\n");
+        assert_eq!(
+            wrong,
+            "Not quite.\n\nIt is dead.\n\nThe answer is b: Broker 3.\n\nIt was in sync.\n"
+        );
     }
 
     /// A description that [`VISUAL_PHRASES`] lacks would stay.
     #[test]
     fn no_text_refers_to_a_position_on_the_screen() {
-        let paragraphs = lessons().iter().flat_map(|lesson| &lesson.scenes).flat_map(|scene| scene.paragraphs());
-        for text in paragraphs.map(|paragraph| remove_visual_references(&paragraph.text()).to_lowercase()) {
+        let paragraphs =
+            lessons().iter().flat_map(|lesson| &lesson.scenes).flat_map(|scene| scene.paragraphs());
+        for text in
+            paragraphs.map(|paragraph| remove_visual_references(&paragraph.text()).to_lowercase())
+        {
             let visual_words = ["left of ", "right of ", "white line", "in the picture"];
             assert!(!visual_words.iter().any(|words| text.contains(words)), "{text}");
         }

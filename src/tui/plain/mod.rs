@@ -59,7 +59,9 @@ impl PlainModeReporter {
         self.ledger_counts = view.ledger.as_ref().map(ledger_counts);
         let mut lines = sentences::describe_name_and_addresses(view);
         lines.extend(sentences::describe_status(view));
-        lines.push("Type a command and press Enter. help lists the commands, quit leaves.".to_owned());
+        lines.push(
+            "Type a command and press Enter. help lists the commands, quit leaves.".to_owned(),
+        );
         lines.iter().map(|line| symbols_to_words(line)).collect()
     }
 
@@ -105,7 +107,9 @@ impl PlainModeReporter {
     /// What the rolling restart of an attached cluster waits for, from time to time.
     fn report_restart_progress(&mut self, view: &ClusterView) -> Option<(u64, String)> {
         const INTERVAL_MS: u64 = 10_000;
-        let Some(progress) = view.host.attached.as_ref().and_then(|attached| attached.restart_progress.as_ref()) else {
+        let Some(progress) =
+            view.host.attached.as_ref().and_then(|attached| attached.restart_progress.as_ref())
+        else {
             self.restart_printed_ms = None;
             return None;
         };
@@ -117,16 +121,24 @@ impl PlainModeReporter {
         Some((view.at_ms, format!("The restart waits: {progress}. Ctrl-C cancels it.")))
     }
 
-    fn report_clock_change(&mut self, view: &ClusterView, is_rewound: bool) -> Option<(u64, String)> {
+    fn report_clock_change(
+        &mut self,
+        view: &ClusterView,
+        is_rewound: bool,
+    ) -> Option<(u64, String)> {
         let was = std::mem::replace(&mut self.clock, view.clock);
         let text = match (was, view.clock) {
             (ViewTimeMode::Live { .. }, ViewTimeMode::Live { .. }) => return None,
             (_, ViewTimeMode::Live { .. }) => "Time runs.",
-            (ViewTimeMode::Live { .. }, ViewTimeMode::Paused { stale_ms: None }) => "Time is paused.",
+            (ViewTimeMode::Live { .. }, ViewTimeMode::Paused { stale_ms: None }) => {
+                "Time is paused."
+            }
             (ViewTimeMode::Live { .. }, ViewTimeMode::Paused { .. }) => {
                 "This view is paused; the cluster keeps running."
             }
-            (ViewTimeMode::Live { .. }, ViewTimeMode::Rewound { .. }) if !is_rewound => "Time is paused in the past.",
+            (ViewTimeMode::Live { .. }, ViewTimeMode::Rewound { .. }) if !is_rewound => {
+                "Time is paused in the past."
+            }
             _ => return None,
         };
         Some((view.at_ms, text.to_owned()))
@@ -135,7 +147,8 @@ impl PlainModeReporter {
     /// The new events of the timeline. Of many of one kind, a few are listed and the others counted.
     fn report_new_events(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
         let last_event = self.last_event.unwrap_or(0);
-        let new: Vec<&TimelineEvent> = view.timeline.events.iter().filter(|event| event.id > last_event).collect();
+        let new: Vec<&TimelineEvent> =
+            view.timeline.events.iter().filter(|event| event.id > last_event).collect();
         let mut of_kind: BTreeMap<TimelineEventKind, Vec<&TimelineEvent>> = BTreeMap::new();
         for event in &new {
             of_kind.entry(event.kind).or_default().push(event);
@@ -146,10 +159,17 @@ impl PlainModeReporter {
             if same_kind.len() > SAME_KIND_MAX {
                 let last_ms = same_kind.iter().map(|event| event.at_ms).max().unwrap_or(view.at_ms);
                 let more = format_count((same_kind.len() - SAME_KIND_MAX) as u64);
-                counts.push((last_ms, format!("And {more} more like it: {}.", plural_event_label(kind))));
+                counts.push((
+                    last_ms,
+                    format!("And {more} more like it: {}.", plural_event_label(kind)),
+                ));
                 // The user's topics come before Kafka's own.
                 same_kind.sort_by_key(|event| {
-                    event.text.split(['-', ' ', ':']).next().is_some_and(kafkarium_view::is_internal)
+                    event
+                        .text
+                        .split(['-', ' ', ':'])
+                        .next()
+                        .is_some_and(kafkarium_view::is_internal)
                 });
                 same_kind.truncate(SAME_KIND_MAX);
             }
@@ -164,7 +184,8 @@ impl PlainModeReporter {
             one_by_one.into_iter().map(|event| (event.at_ms, describe(event))).collect();
         lines.extend(counts);
         // All events of the timeline are new, so it may have dropped others since the last view.
-        let is_gap = last_event > 0 && view.timeline.dropped > 0 && new.len() == view.timeline.events.len();
+        let is_gap =
+            last_event > 0 && view.timeline.dropped > 0 && new.len() == view.timeline.events.len();
         if is_gap && !new.is_empty() {
             lines.insert(0, (new[0].at_ms, "Earlier changes are not kept.".to_owned()));
         }
@@ -185,7 +206,10 @@ impl PlainModeReporter {
             }
             _ => String::new(),
         };
-        Some((view.at_ms, format!("{}: {}{ledger_text}", headline.chip, to_sentence(&headline.to_text()))))
+        Some((
+            view.at_ms,
+            format!("{}: {}{ledger_text}", headline.chip, to_sentence(&headline.to_text())),
+        ))
     }
 
     fn report_ledger_change(&mut self, view: &ClusterView) -> Option<(u64, String)> {
@@ -208,11 +232,14 @@ fn format_log_line(view: &ClusterView, at_ms: u64, what: &str) -> String {
 /// An event as a sentence: with a capital if it begins with a word, and a full stop. Names keep their case.
 fn to_sentence(text: &str) -> String {
     let text = text.trim();
-    let begins_with_word = ["broker ", "link ", "topic ", "disk ", "clock ", "fenced ", "kill ", "the "];
+    let begins_with_word =
+        ["broker ", "link ", "topic ", "disk ", "clock ", "fenced ", "kill ", "the "];
     let mut out = String::with_capacity(text.len() + 1);
     let mut letters = text.chars();
     match letters.next() {
-        Some(first) if begins_with_word.iter().any(|word| text.starts_with(word)) => out.extend(first.to_uppercase()),
+        Some(first) if begins_with_word.iter().any(|word| text.starts_with(word)) => {
+            out.extend(first.to_uppercase())
+        }
         first => out.extend(first),
     }
     out.push_str(letters.as_str());
@@ -253,7 +280,9 @@ fn plural_event_label(kind: TimelineEventKind) -> &'static str {
         TimelineEventKind::Suspended => "brokers or consumers were held up",
         TimelineEventKind::Resumed => "brokers resumed",
         TimelineEventKind::Fenced => "brokers were fenced",
-        TimelineEventKind::LinkCut | TimelineEventKind::LinkSlow | TimelineEventKind::LinkLossy => "links have a fault",
+        TimelineEventKind::LinkCut | TimelineEventKind::LinkSlow | TimelineEventKind::LinkLossy => {
+            "links have a fault"
+        }
         TimelineEventKind::DiskSlow | TimelineEventKind::DiskFault => "disks have a fault",
         TimelineEventKind::Healed => "faults ended",
         TimelineEventKind::LeaderElected => "partitions have a new leader",

@@ -6,13 +6,16 @@
 //! Not here: changes ([`super::PlainModeReporter`]).
 
 use super::super::headline;
-use super::super::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize};
+use super::super::numbers::{
+    UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize,
+};
 use super::super::widgets::mark;
 use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
 use kafkarium_view::RULE_NAMES;
 use kafkarium_view::{
-    BrokerCard, BrokerState, CausalExplanation, ClusterView, ConsoleCommandReply, GroupState, GroupsScreenData,
-    LedgerView, PartitionRow, QuorumRoleView, SqlCell, SqlResult, UnavailableClusterData,
+    BrokerCard, BrokerState, CausalExplanation, ClusterView, ConsoleCommandReply, GroupState,
+    GroupsScreenData, LedgerView, PartitionRow, QuorumRoleView, SqlCell, SqlResult,
+    UnavailableClusterData,
 };
 use std::fmt::Write;
 
@@ -45,7 +48,9 @@ pub(crate) fn describe_status(view: &ClusterView) -> Vec<String> {
     let headline = headline::cluster_headline(view);
     let mut lines = vec![format!("{}: {}", headline.chip, headline.to_text())];
     lines.extend(summarize_partitions(view));
-    lines.extend(view.faults.iter().map(|fault| format!("Fault: {}. {} ends it.", fault.text, fault.undo)));
+    lines.extend(
+        view.faults.iter().map(|fault| format!("Fault: {}. {} ends it.", fault.text, fault.undo)),
+    );
     lines.extend(view.ledger.as_ref().map(describe_ledger));
     match &view.host.attached {
         None => lines.push(describe_invariants(view)),
@@ -56,7 +61,8 @@ pub(crate) fn describe_status(view: &ClusterView) -> Vec<String> {
 
 /// The missing data, and how to get it.
 pub(crate) fn describe_missing_data(missing: &UnavailableClusterData) -> String {
-    let remedy = if missing.remedy.is_empty() { String::new() } else { format!(". {}", missing.remedy) };
+    let remedy =
+        if missing.remedy.is_empty() { String::new() } else { format!(". {}", missing.remedy) };
     format!("Not seen: {}, {}{remedy}.", missing.kind.label(), missing.reason)
 }
 
@@ -89,8 +95,13 @@ fn summarize_partitions(view: &ClusterView) -> Option<String> {
         0 => String::new(),
         count => format!(" Internal topics have {count} of them."),
     };
-    (totals.partitions > 0)
-        .then(|| format!("{}: {}.{internal}", pluralize(u64::from(totals.partitions), "partition"), parts.join(", ")))
+    (totals.partitions > 0).then(|| {
+        format!(
+            "{}: {}.{internal}",
+            pluralize(u64::from(totals.partitions), "partition"),
+            parts.join(", ")
+        )
+    })
 }
 
 /// One broker: its state, since when, and its partitions.
@@ -106,7 +117,9 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
         BrokerState::Suspended => format!("suspended for {span}"),
         BrokerState::Fenced => format!("up and fenced for {span}"),
         BrokerState::Crashed { message } => format!("crashed {span} ago ({message})"),
-        BrokerState::Silent { reason } if reason == BrokerState::NOT_LISTED => format!("fenced or down ({reason})"),
+        BrokerState::Silent { reason } if reason == BrokerState::NOT_LISTED => {
+            format!("fenced or down ({reason})")
+        }
         BrokerState::Silent { reason } => format!("no answer for {span} ({reason})"),
         BrokerState::Unknown => card.state.description(),
     };
@@ -138,7 +151,8 @@ pub(crate) fn describe_ledger(ledger: &LedgerView) -> String {
         format_count(ledger.reordered)
     );
     if ledger.unavailable > 0 {
-        let _ = write!(numbers, " Unavailable without a leader: {}.", format_count(ledger.unavailable));
+        let _ =
+            write!(numbers, " Unavailable without a leader: {}.", format_count(ledger.unavailable));
     }
     if ledger.unacked_sent > 0 {
         let _ = write!(
@@ -161,9 +175,10 @@ pub(crate) fn describe_partitions(view: &ClusterView) -> Vec<String> {
     match (lines.is_empty(), more) {
         (true, _) => lines.push("There is no such partition.".to_owned()),
         (false, 0) => {}
-        (false, more) => {
-            lines.push(format!("And {} more; partitions TEXT shows those with TEXT.", format_count(more as u64)))
-        }
+        (false, more) => lines.push(format!(
+            "And {} more; partitions TEXT shows those with TEXT.",
+            format_count(more as u64)
+        )),
     }
     lines
 }
@@ -172,9 +187,11 @@ fn describe_partition(row: &PartitionRow) -> String {
     if row.folded.partitions > 0 {
         return format!("{}: {}.", row.name, mark::format_collapsed_topic(row.folded));
     }
-    let leader = row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-    let ids =
-        |brokers: &[kafkarium_view::BrokerId]| brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
+    let leader =
+        row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
+    let ids = |brokers: &[kafkarium_view::BrokerId]| {
+        brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    };
     let replicas: Vec<_> = row.replicas.iter().map(|replica| replica.broker).collect();
     let number = |value: Option<i64>| value.map_or_else(|| UNKNOWN.to_owned(), format_offset);
     let mut line = format!(
@@ -187,7 +204,12 @@ fn describe_partition(row: &PartitionRow) -> String {
         number(row.log_end())
     );
     for replica in row.replicas.iter().filter(|replica| replica.behind > 0 && !replica.in_isr) {
-        let _ = write!(line, ", broker {} has a lag of {}", replica.broker, pluralize(replica.behind, "record"));
+        let _ = write!(
+            line,
+            ", broker {} has a lag of {}",
+            replica.broker,
+            pluralize(replica.behind, "record")
+        );
     }
     if !row.reason.is_empty() {
         let _ = write!(line, ", {}", row.reason);
@@ -209,9 +231,15 @@ pub(crate) fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
     };
     let group = |row: &kafkarium_view::GroupRow| {
         let lag = row.lag.describe(|lag| pluralize(lag, "record"));
-        let doing = if row.is_stuck { "stuck, one of its members commits nothing" } else { state(row.state) };
-        let members =
-            row.members.value().map_or_else(|| "members unknown".to_owned(), |count| pluralize(count, "member"));
+        let doing = if row.is_stuck {
+            "stuck, one of its members commits nothing"
+        } else {
+            state(row.state)
+        };
+        let members = row
+            .members
+            .value()
+            .map_or_else(|| "members unknown".to_owned(), |count| pluralize(count, "member"));
         format!("{}: {doing}, {members}, lag {lag}.", row.name)
     };
     let mut lines: Vec<String> = groups.rows.iter().map(group).collect();
@@ -224,20 +252,29 @@ pub(crate) fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
     lines.extend(groups.transactions.iter().filter_map(|row| {
         let open = row.open.filter(|open| !open.is_ending)?;
         let partitions = pluralize(open.partitions as u64, "partition");
-        Some(format!("{} has had a transaction open for {}, in {partitions}.", row.id, format_duration(open.for_ms)))
+        Some(format!(
+            "{} has had a transaction open for {}, in {partitions}.",
+            row.id,
+            format_duration(open.for_ms)
+        ))
     }));
     lines
 }
 
 /// A chain of causes, the first cause first.
-pub(crate) fn format_explanation(view: &ClusterView, explanation: Option<&CausalExplanation>) -> Vec<String> {
+pub(crate) fn format_explanation(
+    view: &ClusterView,
+    explanation: Option<&CausalExplanation>,
+) -> Vec<String> {
     let Some(explanation) = explanation else { return vec!["Nothing is known of why.".to_owned()] };
     let mut lines = vec![explanation.question.clone()];
     if explanation.truncated {
         lines.push("Earlier causes are no longer kept.".to_owned());
     }
     lines.extend(explanation.steps.iter().map(|step| match step.expected {
-        true => format!("In {}: {}", format_duration(step.at_ms.saturating_sub(view.at_ms)), step.text),
+        true => {
+            format!("In {}: {}", format_duration(step.at_ms.saturating_sub(view.at_ms)), step.text)
+        }
         false => format!("{}: {}", format_cluster_time(view, step.at_ms, 1), step.text),
     }));
     lines
@@ -249,7 +286,11 @@ pub(crate) fn format_reply(reply: &ConsoleCommandReply) -> Vec<String> {
         ConsoleCommandOutcome::Done { summary, output } => {
             let is_silent = summary.is_empty() && output.is_empty();
             let summary = if is_silent { format!("Done: {}", reply.line) } else { summary.clone() };
-            Some(summary).filter(|summary| !summary.is_empty()).into_iter().chain(output.iter().cloned()).collect()
+            Some(summary)
+                .filter(|summary| !summary.is_empty())
+                .into_iter()
+                .chain(output.iter().cloned())
+                .collect()
         }
         ConsoleCommandOutcome::Failed { reason, hint } => {
             let hint = Some(hint.clone()).filter(|hint| !hint.is_empty());
@@ -265,7 +306,10 @@ pub(crate) const PLAIN_COMMANDS: [(&str, &str); 10] = [
     ("brokers", "describe every broker"),
     ("partitions [TEXT]", "describe partitions with this text in their name"),
     ("groups", "describe the consumer groups"),
-    ("why [PARTITION|BROKER|GROUP]", "explain the causes of the cluster's state, or of one partition, broker or group"),
+    (
+        "why [PARTITION|BROKER|GROUP]",
+        "explain the causes of the cluster's state, or of one partition, broker or group",
+    ),
     ("screenshot FILE", "write the Cluster screen to a file: .svg, .ans, or plain text"),
     ("save NAME", "save the commands so far to NAME.md as a lesson; --force overwrites a file"),
     ("record FILE", "record the output from here on as an asciicast; record off stops"),
@@ -283,18 +327,26 @@ pub(crate) fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
         let end = "help COMMAND explains one.".to_owned();
         return own.chain(cluster_commands).chain([end]).collect();
     }
-    if let Some((usage, summary)) = PLAIN_COMMANDS.iter().find(|(usage, _)| usage.split(' ').next() == Some(about)) {
+    if let Some((usage, summary)) =
+        PLAIN_COMMANDS.iter().find(|(usage, _)| usage.split(' ').next() == Some(about))
+    {
         return vec![format!("{usage}: {summary}.")];
     }
-    let of =
-        |doc: &&CommandDoc| doc.name == about || doc.name.strip_prefix(about).is_some_and(|rest| rest.starts_with(' '));
+    let of = |doc: &&CommandDoc| {
+        doc.name == about || doc.name.strip_prefix(about).is_some_and(|rest| rest.starts_with(' '))
+    };
     let found: Vec<&CommandDoc> = commands.iter().filter(of).collect();
     match found[..] {
         [] => vec![format!("There is no command {about}. help lists them all.")],
         [doc] => {
             let mut lines = vec![doc.usage.clone()];
-            lines.extend(doc.description.lines().filter(|line| !line.is_empty()).map(str::to_owned));
-            lines.extend(doc.arguments.iter().map(|argument| format!("{}: {}", argument.name, argument.help)));
+            lines
+                .extend(doc.description.lines().filter(|line| !line.is_empty()).map(str::to_owned));
+            lines.extend(
+                doc.arguments
+                    .iter()
+                    .map(|argument| format!("{}: {}", argument.name, argument.help)),
+            );
             lines.push(format!("For example: {}", doc.example));
             lines
         }
@@ -308,14 +360,17 @@ pub(crate) fn format_sql_result(result: &SqlResult) -> Vec<String> {
         return vec![format!("Failed: {}", result.problem)];
     }
     let row = |row: &Vec<SqlCell>| {
-        let cells = result.columns.iter().zip(row).map(|(name, cell)| format!("{name}: {}", cell.text));
+        let cells =
+            result.columns.iter().zip(row).map(|(name, cell)| format!("{name}: {}", cell.text));
         cells.collect::<Vec<_>>().join("; ")
     };
     let mut lines: Vec<String> = result.rows.iter().take(ROWS_MAX).map(row).collect();
     match result.rows.len() {
         0 => lines.push("No row.".to_owned()),
         rows if rows > ROWS_MAX || result.has_more => {
-            lines.push(format!("There are more than {ROWS_MAX} rows: `kafkarium sql` writes all of them."));
+            lines.push(format!(
+                "There are more than {ROWS_MAX} rows: `kafkarium sql` writes all of them."
+            ));
         }
         _ => {}
     }
@@ -326,6 +381,15 @@ pub(crate) fn format_sql_result(result: &SqlResult) -> Vec<String> {
 pub(crate) fn is_screen_command(verb: &str) -> bool {
     matches!(
         verb,
-        "theme" | "mouse" | "legend" | "motion" | "filter" | "sort" | "copy" | "screenshot" | "quit" | "help"
+        "theme"
+            | "mouse"
+            | "legend"
+            | "motion"
+            | "filter"
+            | "sort"
+            | "copy"
+            | "screenshot"
+            | "quit"
+            | "help"
     )
 }

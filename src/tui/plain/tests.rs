@@ -28,8 +28,10 @@ fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
 fn an_event_is_printed_once_with_its_time() {
     let mut reporter = PlainModeReporter::default();
     reporter.report_summary(&view(1_000, &[(1, TimelineEventKind::BrokerUp, "broker 1 is up")]));
-    let events =
-        [(1, TimelineEventKind::BrokerUp, "broker 1 is up"), (2, TimelineEventKind::IsrShrunk, "orders-0 ISR 1,2 → 1")];
+    let events = [
+        (1, TimelineEventKind::BrokerUp, "broker 1 is up"),
+        (2, TimelineEventKind::IsrShrunk, "orders-0 ISR 1,2 → 1"),
+    ];
     let next = view(4_210, &events);
     assert_eq!(reporter.report_changes(&next, 0), ["T 4.2 s: orders-0 ISR 1,2 to 1."]);
     assert_eq!(reporter.report_changes(&next, 250), [""; 0]);
@@ -39,9 +41,12 @@ fn an_event_is_printed_once_with_its_time() {
 fn of_many_events_of_a_kind_a_few_are_listed_and_the_rest_counted() {
     let mut reporter = PlainModeReporter::default();
     reporter.report_summary(&view(0, &[]));
-    let names: Vec<String> = (0..100).map(|number| format!("orders-{number} led by 2, epoch 3")).collect();
-    let events: Vec<_> =
-        (1..).zip(&names).map(|(id, text)| (id, TimelineEventKind::LeaderElected, &text[..])).collect();
+    let names: Vec<String> =
+        (0..100).map(|number| format!("orders-{number} led by 2, epoch 3")).collect();
+    let events: Vec<_> = (1..)
+        .zip(&names)
+        .map(|(id, text)| (id, TimelineEventKind::LeaderElected, &text[..]))
+        .collect();
     let lines = reporter.report_changes(&view(500, &events), 0);
     assert_eq!(lines.len(), SAME_KIND_MAX + 1, "{lines:?}");
     assert_eq!(lines[SAME_KIND_MAX], "T 0.5 s: And 96 more like it: partitions have a new leader.");
@@ -62,7 +67,8 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
     let mut reported = 0;
     let mut happened = 0;
     for poll in 1..=40_u64 {
-        let events: Vec<_> = (0..).zip(kinds).map(|(index, kind)| (poll * 10 + index, kind, "something")).collect();
+        let events: Vec<_> =
+            (0..).zip(kinds).map(|(index, kind)| (poll * 10 + index, kind, "something")).collect();
         happened += events.len() as u64;
         lines.extend(reporter.report_changes(&view(poll * 250, &events), poll * 250));
     }
@@ -73,7 +79,9 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
     assert!(!reporter.has_suppressed_changes());
     for line in &lines {
         let counted = line.strip_suffix(" happened too fast to list.");
-        let number = counted.and_then(|line| line.split(": ").nth(1)).and_then(|line| line.split(' ').next());
+        let number = counted
+            .and_then(|line| line.split(": ").nth(1))
+            .and_then(|line| line.split(' ').next());
         reported += number.map_or(1, |number| number.parse::<u64>().expect("a number"));
     }
     assert_eq!(reported, happened);
@@ -85,7 +93,10 @@ fn a_rewind_is_printed_and_repeated_events_are_printed_again() {
     reporter.report_summary(&view(1_000, &[]));
     let died = [(3, TimelineEventKind::BrokerDied, "kill −9 broker 1")];
     assert_eq!(reporter.report_changes(&view(2_000, &died), 0), ["T 2.0 s: Kill -9 broker 1."]);
-    assert_eq!(reporter.report_changes(&view(1_500, &[]), 250), ["T 1.5 s: Time has gone back to this moment."]);
+    assert_eq!(
+        reporter.report_changes(&view(1_500, &[]), 250),
+        ["T 1.5 s: Time has gone back to this moment."]
+    );
     assert_eq!(reporter.report_changes(&view(2_000, &died), 500), ["T 2.0 s: Kill -9 broker 1."]);
 }
 
@@ -99,11 +110,19 @@ fn a_change_of_the_ledger_is_printed() {
     reporter.report_summary(&with(0, 1_000));
     assert_eq!(reporter.report_changes(&with(0, 2_000), 0), [""; 0]);
     let reported = reporter.report_changes(&with(3, 3_000), 0);
-    assert_eq!(reported, ["T 3.0 s: Records: 10.0k acknowledged, 9,990 readable, 3 lost, 0 duplicated, 0 reordered."]);
+    assert_eq!(
+        reported,
+        [
+            "T 3.0 s: Records: 10.0k acknowledged, 9,990 readable, 3 lost, 0 duplicated, 0 reordered."
+        ]
+    );
 }
 
 #[test]
 fn glyphs_are_words_and_no_escape_gets_through() {
-    assert_eq!(symbols_to_words("link 1 ⇄ 3 cut, ISR 1,2 → 1, kill −9"), "link 1 and 3 cut, ISR 1,2 to 1, kill -9");
+    assert_eq!(
+        symbols_to_words("link 1 ⇄ 3 cut, ISR 1,2 → 1, kill −9"),
+        "link 1 and 3 cut, ISR 1,2 to 1, kill -9"
+    );
     assert_eq!(symbols_to_words("\x1b[31mred\u{7}"), " [31mred ");
 }

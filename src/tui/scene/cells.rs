@@ -13,7 +13,8 @@ const RIGHT: u8 = 2;
 const UP: u8 = 4;
 const DOWN: u8 = 8;
 /// The glyph for each set of directions.
-const LINES: [&str; 16] = [" ", "─", "─", "─", "│", "╯", "╰", "┴", "│", "╮", "╭", "┬", "│", "┤", "├", "┼"];
+const LINES: [&str; 16] =
+    [" ", "─", "─", "─", "│", "╯", "╰", "┴", "│", "╮", "╭", "┬", "│", "┤", "├", "┼"];
 
 impl SceneSymbol {
     pub(crate) fn glyph(self) -> &'static str {
@@ -42,7 +43,13 @@ impl Scene {
             match shape {
                 SceneShape::Frame { area, role, is_dashed, .. } if area.height == 1 => {
                     for x in [area.x, area.right() - 1] {
-                        pen.draw_text(x, area.y, 1, if *is_dashed { "╎" } else { "│" }, theme.fg(*role));
+                        pen.draw_text(
+                            x,
+                            area.y,
+                            1,
+                            if *is_dashed { "╎" } else { "│" },
+                            theme.fg(*role),
+                        );
                     }
                 }
                 SceneShape::Frame { area, role, is_dashed, .. } => {
@@ -60,8 +67,20 @@ impl Scene {
                 }
                 SceneShape::Timer { area, elapsed_permille } => {
                     let done = area.width * elapsed_permille / 1_000;
-                    let x = pen.draw_repeated_glyph(area.x, area.y, done, glyphs::LAG, theme.fg(ColorRole::Lag));
-                    pen.draw_repeated_glyph(x, area.y, area.width - done, glyphs::SPARK[0], theme.fg(ColorRole::Lag));
+                    let x = pen.draw_repeated_glyph(
+                        area.x,
+                        area.y,
+                        done,
+                        glyphs::LAG,
+                        theme.fg(ColorRole::Lag),
+                    );
+                    pen.draw_repeated_glyph(
+                        x,
+                        area.y,
+                        area.width - done,
+                        glyphs::SPARK[0],
+                        theme.fg(ColorRole::Lag),
+                    );
                 }
             }
         }

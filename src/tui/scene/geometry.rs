@@ -46,15 +46,22 @@ impl SceneDensity {
     /// partitions leave room for the sentence, the legend and the quorum.
     fn height(self, brokers: u16) -> u16 {
         let text_rows = match self.text {
-            SceneText::Included => 2 + u16::from(self.partitions > 1) + 4 * u16::from(self.partitions > 3),
+            SceneText::Included => {
+                2 + u16::from(self.partitions > 1) + 4 * u16::from(self.partitions > 3)
+            }
             SceneText::LeftOut => 0,
         };
-        brokers.saturating_mul(self.broker_height()).saturating_add(2 * self.rack_frames + text_rows)
+        brokers
+            .saturating_mul(self.broker_height())
+            .saturating_add(2 * self.rack_frames + text_rows)
     }
 
     /// The most detailed one that fits.
     fn choose(cards: &[&BrokerCard], partitions: u16, area: Rect, text: SceneText) -> SceneDensity {
-        let racks = cards.chunk_by(|one, next| one.rack == next.rack).filter(|rack| rack[0].rack.is_some()).count();
+        let racks = cards
+            .chunk_by(|one, next| one.rack == next.rack)
+            .filter(|rack| rack[0].rack.is_some())
+            .count();
         let partitions_max = if area.width >= ROOMY_WIDTH { partitions } else { 1 };
 
         for rack_frames in [racks as u16, 0] {
@@ -95,11 +102,17 @@ enum RowUse {
 impl RowUse {
     fn is_for_text(self) -> bool {
         use RowUse::{
-            BlankAboveLegend, LastLegendRow, LongLegendRow, NarrowSentenceRow, SecondLegendRow, WideSentenceRow,
+            BlankAboveLegend, LastLegendRow, LongLegendRow, NarrowSentenceRow, SecondLegendRow,
+            WideSentenceRow,
         };
         matches!(
             self,
-            NarrowSentenceRow | WideSentenceRow | SecondLegendRow | LongLegendRow | LastLegendRow | BlankAboveLegend
+            NarrowSentenceRow
+                | WideSentenceRow
+                | SecondLegendRow
+                | LongLegendRow
+                | LastLegendRow
+                | BlankAboveLegend
         )
     }
 }
@@ -161,21 +174,29 @@ impl SceneRows {
         }
         let mut spare = area.height - density.height(brokers);
 
-        for row_use in ROW_PRIORITY.into_iter().filter(|row_use| has_text || !row_use.is_for_text()) {
+        for row_use in ROW_PRIORITY.into_iter().filter(|row_use| has_text || !row_use.is_for_text())
+        {
             // Whether the use applies, the rows that it costs in all, the part that grows, and by how much.
             let (applies, cost, part, growth) = match row_use {
-                RowUse::VerticalLayout => {
-                    (area.width < HORIZONTAL_WIDTH_MIN && density.has_boxes, 2, &mut rows.clients, 1)
-                }
+                RowUse::VerticalLayout => (
+                    area.width < HORIZONTAL_WIDTH_MIN && density.has_boxes,
+                    2,
+                    &mut rows.clients,
+                    1,
+                ),
                 RowUse::QuorumRow => (has_controllers, 1, &mut rows.quorum, 1),
                 RowUse::NarrowSentenceRow => (is_narrow, 1, &mut rows.sentence, 1),
                 RowUse::SecondLegendRow => (!has_partition_names, 1, &mut rows.legend, 1),
                 RowUse::WideSentenceRow => (!is_narrow, 1, &mut rows.sentence, 1),
                 RowUse::LongLegendRow => (is_narrow || has_layers, 1, &mut rows.legend, 1),
-                RowUse::QuorumBorders => (rows.quorum > 0 && density.has_boxes, 2, &mut rows.quorum, 2),
+                RowUse::QuorumBorders => {
+                    (rows.quorum > 0 && density.has_boxes, 2, &mut rows.quorum, 2)
+                }
                 RowUse::ClientBorders => (rows.clients > 0, 4, &mut rows.clients, 2),
                 RowUse::BlankAboveLegend => (true, 1, &mut rows.above_legend, 1),
-                RowUse::BlanksBetweenBrokers => (true, brokers.saturating_sub(1), &mut rows.between_brokers, 1),
+                RowUse::BlanksBetweenBrokers => {
+                    (true, brokers.saturating_sub(1), &mut rows.between_brokers, 1)
+                }
                 RowUse::LastLegendRow => (true, 1, &mut rows.legend, 1),
                 RowUse::BlankAboveBrokers => (true, 1, &mut rows.above_brokers, 1),
                 RowUse::BrokerPadding => (density.has_boxes, 2 * brokers, &mut rows.padding, 2),
@@ -215,8 +236,11 @@ pub(super) struct SceneGeometry<'a> {
 
 /// Whether the topic has a consumer, or may get one. If not, the brokers take its columns.
 fn expects_consumers(view: &ClusterView, options: &SceneOptions) -> bool {
-    let mut reads =
-        view.pipelines.iter().flat_map(|graph| &graph.applications).flat_map(|application| &application.reads);
+    let mut reads = view
+        .pipelines
+        .iter()
+        .flat_map(|graph| &graph.applications)
+        .flat_map(|application| &application.reads);
     SceneScript::of(view, options).is_none_or(SceneScript::may_consume)
         || reads.any(|edge| edge.topic == options.partition.topic)
 }
@@ -236,11 +260,13 @@ impl<'a> SceneGeometry<'a> {
         let mut cards: Vec<&BrokerCard> = view.brokers.iter().collect();
         cards.sort_by_key(|&card| &card.rack);
         let above_quorum = Rect { height: area.height - u16::from(has_controllers), ..area };
-        let density = SceneDensity::choose(&cards, topic.partitions.len() as u16, above_quorum, text);
+        let density =
+            SceneDensity::choose(&cards, topic.partitions.len() as u16, above_quorum, text);
 
         // The first partitions, or those that end with the selected one.
         let count = usize::from(density.partitions);
-        let selected = topic.partitions.iter().position(|(one, _)| one.name == options.partition).unwrap_or(0);
+        let selected =
+            topic.partitions.iter().position(|(one, _)| one.name == options.partition).unwrap_or(0);
         let partitions = &topic.partitions[(selected + 1).saturating_sub(count)..][..count];
 
         // Not even a row for each broker fits. The sentence and the legend keep one row each.
@@ -259,7 +285,8 @@ impl<'a> SceneGeometry<'a> {
         let body = Rect { y: top, height: bottom - top, ..area };
 
         let has_client_boxes = density.has_boxes && width >= ROOMY_WIDTH && body.height >= 4;
-        let client_width = if has_client_boxes { (width / 6).max(15) } else { (width / 8).clamp(8, 20) };
+        let client_width =
+            if has_client_boxes { (width / 6).max(15) } else { (width / 8).clamp(8, 20) };
         let mut geometry = SceneGeometry {
             area,
             sentence: Rect { height: rows.sentence, ..area },
@@ -285,12 +312,14 @@ impl<'a> SceneGeometry<'a> {
             Rect { y: producers.bottom(), height: broker_height, ..producers }
         } else {
             let client_lane = (width / 9).saturating_sub(3).max(3);
-            let consumer_columns = if expects_consumers(view, options) { client_width + client_lane } else { 0 };
+            let consumer_columns =
+                if expects_consumers(view, options) { client_width + client_lane } else { 0 };
             if consumer_columns == 0 {
                 geometry.consumers = Rect::default();
             }
             // The frame of a rack needs a column beyond the lane.
-            let broker_width = width - (client_width + client_lane) - consumer_columns.max(1) - FOLLOWER_LANE;
+            let broker_width =
+                width - (client_width + client_lane) - consumer_columns.max(1) - FOLLOWER_LANE;
             Rect::new(body.x + client_width + client_lane, top, broker_width, broker_height)
         };
         geometry.stack_brokers(&cards, first_broker, rows.between_brokers, density.rack_frames > 0);
@@ -298,7 +327,13 @@ impl<'a> SceneGeometry<'a> {
     }
 
     /// Places the brokers one below the other. `next` is the place of the first.
-    fn stack_brokers(&mut self, cards: &[&'a BrokerCard], mut next: Rect, gap: u16, has_rack_frames: bool) {
+    fn stack_brokers(
+        &mut self,
+        cards: &[&'a BrokerCard],
+        mut next: Rect,
+        gap: u16,
+        has_rack_frames: bool,
+    ) {
         for rack in cards.chunk_by(|one, next| one.rack == next.rack) {
             let first: &'a BrokerCard = rack[0];
             let top: u16 = next.y;
@@ -312,7 +347,8 @@ impl<'a> SceneGeometry<'a> {
 
             if let Some(name) = name {
                 next.y += 1;
-                self.racks.push((name, Rect::new(next.x - 2, top, next.width + 4, next.y - gap - top)));
+                self.racks
+                    .push((name, Rect::new(next.x - 2, top, next.width + 4, next.y - gap - top)));
             }
         }
     }
@@ -320,6 +356,10 @@ impl<'a> SceneGeometry<'a> {
     /// The row of the partition with this index in a broker, with the borders; `None` if the broker is not shown.
     pub(super) fn row(&self, broker: BrokerId, index: u16) -> Option<Rect> {
         let (_, frame) = self.brokers.iter().find(|(card, _)| card.id == broker)?;
-        Some(Rect { y: frame.y + (frame.height - self.partitions.len() as u16) / 2 + index, height: 1, ..*frame })
+        Some(Rect {
+            y: frame.y + (frame.height - self.partitions.len() as u16) / 2 + index,
+            height: 1,
+            ..*frame
+        })
     }
 }

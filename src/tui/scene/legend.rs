@@ -10,7 +10,9 @@ use crate::pen::{truncate_partition_name, width};
 use crate::theme::ColorRole;
 use kafkarium_view::Measured;
 use kafkarium_view::PartitionWriteState;
-use kafkarium_view::{ClusterView, LedgerView, RecordTrafficKind, SceneLayer, SceneTopicView, ViewTimeMode};
+use kafkarium_view::{
+    ClusterView, LedgerView, RecordTrafficKind, SceneLayer, SceneTopicView, ViewTimeMode,
+};
 use ratatui::layout::Rect;
 
 const UNCOMMITTED: &str = "waits for followers";
@@ -19,7 +21,9 @@ impl SceneSymbol {
     /// Its colour, unless its broker is dead.
     pub(crate) fn role(self) -> ColorRole {
         match self {
-            SceneSymbol::Committed | SceneSymbol::Message(RecordTrafficKind::Acknowledgement) => ColorRole::Sync,
+            SceneSymbol::Committed | SceneSymbol::Message(RecordTrafficKind::Acknowledgement) => {
+                ColorRole::Sync
+            }
             SceneSymbol::Uncommitted => ColorRole::Lag,
             SceneSymbol::Diverged | SceneSymbol::Cross => ColorRole::Dead,
             SceneSymbol::Leader => ColorRole::Lead,
@@ -57,13 +61,17 @@ impl Scene {
     /// Whether a symbol is in a log, if `is_in_log`, or else elsewhere.
     fn has_symbol(&self, wanted: SceneSymbol, is_in_log: bool) -> bool {
         self.shapes.iter().any(|shape| match shape {
-            SceneShape::Symbol { symbol, log, .. } => *symbol == wanted && log.is_some() == is_in_log,
+            SceneShape::Symbol { symbol, log, .. } => {
+                *symbol == wanted && log.is_some() == is_in_log
+            }
             _ => false,
         })
     }
 
     fn has_text(&self, part: &str) -> bool {
-        self.shapes.iter().any(|shape| matches!(shape, SceneShape::Text { text, .. } if text.contains(part)))
+        self.shapes
+            .iter()
+            .any(|shape| matches!(shape, SceneShape::Text { text, .. } if text.contains(part)))
     }
 
     /// `record`, or `up to 10 records`.
@@ -91,7 +99,8 @@ impl Scene {
     /// `1 of 6 partitions shown`; `None` if all have a row.
     pub(crate) fn describe_left_out_partitions(&self, topic: &SceneTopicView) -> Option<String> {
         let all = pluralize(topic.partition_count as u64, "partition");
-        (self.partitions_shown < topic.partition_count).then(|| format!("{} of {all} shown", self.partitions_shown))
+        (self.partitions_shown < topic.partition_count)
+            .then(|| format!("{} of {all} shown", self.partitions_shown))
     }
 }
 
@@ -101,18 +110,34 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let mut entries = Vec::new();
 
     // What the scene leaves out.
-    entries.extend(scene.describe_left_out_partitions(input.topic).map(|text| LegendEntry::of_text(&text)));
+    entries.extend(
+        scene.describe_left_out_partitions(input.topic).map(|text| LegendEntry::of_text(&text)),
+    );
     if let hidden @ 1.. = view.brokers.len() - input.geometry.brokers.len() {
-        entries.push(LegendEntry::of_text(&format!("{} not shown", pluralize(hidden as u64, "broker"))));
+        entries.push(LegendEntry::of_text(&format!(
+            "{} not shown",
+            pluralize(hidden as u64, "broker")
+        )));
     }
-    entries.extend(describe_ledger(view).map(|(text, role)| LegendEntry { symbol: None, text, role }));
+    entries.extend(describe_ledger(view).map(|(text, role)| LegendEntry {
+        symbol: None,
+        text,
+        role,
+    }));
 
     // The cells of the logs. A single partition has no name in its rows.
-    let (missing, cells): (Vec<_>, Vec<_>) =
-        scene.log_legend().into_iter().partition(|entry| entry.symbol == Some(SceneSymbol::Missing));
-    for mut entry in cells.into_iter().filter(|entry| entry.symbol != Some(SceneSymbol::Uncommitted)) {
+    let (missing, cells): (Vec<_>, Vec<_>) = scene
+        .log_legend()
+        .into_iter()
+        .partition(|entry| entry.symbol == Some(SceneSymbol::Missing));
+    for mut entry in
+        cells.into_iter().filter(|entry| entry.symbol != Some(SceneSymbol::Uncommitted))
+    {
         if entry.symbol == Some(SceneSymbol::Committed) && input.geometry.partitions.len() == 1 {
-            entry.text += &format!(" in {}", truncate_partition_name(&input.options.partition.to_string(), 24));
+            entry.text += &format!(
+                " in {}",
+                truncate_partition_name(&input.options.partition.to_string(), 24)
+            );
         }
         entries.push(entry);
     }
@@ -121,7 +146,9 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
 
     // Roles and links.
     if scene.has_symbol(SceneSymbol::Leader, true) {
-        let takes_writes = input.partitions().all(|(_, partition)| partition.writes == PartitionWriteState::Accepted);
+        let takes_writes = input
+            .partitions()
+            .all(|(_, partition)| partition.writes == PartitionWriteState::Accepted);
         entries.push(LegendEntry::of_symbol(
             SceneSymbol::Leader,
             if takes_writes { "leader: takes writes" } else { "leader" },
@@ -132,12 +159,16 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
         entries.push(LegendEntry::of_symbol(SceneSymbol::Cross, "link cut"));
     }
     if scene.has_text(glyphs::CONTROLLER) {
-        entries.push(LegendEntry::of_text(&format!("{} controller: picks leaders", glyphs::CONTROLLER)));
+        entries.push(LegendEntry::of_text(&format!(
+            "{} controller: picks leaders",
+            glyphs::CONTROLLER
+        )));
     }
 
     // A single dot is visible for a moment only, and its entry would flicker.
     let has_writes = input.partitions().any(|(_, partition)| partition.records_per_s > Some(0));
-    let is_flowing = has_writes && view.wire.is_some() && matches!(view.clock, ViewTimeMode::Live { .. });
+    let is_flowing =
+        has_writes && view.wire.is_some() && matches!(view.clock, ViewTimeMode::Live { .. });
     let has_followers = input.partitions().any(|(_, partition)| partition.isr.len() > 1);
     for (kind, text, is_expected) in [
         (RecordTrafficKind::Records, "in transit", is_flowing),
@@ -169,7 +200,8 @@ fn layer_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
         }
     }
     if scene.has_symbol(SceneSymbol::HighWatermark, false) {
-        let text = if explains { "high watermark: consumers read up to it" } else { "high watermark" };
+        let text =
+            if explains { "high watermark: consumers read up to it" } else { "high watermark" };
         entries.push(LegendEntry::of_symbol(SceneSymbol::HighWatermark, text));
     }
     if input.has_layer(SceneLayer::Epoch) {
@@ -189,10 +221,18 @@ fn describe_ledger(view: &ClusterView) -> Option<(String, ColorRole)> {
     };
     let lost = view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
     let (fate, role) = match ledger {
-        _ if lost.value() > Some(0) => (format!("{} lost", lost.format(format_count)), ColorRole::Dead),
-        LedgerView { unknown_since_ms: Some(_), .. } => ("losses unknown".to_owned(), ColorRole::Lag),
-        LedgerView { unavailable: count @ 1.., .. } => (format!("{} unavailable", format_count(count)), ColorRole::Lag),
-        LedgerView { duplicated: count @ 1.., .. } => (format!("{} duplicated", format_count(count)), ColorRole::Dead),
+        _ if lost.value() > Some(0) => {
+            (format!("{} lost", lost.format(format_count)), ColorRole::Dead)
+        }
+        LedgerView { unknown_since_ms: Some(_), .. } => {
+            ("losses unknown".to_owned(), ColorRole::Lag)
+        }
+        LedgerView { unavailable: count @ 1.., .. } => {
+            (format!("{} unavailable", format_count(count)), ColorRole::Lag)
+        }
+        LedgerView { duplicated: count @ 1.., .. } => {
+            (format!("{} duplicated", format_count(count)), ColorRole::Dead)
+        }
         _ => ("none lost".to_owned(), ColorRole::Sync),
     };
     Some((format!("{} acknowledged, {fate}", format_count(ledger.acked)), role))
@@ -201,10 +241,14 @@ fn describe_ledger(view: &ClusterView) -> Option<(String, ColorRole)> {
 /// Puts each entry into the first row that has room for it.
 pub(super) fn add_legend(scene: &mut Scene, input: &SceneInput<'_>) {
     const GAP: u16 = 2;
-    let mut rows: Vec<(Rect, Vec<LegendEntry>)> = input.geometry.legend.rows().map(|row| (row, Vec::new())).collect();
+    let mut rows: Vec<(Rect, Vec<LegendEntry>)> =
+        input.geometry.legend.rows().map(|row| (row, Vec::new())).collect();
     for entry in entries(scene, input) {
-        let used = |placed: &[LegendEntry]| placed.iter().map(|entry| entry.width() + GAP).sum::<u16>();
-        if let Some((_, placed)) = rows.iter_mut().find(|(row, placed)| used(placed) + entry.width() <= row.width) {
+        let used =
+            |placed: &[LegendEntry]| placed.iter().map(|entry| entry.width() + GAP).sum::<u16>();
+        if let Some((_, placed)) =
+            rows.iter_mut().find(|(row, placed)| used(placed) + entry.width() <= row.width)
+        {
             placed.push(entry);
         }
     }
@@ -219,7 +263,10 @@ pub(super) fn add_legend(scene: &mut Scene, input: &SceneInput<'_>) {
                 scene.add_symbol(row.as_position(), symbol, symbol.role());
                 row = skip_columns(row, 2);
             }
-            row = skip_columns(scene.add_text(row, &entry.text, entry.role, entry.role != ColorRole::Dim), GAP);
+            row = skip_columns(
+                scene.add_text(row, &entry.text, entry.role, entry.role != ColorRole::Dim),
+                GAP,
+            );
         }
     }
 }

@@ -4,14 +4,17 @@
 //! [`DOT_MS`]; in a pause and in the past every dot is where its message is.
 
 use super::geometry::ROOMY_WIDTH;
-use super::{Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader, row_inside, skip_columns};
+use super::{
+    Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader, row_inside, skip_columns,
+};
 use crate::numbers::format_count;
 use crate::pen::to_single_line;
 use crate::theme::ColorRole;
 use kafkarium_faults::{CLIENTS, FaultKind};
 use kafkarium_view::{
-    BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, PartitionDetailView,
-    PipelineApplication, PipelineEdge, RecordTrafficKind, ViewTimeMode, short_client_id,
+    BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState,
+    PartitionDetailView, PipelineApplication, PipelineEdge, RecordTrafficKind, ViewTimeMode,
+    short_client_id,
 };
 use ratatui::layout::{Position, Rect};
 
@@ -34,7 +37,11 @@ struct SceneLink<'a> {
 
 /// Whether a fault cuts a link, in any direction.
 pub(super) fn is_cut(view: &ClusterView, one: BrokerId, other: BrokerId) -> bool {
-    let mut cut = view.faults.iter().filter(|fault| fault.kind == FaultKind::LinkCut).flat_map(|fault| &fault.links);
+    let mut cut = view
+        .faults
+        .iter()
+        .filter(|fault| fault.kind == FaultKind::LinkCut)
+        .flat_map(|fault| &fault.links);
     cut.any(|link| *link == (one, other) || *link == (other, one))
 }
 
@@ -52,14 +59,16 @@ pub(super) fn route(
 
     // Newer requests name a topic by its id, older ones by its name.
     let mut listed = traffic.partitions.iter();
-    let is_listed = listed
-        .any(|(topic, id, number)| *number == name.partition && (*id == input.topic.id || **topic == *name.topic));
+    let is_listed = listed.any(|(topic, id, number)| {
+        *number == name.partition && (*id == input.topic.id || **topic == *name.topic)
+    });
 
     let end = |end: &CapturedMessageEndpoint| match end {
         CapturedMessageEndpoint::Broker(id) => *id,
         CapturedMessageEndpoint::Client(_) => CLIENTS,
     };
-    (is_listed || traffic.partitions.is_empty()).then(|| (end(&message.from), end(&message.to), traffic.kind))
+    (is_listed || traffic.partitions.is_empty())
+        .then(|| (end(&message.from), end(&message.to), traffic.kind))
 }
 
 /// Adds the clients, then the links, then the dots.
@@ -79,8 +88,10 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
     let sink = (!consumers.is_empty() && !input.geometry.consumers.is_empty())
         .then(|| add_clients(scene, input, "consumer", &consumers, lag, input.geometry.consumers));
 
-    let links: Vec<SceneLink<'_>> =
-        input.partitions().flat_map(|(index, partition)| links_of(input, index, partition, source, sink)).collect();
+    let links: Vec<SceneLink<'_>> = input
+        .partitions()
+        .flat_map(|(index, partition)| links_of(input, index, partition, source, sink))
+        .collect();
     let is_open = |link: &SceneLink<'_>| {
         let is_up = |end: BrokerId| end == CLIENTS || input.is_responsive(end);
         is_up(link.from) && is_up(link.to) && !is_cut(input.view, link.from, link.to)
@@ -112,7 +123,9 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
     }
 
     // Records come last, so that they cover other dots in the same cell.
-    for kind in [RecordTrafficKind::Fetch, RecordTrafficKind::Acknowledgement, RecordTrafficKind::Records] {
+    for kind in
+        [RecordTrafficKind::Fetch, RecordTrafficKind::Acknowledgement, RecordTrafficKind::Records]
+    {
         for link in links.iter().filter(|link| is_open(link)) {
             add_dots(scene, input, link, kind);
         }
@@ -120,21 +133,30 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
 }
 
 /// The applications that have the topic among their `edges`.
-fn client_names(input: &SceneInput<'_>, edges: fn(&PipelineApplication) -> &[PipelineEdge]) -> Vec<String> {
+fn client_names(
+    input: &SceneInput<'_>,
+    edges: fn(&PipelineApplication) -> &[PipelineEdge],
+) -> Vec<String> {
     let applications = input.view.pipelines.iter().flat_map(|graph| &graph.applications);
-    let of_topic = applications.filter(|one| edges(one).iter().any(|edge| edge.topic == input.options.partition.topic));
+    let of_topic = applications
+        .filter(|one| edges(one).iter().any(|edge| edge.topic == input.options.partition.topic));
     of_topic.map(|application| to_single_line(short_client_id(&application.name))).collect()
 }
 
 /// The highest lag of the topic's consumers, if it is more than they read between two commits.
 fn consumer_lag(input: &SceneInput<'_>) -> Option<String> {
-    let reads =
-        input.view.pipelines.iter().flat_map(|graph| &graph.applications).flat_map(|application| &application.reads);
-    let lags = reads.filter(|edge| edge.topic == input.options.partition.topic).filter_map(|edge| {
-        edge.waits
-            .current()
-            .filter(|lag| *lag > edge.commits_per_s.or(edge.records_per_s).unwrap_or(0) * USUAL_LAG_SECONDS)
-    });
+    let reads = input
+        .view
+        .pipelines
+        .iter()
+        .flat_map(|graph| &graph.applications)
+        .flat_map(|application| &application.reads);
+    let lags =
+        reads.filter(|edge| edge.topic == input.options.partition.topic).filter_map(|edge| {
+            edge.waits.current().filter(|lag| {
+                *lag > edge.commits_per_s.or(edge.records_per_s).unwrap_or(0) * USUAL_LAG_SECONDS
+            })
+        });
     Some(format!("lag {}", format_count(lags.max()?)))
 }
 
@@ -146,8 +168,10 @@ fn last_client_with_records(
     input.view.wire.as_ref()?.messages.iter().rev().find_map(|message| {
         let CapturedMessageEndpoint::Client(name) = end(message) else { return None };
         let traffic = message.traffic.as_ref()?;
-        let has_records = traffic.kind == RecordTrafficKind::Records && !traffic.partitions.is_empty();
-        let is_shown = input.partitions().any(|(_, partition)| route(input, partition, message).is_some());
+        let has_records =
+            traffic.kind == RecordTrafficKind::Records && !traffic.partitions.is_empty();
+        let is_shown =
+            input.partitions().any(|(_, partition)| route(input, partition, message).is_some());
         (has_records && is_shown).then(|| to_single_line(short_client_id(name)))
     })
 }
@@ -169,7 +193,8 @@ fn add_clients(
     let border = 1 + u16::from(has_box);
     let room = usize::from(column.height.saturating_sub(border).min(CLIENT_LINES_MAX));
     let named = if clients.len() > room { room.saturating_sub(1).max(1) } else { clients.len() };
-    let mut lines: Vec<_> = clients.iter().take(named).map(|name| (name.clone(), ColorRole::Client)).collect();
+    let mut lines: Vec<_> =
+        clients.iter().take(named).map(|name| (name.clone(), ColorRole::Client)).collect();
     let last = match clients.len() {
         // An attached cluster reports only groups.
         0 if input.view.host.attached.is_some() => "unknown".to_owned(),
@@ -182,15 +207,26 @@ fn add_clients(
 
     let height = (lines.len() as u16).max(2).saturating_add(border).min(column.height);
     let area = Rect { y: column.y + (column.height - height).div_ceil(2), height, ..column };
-    let title = if clients.len() > 1 && area.width > 8 { format!("{noun}s") } else { noun.to_owned() };
+    let title =
+        if clients.len() > 1 && area.width > 8 { format!("{noun}s") } else { noun.to_owned() };
     if has_box {
-        scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
+        scene.shapes.push(SceneShape::Frame {
+            area,
+            role: ColorRole::Dim,
+            is_dashed: false,
+            broker: None,
+        });
         scene.add_text(row_inside(area, area.y, 0), &format!(" {title} "), ColorRole::Text, true);
     } else {
         scene.add_text(area, &title, ColorRole::Text, true);
     }
     for ((text, role), y) in lines.iter().zip(area.y + 1..) {
-        scene.add_text(if has_box { row_inside(area, y, 1) } else { Rect { y, ..area } }, text, *role, false);
+        scene.add_text(
+            if has_box { row_inside(area, y, 1) } else { Rect { y, ..area } },
+            text,
+            *role,
+            false,
+        );
     }
 
     // A text keeps a column away from its link.
@@ -199,10 +235,22 @@ fn add_clients(
 }
 
 /// Adds the producers or the consumers of a vertical scene. Returns the row at which links end.
-fn add_client_row(scene: &mut Scene, noun: &str, clients: &[String], lag: Option<String>, area: Rect) -> Rect {
-    scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
+fn add_client_row(
+    scene: &mut Scene,
+    noun: &str,
+    clients: &[String],
+    lag: Option<String>,
+    area: Rect,
+) -> Rect {
+    scene.shapes.push(SceneShape::Frame {
+        area,
+        role: ColorRole::Dim,
+        is_dashed: false,
+        broker: None,
+    });
     let middle = Rect { y: area.y + area.height / 2, height: 1, ..area };
-    let rest = scene.add_text(row_inside(area, area.y, 0), &format!(" {noun} "), ColorRole::Text, true);
+    let rest =
+        scene.add_text(row_inside(area, area.y, 0), &format!(" {noun} "), ColorRole::Text, true);
     let row = if area.height == 1 { rest } else { row_inside(area, middle.y, 1) };
 
     let last = match clients.len() {
@@ -210,7 +258,8 @@ fn add_client_row(scene: &mut Scene, noun: &str, clients: &[String], lag: Option
         1 => String::new(),
         count => format!("+{} more", count - 1),
     };
-    let rest = scene.add_text(row, clients.first().map_or("", String::as_str), ColorRole::Client, false);
+    let rest =
+        scene.add_text(row, clients.first().map_or("", String::as_str), ColorRole::Client, false);
     let (last, role) = lag.map_or((last, ColorRole::Dim), |lag| (lag, ColorRole::Lag));
     scene.add_text(skip_columns(rest, u16::from(!clients.is_empty())), &last, role, false);
     middle
@@ -237,18 +286,26 @@ fn links_of<'a>(
     let left = of_leader.x;
     let right = of_leader.right();
     let source_x = if input.geometry.is_vertical { source.x - 1 } else { source.right() };
-    let (receiver, of_receiver) = stale_receiver(input, partition).and_then(row).unwrap_or((leader, of_leader));
-    let mut links = vec![link(CLIENTS, receiver, (source_x, source.y), left - 3, (left - 1, of_receiver.y))];
+    let (receiver, of_receiver) =
+        stale_receiver(input, partition).and_then(row).unwrap_or((leader, of_leader));
+    let mut links =
+        vec![link(CLIENTS, receiver, (source_x, source.y), left - 3, (left - 1, of_receiver.y))];
 
     let replicas = partition.replicas.iter().map(|replica| replica.broker);
-    let followers = replicas.filter(|broker| *broker != leader && partition.name == input.options.partition);
-    for (follower, of_follower) in followers.filter(|broker| input.is_responsive(*broker)).filter_map(row) {
+    let followers =
+        replicas.filter(|broker| *broker != leader && partition.name == input.options.partition);
+    for (follower, of_follower) in
+        followers.filter(|broker| input.is_responsive(*broker)).filter_map(row)
+    {
         links.push(link(leader, follower, (right, of_leader.y), right + 2, (right, of_follower.y)));
     }
 
     let Some(sink) = sink else { return links };
-    let (sink_turn_x, sink_x) =
-        if input.geometry.is_vertical { (right + 4, sink.right()) } else { (sink.x - 2, sink.x - 1) };
+    let (sink_turn_x, sink_x) = if input.geometry.is_vertical {
+        (right + 4, sink.right())
+    } else {
+        (sink.x - 2, sink.x - 1)
+    };
     let near = partition.follower_readers.iter().filter_map(|reader| row(reader.broker));
     for (broker, of_broker) in near.chain([(leader, of_leader)]) {
         links.push(link(broker, CLIENTS, (right, of_broker.y), sink_turn_x, (sink_x, sink.y)));
@@ -272,10 +329,18 @@ fn path_cells(start: Position, turn_x: u16, end: Position) -> Vec<Position> {
 
 /// The replaced leader that got the producers' latest records, if it still runs in its old epoch.
 fn stale_receiver(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<BrokerId> {
-    let mut routes =
-        input.view.wire.as_ref()?.messages.iter().rev().filter_map(|message| route(input, partition, message));
-    let (_, receiver, _) = routes.find(|(from, _, kind)| *from == CLIENTS && *kind == RecordTrafficKind::Records)?;
-    let epoch = partition.replicas.iter().find(|replica| replica.broker == receiver)?.leader_epoch?;
+    let mut routes = input
+        .view
+        .wire
+        .as_ref()?
+        .messages
+        .iter()
+        .rev()
+        .filter_map(|message| route(input, partition, message));
+    let (_, receiver, _) =
+        routes.find(|(from, _, kind)| *from == CLIENTS && *kind == RecordTrafficKind::Records)?;
+    let epoch =
+        partition.replicas.iter().find(|replica| replica.broker == receiver)?.leader_epoch?;
     (epoch < partition.leader_epoch && input.is_responsive(receiver)).then_some(receiver)
 }
 
@@ -287,13 +352,19 @@ fn progress_permille(message: &NetworkMessageRow, now_us: u64, least_us: u64) ->
         NetworkMessageState::Dropped(..) => return None,
     };
     let travel_us = arrival_us.saturating_sub(message.sent_us).max(least_us);
-    let progress = (now_us.saturating_sub(message.sent_us) * 1_000).checked_div(travel_us).unwrap_or(1_000);
+    let progress =
+        (now_us.saturating_sub(message.sent_us) * 1_000).checked_div(travel_us).unwrap_or(1_000);
     (progress < 1_000 || message.state.is_in_flight()).then_some(progress.min(999))
 }
 
 /// Adds the messages of one kind. Records travel along a link. Fetches and acknowledgements travel against it, one at a time, and only for the
 /// selected partition.
-fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kind: RecordTrafficKind) {
+fn add_dots(
+    scene: &mut Scene,
+    input: &SceneInput<'_>,
+    link: &SceneLink<'_>,
+    kind: RecordTrafficKind,
+) {
     let is_along = kind == RecordTrafficKind::Records;
     let is_shown = is_along || link.partition.name == input.options.partition;
     let Some(wire) = input.view.wire.as_ref().filter(|_| is_shown) else { return };
@@ -303,8 +374,10 @@ fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kin
     };
 
     let is_still = input.options.reduced_motion;
-    let wanted = Some(if is_along { (link.from, link.to, kind) } else { (link.to, link.from, kind) });
-    let messages = wire.messages.iter().filter(|message| route(input, link.partition, message) == wanted);
+    let wanted =
+        Some(if is_along { (link.from, link.to, kind) } else { (link.to, link.from, kind) });
+    let messages =
+        wire.messages.iter().filter(|message| route(input, link.partition, message) == wanted);
     let progress = messages.filter_map(|message| progress_permille(message, wire.at_us, least_us));
 
     // The last cell has the arrow.
@@ -314,7 +387,8 @@ fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kin
     if steps.len() > DOTS_MAX {
         // A flow: dots at equal distances, which the clock moves.
         let spacing = if is_along { 5 } else { length };
-        let phase = (wire.at_us * 5).checked_div(least_us).filter(|_| !is_still).unwrap_or(1) % spacing as u64;
+        let phase = (wire.at_us * 5).checked_div(least_us).filter(|_| !is_still).unwrap_or(1)
+            % spacing as u64;
         steps = (phase as usize..length).step_by(spacing).collect();
     } else if !is_along {
         steps.truncate(1);
@@ -322,6 +396,10 @@ fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kin
 
     let symbol = SceneSymbol::Message(kind);
     for step in steps {
-        scene.add_symbol(link.cells[if is_along { step } else { length - 1 - step }], symbol, symbol.role());
+        scene.add_symbol(
+            link.cells[if is_along { step } else { length - 1 - step }],
+            symbol,
+            symbol.role(),
+        );
     }
 }

@@ -34,8 +34,9 @@ use crate::theme::ColorRole;
 use geometry::{SceneGeometry, SceneText};
 use kafkarium_view::assessment::{Finding, assess};
 use kafkarium_view::{
-    BrokerCard, BrokerId, ClusterView, NetworkMessagesRequest, PartitionDetailRequest, PartitionDetailView,
-    PartitionName, RecordTrafficKind, SceneLayer, SceneTopicView, ViewRequest, short_client_id,
+    BrokerCard, BrokerId, ClusterView, NetworkMessagesRequest, PartitionDetailRequest,
+    PartitionDetailView, PartitionName, RecordTrafficKind, SceneLayer, SceneTopicView, ViewRequest,
+    short_client_id,
 };
 use ratatui::layout::{Position, Rect};
 use std::ops::Range;
@@ -63,8 +64,10 @@ impl SceneOptions {
     pub fn add_to_request(&self, request: &mut ViewRequest) {
         self.add_logs_to_request(request);
         // No batches, but the leader epochs: they show where logs diverge.
-        request.partition_detail = Some(PartitionDetailRequest { partition: self.partition.clone(), from: 0, to: 0 });
-        request.wire = Some(NetworkMessagesRequest { routine: true, ..NetworkMessagesRequest::default() });
+        request.partition_detail =
+            Some(PartitionDetailRequest { partition: self.partition.clone(), from: 0, to: 0 });
+        request.wire =
+            Some(NetworkMessagesRequest { routine: true, ..NetworkMessagesRequest::default() });
     }
 
     /// Adds only the logs and the clients, for [`Scene::without_text`]. Capturing messages would cost the brokers time.
@@ -157,8 +160,14 @@ pub struct Scene {
 impl Scene {
     /// Lays out a view within an area. The view is the response to [`SceneOptions::add_to_request`].
     pub fn new(view: &ClusterView, options: &SceneOptions, area: Rect) -> Scene {
-        let Some(topic) = view.scene.as_ref().filter(|_| area.height >= HEIGHT_MIN && area.width >= WIDTH_MIN) else {
-            let text = if view.scene.is_some() { "The scene needs more space." } else { "There is no topic to show." };
+        let Some(topic) =
+            view.scene.as_ref().filter(|_| area.height >= HEIGHT_MIN && area.width >= WIDTH_MIN)
+        else {
+            let text = if view.scene.is_some() {
+                "The scene needs more space."
+            } else {
+                "There is no topic to show."
+            };
             let area = Rect { height: area.height.min(1), ..area };
             let mut scene = Scene { sentence: text.to_owned(), ..Scene::empty(area) };
             scene.add_text(scene.area, text, ColorRole::Dim, false);
@@ -175,20 +184,32 @@ impl Scene {
     }
 
     /// Only the clients and the brokers, for a screen that has its own headline and legend. `None` without a topic or without room.
-    pub(crate) fn without_text(view: &ClusterView, options: &SceneOptions, area: Rect) -> Option<Scene> {
+    pub(crate) fn without_text(
+        view: &ClusterView,
+        options: &SceneOptions,
+        area: Rect,
+    ) -> Option<Scene> {
         let topic = view.scene.as_ref().filter(|_| !area.is_empty() && area.width >= WIDTH_MIN)?;
         let geometry = SceneGeometry::new(view, topic, options, area, SceneText::LeftOut);
         Some(Scene::picture(&SceneInput { view, findings: Vec::new(), topic, options, geometry }))
     }
 
     fn empty(area: Rect) -> Scene {
-        Scene { area, sentence: String::new(), shapes: Vec::new(), records_per_cell: 1, partitions_shown: 0 }
+        Scene {
+            area,
+            sentence: String::new(),
+            shapes: Vec::new(),
+            records_per_cell: 1,
+            partitions_shown: 0,
+        }
     }
 
     /// The brokers, the clients and the links between them.
     fn picture(input: &SceneInput<'_>) -> Scene {
-        let mut scene =
-            Scene { partitions_shown: input.geometry.partitions.len(), ..Scene::empty(input.geometry.area) };
+        let mut scene = Scene {
+            partitions_shown: input.geometry.partitions.len(),
+            ..Scene::empty(input.geometry.area)
+        };
         scene.records_per_cell = brokers::add_brokers(&mut scene, input);
         links::add_clients_and_links(&mut scene, input);
         scene
@@ -213,7 +234,9 @@ impl Scene {
         }
         // The end of a name tells it from similar ones.
         let is_name = role == ColorRole::Client;
-        let text = if is_name { truncate_middle(text, row.width) } else { truncate_end(text, row.width) }.into_owned();
+        let text =
+            if is_name { truncate_middle(text, row.width) } else { truncate_end(text, row.width) }
+                .into_owned();
         let rest = skip_columns(row, width(&text));
         self.shapes.push(SceneShape::Text { at: row.as_position(), text, role, is_bold });
         rest

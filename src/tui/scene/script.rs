@@ -63,10 +63,14 @@ impl<'a> SceneScript<'a> {
         let mut peak = 0;
         for command in self.commands() {
             match command {
-                Command::Produce(ProduceOrStopCommand::Records(load)) if load.topic == self.topic => {
+                Command::Produce(ProduceOrStopCommand::Records(load))
+                    if load.topic == self.topic =>
+                {
                     loads.extend(load.records.rate.map(|rate| (load.workload_name(), rate)));
                 }
-                Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }) => _ = loads.remove(name.as_str()),
+                Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }) => {
+                    _ = loads.remove(name.as_str())
+                }
                 Command::Produce(ProduceOrStopCommand::Stop { name: None }) => loads.clear(),
                 _ => continue,
             }

@@ -12,8 +12,8 @@ use crate::theme::ColorRole;
 use kafkarium_faults::CLIENTS;
 use kafkarium_view::assessment::{Finding, FindingLevel, Problem};
 use kafkarium_view::{
-    BrokerId, BrokerState, DiagnosisCause, PartitionDetailView, PartitionWriteState, RecordTrafficKind,
-    TruncationStage, ViewTimeMode,
+    BrokerId, BrokerState, DiagnosisCause, PartitionDetailView, PartitionWriteState,
+    RecordTrafficKind, TruncationStage, ViewTimeMode,
 };
 use ratatui::layout::Rect;
 
@@ -44,7 +44,9 @@ fn describers_of(finding: &Finding) -> &'static [SceneDescriber] {
         Problem::NodeDown { .. } | Problem::CatchingUp(_) => &[describe_follower],
         Problem::UnderReplicated { .. } => &[describe_cut_link, describe_follower],
         Problem::Diagnosed(diagnosis) => match diagnosis.cause {
-            DiagnosisCause::NotEnoughReplicas | DiagnosisCause::DiskFull => &[describe_refused_writes],
+            DiagnosisCause::NotEnoughReplicas | DiagnosisCause::DiskFull => {
+                &[describe_refused_writes]
+            }
             DiagnosisCause::LinkDown | DiagnosisCause::ClientLinkDown => &[describe_cut_link],
             _ => &[],
         },
@@ -55,7 +57,8 @@ fn describers_of(finding: &Finding) -> &'static [SceneDescriber] {
 /// The sentence of the first describer that fits a partition, after the name of that partition and the number of others like it.
 fn describe_partitions(input: &SceneInput<'_>, describers: &[SceneDescriber]) -> Option<String> {
     describers.iter().find_map(|describe| {
-        let mut described = input.partitions().filter_map(|(_, one)| Some((&one.name, describe(input, one)?)));
+        let mut described =
+            input.partitions().filter_map(|(_, one)| Some((&one.name, describe(input, one)?)));
         let (name, text) = described.next()?;
 
         Some(match described.filter(|(_, other)| *other == text).count() {
@@ -89,7 +92,9 @@ fn choose_sentence(input: &SceneInput<'_>) -> (String, ColorRole) {
         let mut findings = input.findings.iter().filter(|finding| finding.level() == level);
         Some((findings.find_map(|finding| describe_finding(input, finding))?, role))
     };
-    let description = |describers: &[SceneDescriber]| Some((describe_partitions(input, describers)?, ColorRole::Text));
+    let description = |describers: &[SceneDescriber]| {
+        Some((describe_partitions(input, describers)?, ColorRole::Text))
+    };
 
     worst_finding(FindingLevel::Alarm, ColorRole::Dead)
         .or_else(|| description(&MOVEMENTS))
@@ -105,7 +110,8 @@ pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
     let area = input.geometry.sentence;
     let without_partition = text.split_once(": ").map_or("", |(_, rest)| rest);
     let forms = [&text, without_partition].map(|form| wrap(form, area.width));
-    let lines = forms.into_iter().find(|lines| lines.len() <= usize::from(area.height)).unwrap_or_default();
+    let lines =
+        forms.into_iter().find(|lines| lines.len() <= usize::from(area.height)).unwrap_or_default();
     let mut rest = area;
     for (line, y) in lines.iter().zip(area.y..) {
         rest = scene.add_text(Rect { y, ..area }, line, role, true);
@@ -120,9 +126,13 @@ pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
 /// Adds the timer of the broker that the controller fences next, if there is one and a row has room.
 pub(super) fn add_timer(scene: &mut Scene, input: &SceneInput<'_>, row: Rect) {
     let now_ms = input.view.at_ms;
-    let timers = input.view.brokers.iter().filter_map(|card| card.fenced_at_ms.zip(card.last_heartbeat_ms));
-    if let Some((end_ms, start_ms)) = timers.filter(|(end_ms, _)| *end_ms > now_ms && row.width >= 4).min() {
-        let elapsed = now_ms.saturating_sub(start_ms) * 1_000 / end_ms.saturating_sub(start_ms).max(1);
+    let timers =
+        input.view.brokers.iter().filter_map(|card| card.fenced_at_ms.zip(card.last_heartbeat_ms));
+    if let Some((end_ms, start_ms)) =
+        timers.filter(|(end_ms, _)| *end_ms > now_ms && row.width >= 4).min()
+    {
+        let elapsed =
+            now_ms.saturating_sub(start_ms) * 1_000 / end_ms.saturating_sub(start_ms).max(1);
         let area = Rect { width: row.width.min(16), height: 1, ..row };
         scene.shapes.push(SceneShape::Timer { area, elapsed_permille: elapsed.min(1_000) as u16 });
     }
@@ -131,8 +141,13 @@ pub(super) fn add_timer(scene: &mut Scene, input: &SceneInput<'_>, row: Rect) {
 /// `is dead`; `None` if the broker answers.
 fn describe_absence(input: &SceneInput<'_>, broker: BrokerId) -> Option<&'static str> {
     match input.card(broker)?.state {
-        BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping | BrokerState::Unknown => None,
-        BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. } => Some("is dead"),
+        BrokerState::Running
+        | BrokerState::Fenced
+        | BrokerState::Stopping
+        | BrokerState::Unknown => None,
+        BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. } => {
+            Some("is dead")
+        }
         BrokerState::Stopped => Some("is stopped"),
         BrokerState::Starting => Some("starts"),
         BrokerState::Suspended | BrokerState::Silent { .. } => Some("does not answer"),
@@ -148,16 +163,21 @@ fn describe_lost_leader(input: &SceneInput<'_>, partition: &PartitionDetailView)
     };
 
     let view = input.view;
-    let left_ms = input.card(leader)?.fenced_at_ms.and_then(|at_ms| at_ms.checked_sub(view.at_ms)).filter(|ms| *ms > 0);
+    let left_ms = input
+        .card(leader)?
+        .fenced_at_ms
+        .and_then(|at_ms| at_ms.checked_sub(view.at_ms))
+        .filter(|ms| *ms > 0);
     let absence = describe_absence(input, leader).or(left_ms.map(|_| "is silent"))?;
 
-    let has_controller = !input
-        .findings
-        .iter()
-        .any(|one| matches!(one.problem, Problem::NoController { .. } | Problem::ControllerCannotCommit(_)));
+    let has_controller = !input.findings.iter().any(|one| {
+        matches!(one.problem, Problem::NoController { .. } | Problem::ControllerCannotCommit(_))
+    });
     let next = match left_ms.map(|ms| ms.div_ceil(100)) {
         _ if !has_controller => "no controller can pick another yet".to_owned(),
-        Some(tenths) => format!("the controller waits {}.{} s more for it", tenths / 10, tenths % 10),
+        Some(tenths) => {
+            format!("the controller waits {}.{} s more for it", tenths / 10, tenths % 10)
+        }
         None => "the controller has not picked another yet".to_owned(),
     };
     Some(format!("The leader {absence}, and {next}."))
@@ -165,41 +185,61 @@ fn describe_lost_leader(input: &SceneInput<'_>, partition: &PartitionDetailView)
 
 /// The step of a record's way, while the clock is slow enough to read it.
 fn describe_slow_motion(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
-    let is_slow =
-        !matches!(input.view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > SLOW_MOTION_PERMILLE);
-    let are_followers_well = matches!(partition.writes, PartitionWriteState::Accepted | PartitionWriteState::Unknown)
-        && partition.isr.iter().all(|broker| input.is_responsive(*broker))
-        && describe_cut_link(input, partition).is_none();
+    let is_slow = !matches!(input.view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > SLOW_MOTION_PERMILLE);
+    let are_followers_well =
+        matches!(partition.writes, PartitionWriteState::Accepted | PartitionWriteState::Unknown)
+            && partition.isr.iter().all(|broker| input.is_responsive(*broker))
+            && describe_cut_link(input, partition).is_none();
     if !is_slow || !are_followers_well {
         return None;
     }
 
-    let in_flight = input.view.wire.iter().flat_map(|wire| &wire.messages).filter(|one| one.state.is_in_flight());
+    let in_flight = input
+        .view
+        .wire
+        .iter()
+        .flat_map(|wire| &wire.messages)
+        .filter(|one| one.state.is_in_flight());
     let step = in_flight.filter_map(|message| match route(input, partition, message)? {
-        (CLIENTS, _, RecordTrafficKind::Records) => Some("The producer sends a record to the leader."),
+        (CLIENTS, _, RecordTrafficKind::Records) => {
+            Some("The producer sends a record to the leader.")
+        }
         (_, CLIENTS, RecordTrafficKind::Records) => Some("The consumer fetches a record."),
-        (_, CLIENTS, RecordTrafficKind::Acknowledgement) => Some("The leader acknowledges the record to the producer."),
+        (_, CLIENTS, RecordTrafficKind::Acknowledgement) => {
+            Some("The leader acknowledges the record to the producer.")
+        }
         _ => None,
     });
     let waits = partition.log_end() > partition.high_watermark && partition.isr.len() > 1;
     // Of several steps the same one is chosen in every frame.
-    step.max().or(waits.then_some("The leader has a new record, and the followers fetch it.")).map(str::to_owned)
+    step.max()
+        .or(waits.then_some("The leader has a new record, and the followers fetch it."))
+        .map(str::to_owned)
 }
 
-fn describe_stale_leader(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+fn describe_stale_leader(
+    input: &SceneInput<'_>,
+    partition: &PartitionDetailView,
+) -> Option<String> {
     let stale = input.findings.iter().find_map(|finding| match &finding.problem {
         Problem::StaleLeader(stale) if stale.name == partition.name => Some(stale),
         _ => None,
     })?;
-    Some(format!("Broker {} still acts as the leader, but broker {} has replaced it.", stale.broker, partition.leader?))
+    Some(format!(
+        "Broker {} still acts as the leader, but broker {} has replaced it.",
+        stale.broker, partition.leader?
+    ))
 }
 
 fn describe_refused_writes(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
     match partition.writes {
-        PartitionWriteState::NotEnoughReplicas => {
-            Some(format!("The leader refuses new records with acks=all, which needs {} brokers.", partition.min_isr))
+        PartitionWriteState::NotEnoughReplicas => Some(format!(
+            "The leader refuses new records with acks=all, which needs {} brokers.",
+            partition.min_isr
+        )),
+        PartitionWriteState::DiskFull => {
+            Some("The leader refuses new records, because its disk is full.".to_owned())
         }
-        PartitionWriteState::DiskFull => Some("The leader refuses new records, because its disk is full.".to_owned()),
         _ => None,
     }
 }
@@ -212,13 +252,18 @@ fn describe_truncation(_: &SceneInput<'_>, partition: &PartitionDetailView) -> O
         TruncationStage::Rejoining => return None,
     };
     let records = pluralize(truncation.record_count(), "record");
-    Some(format!("Broker {} {verb} {records} that the new leader does not have.", truncation.broker))
+    Some(format!(
+        "Broker {} {verb} {records} that the new leader does not have.",
+        truncation.broker
+    ))
 }
 
 fn describe_new_leader(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
-    let (_, changed_ms) = input.geometry.partitions.iter().find(|(one, _)| one.name == partition.name)?;
-    let leader =
-        partition.leader.filter(|_| changed_ms.is_some_and(|at_ms| input.view.at_ms < at_ms + NEW_LEADER_MS))?;
+    let (_, changed_ms) =
+        input.geometry.partitions.iter().find(|(one, _)| one.name == partition.name)?;
+    let leader = partition
+        .leader
+        .filter(|_| changed_ms.is_some_and(|at_ms| input.view.at_ms < at_ms + NEW_LEADER_MS))?;
     Some(format!("The controller has made broker {leader} the new leader."))
 }
 
@@ -229,12 +274,16 @@ fn describe_cut_link(input: &SceneInput<'_>, partition: &PartitionDetailView) ->
     }
 
     let followers = partition.replicas.iter().map(|replica| replica.broker);
-    match followers.filter(|follower| is_cut(input.view, leader, *follower)).collect::<Vec<_>>()[..] {
+    match followers.filter(|follower| is_cut(input.view, leader, *follower)).collect::<Vec<_>>()[..]
+    {
         [] => None,
-        [follower] => Some(format!("Broker {follower} cannot fetch, because its link to the leader is cut.")),
-        ref several => {
-            Some(format!("{} followers cannot fetch, because their links to the leader are cut.", several.len()))
+        [follower] => {
+            Some(format!("Broker {follower} cannot fetch, because its link to the leader is cut."))
         }
+        ref several => Some(format!(
+            "{} followers cannot fetch, because their links to the leader are cut.",
+            several.len()
+        )),
     }
 }
 
@@ -247,14 +296,21 @@ fn describe_stall(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option
 }
 
 fn describe_follower(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
-    let replica = partition.replicas.iter().find(|one| !one.in_isr || !input.is_responsive(one.broker))?;
+    let replica =
+        partition.replicas.iter().find(|one| !one.in_isr || !input.is_responsive(one.broker))?;
     let broker = replica.broker;
     let leader = partition.leader?;
     let missing = pluralize(replica.behind, "record");
     Some(match (describe_absence(input, broker), replica.behind) {
-        (Some(absence), 0) => format!("Broker {broker} {absence}, and broker {leader} leads without it."),
-        (Some(absence), _) => format!("Broker {broker} {absence} and lacks {missing}, while broker {leader} leads."),
-        (None, 0) => format!("The leader does not wait for broker {broker} until it keeps up again."),
+        (Some(absence), 0) => {
+            format!("Broker {broker} {absence}, and broker {leader} leads without it.")
+        }
+        (Some(absence), _) => {
+            format!("Broker {broker} {absence} and lacks {missing}, while broker {leader} leads.")
+        }
+        (None, 0) => {
+            format!("The leader does not wait for broker {broker} until it keeps up again.")
+        }
         (None, _) => format!("Broker {broker} has {missing} to fetch from the leader."),
     })
 }

@@ -31,8 +31,12 @@ impl SceneSymbol {
             SceneSymbol::Cross => ("m-5-5 10 10m0-10-10 10", false),
             SceneSymbol::Leader => ("m0-6 6 6-6 6-6-6z", true),
             SceneSymbol::HighWatermark => ("m0-10v20", false),
-            SceneSymbol::Message(RecordTrafficKind::Records) => ("m-5 0a5 5 0 0 0 10 0a5 5 0 0 0-10 0z", true),
-            SceneSymbol::Message(RecordTrafficKind::Fetch) => ("m-4 0a4 4 0 0 0 8 0a4 4 0 0 0-8 0z", false),
+            SceneSymbol::Message(RecordTrafficKind::Records) => {
+                ("m-5 0a5 5 0 0 0 10 0a5 5 0 0 0-10 0z", true)
+            }
+            SceneSymbol::Message(RecordTrafficKind::Fetch) => {
+                ("m-4 0a4 4 0 0 0 8 0a4 4 0 0 0-8 0z", false)
+            }
             SceneSymbol::Message(RecordTrafficKind::Acknowledgement) => ("m-5 0 4 5 7-10", false),
             SceneSymbol::ArrowLeft => ("m-6 0 8-4v8z", true),
             SceneSymbol::ArrowRight => ("m6 0-8-4v8z", true),
@@ -58,13 +62,15 @@ impl Scene {
 
     /// The scene as an `svg` element, in the colours of a theme.
     pub fn to_svg(&self, theme: &Theme) -> String {
-        let canvas = color_to_hex(theme.bg(ThemeBackgroundRole::Canvas).bg.unwrap_or_default(), true);
+        let canvas =
+            color_to_hex(theme.bg(ThemeBackgroundRole::Canvas).bg.unwrap_or_default(), true);
         let x = i32::from(self.area.x) * CELL_WIDTH - MARGIN;
         let y = i32::from(self.area.y) * CELL_HEIGHT - MARGIN;
         let box_width = i32::from(self.area.width) * CELL_WIDTH + 2 * MARGIN;
         let box_height = i32::from(self.area.height) * CELL_HEIGHT + 2 * MARGIN;
 
-        let shapes: Vec<String> = self.shapes.iter().map(|shape| shape_to_svg(shape, theme, &canvas)).collect();
+        let shapes: Vec<String> =
+            self.shapes.iter().map(|shape| shape_to_svg(shape, theme, &canvas)).collect();
         format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"{x} {y} {box_width} {box_height}\" width=\"{box_width}\" height=\"{box_height}\" \
              font-family=\"ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\" stroke-width=\"1.5\" \
@@ -77,17 +83,26 @@ impl Scene {
 fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
     let color = |role: ColorRole| color_to_hex(theme.fg(role).fg.unwrap_or_default(), false);
     let stroke = |role: ColorRole, is_dashed: bool| {
-        format!("stroke=\"{}\"{}", color(role), if is_dashed { " stroke-dasharray=\"5 4\"" } else { "" })
+        format!(
+            "stroke=\"{}\"{}",
+            color(role),
+            if is_dashed { " stroke-dasharray=\"5 4\"" } else { "" }
+        )
     };
     let rect = |(x, y): (i32, i32), box_width: i32, box_height: i32, paint: &str| {
-        format!("<rect x=\"{x}\" y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" rx=\"5\" {paint}/>")
+        format!(
+            "<rect x=\"{x}\" y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" rx=\"5\" {paint}/>"
+        )
     };
 
     match shape {
         SceneShape::Frame { area, role, is_dashed, .. } => {
             let (x, y) = centre(area.as_position());
-            let (y, box_height) =
-                if area.height == 1 { (y - 10, 20) } else { (y, i32::from(area.height - 1) * CELL_HEIGHT) };
+            let (y, box_height) = if area.height == 1 {
+                (y - 10, 20)
+            } else {
+                (y, i32::from(area.height - 1) * CELL_HEIGHT)
+            };
             let paint = format!("fill=\"none\" {}", stroke(*role, *is_dashed));
             rect((x, y), i32::from(area.width - 1) * CELL_WIDTH, box_height, &paint)
         }
@@ -97,7 +112,8 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
                 Some(second) if second.x < first.x => Position { x: first.x + 1, ..*first },
                 _ => Position { x: first.x.saturating_sub(1), ..*first },
             });
-            let points = start.iter().chain(cells).map(|at| centre(*at)).map(|(x, y)| format!("{x},{y}"));
+            let points =
+                start.iter().chain(cells).map(|at| centre(*at)).map(|(x, y)| format!("{x},{y}"));
             let points = points.collect::<Vec<_>>().join(" ");
             format!("<polyline points=\"{points}\" fill=\"none\" {}/>", stroke(*role, *is_dashed))
         }
@@ -106,7 +122,12 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
             let shown = text.trim();
             let left = x - CELL_WIDTH / 2;
             // It covers the border that it stands on.
-            let ground = rect((left, y - 7), i32::from(width(text)) * CELL_WIDTH, 14, &format!("fill=\"{canvas}\""));
+            let ground = rect(
+                (left, y - 7),
+                i32::from(width(text)) * CELL_WIDTH,
+                14,
+                &format!("fill=\"{canvas}\""),
+            );
             format!(
                 "{}<text x=\"{}\" y=\"{}\" textLength=\"{}\" fill=\"{}\"{}>{}</text>",
                 if shown.len() < text.len() { ground.as_str() } else { "" },
@@ -128,8 +149,12 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
             let (x, y) = centre(area.as_position());
             let box_width = i32::from(area.width - 1) * CELL_WIDTH;
             let done = box_width * i32::from(*elapsed_permille) / 1_000;
-            rect((x, y - 5), box_width, 10, &format!("fill=\"{canvas}\" {}", stroke(ColorRole::Lag, false)))
-                + &rect((x, y - 5), done, 10, &format!("fill=\"{}\"", color(ColorRole::Lag)))
+            rect(
+                (x, y - 5),
+                box_width,
+                10,
+                &format!("fill=\"{canvas}\" {}", stroke(ColorRole::Lag, false)),
+            ) + &rect((x, y - 5), done, 10, &format!("fill=\"{}\"", color(ColorRole::Lag)))
         }
     }
 }

@@ -50,7 +50,12 @@ pub(crate) fn draw_terminal_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: 
         pen.draw_styled_centered(area, y, line);
         y += spread;
     }
-    pen.draw_keys(area.x + area.width.saturating_sub(pen.keys_width(keys)) / 2, y, area.width, keys);
+    pen.draw_keys(
+        area.x + area.width.saturating_sub(pen.keys_width(keys)) / 2,
+        y,
+        area.width,
+        keys,
+    );
 }
 
 /// Draws the page for a port in use.
@@ -65,7 +70,10 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
         cells,
         &[
             styled(" CANNOT START ", theme.badge_style(ColorRole::Dead)),
-            styled(format!(" Port {} is taken by another program.", page.port), theme.bold(ColorRole::Text)),
+            styled(
+                format!(" Port {} is taken by another program.", page.port),
+                theme.bold(ColorRole::Text),
+            ),
         ],
     );
     y += 2;
@@ -83,14 +91,25 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
     y += 1;
     let mut choices = Vec::new();
     if let Some((first, last)) = page.free {
-        choices.push(("↵", format!("use {first} to {last} instead"), format!("kafkarium --port {first}")));
+        choices.push((
+            "↵",
+            format!("use {first} to {last} instead"),
+            format!("kafkarium --port {first}"),
+        ));
     }
     choices.push(("r", "try again".into(), String::new()));
     choices.push(("q", "quit".into(), String::new()));
     for (key, what, command) in choices {
         let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge_style(ColorRole::Focus));
-        let at = pen.draw_text(at + 1, y, cells.saturating_sub(4), &what, theme.fg(ColorRole::Text));
-        pen.draw_text(at + 4, y, area.right().saturating_sub(at + 4), &command, theme.fg(ColorRole::Dim));
+        let at =
+            pen.draw_text(at + 1, y, cells.saturating_sub(4), &what, theme.fg(ColorRole::Text));
+        pen.draw_text(
+            at + 4,
+            y,
+            area.right().saturating_sub(at + 4),
+            &command,
+            theme.fg(ColorRole::Dim),
+        );
         y += 1;
     }
 }

@@ -137,7 +137,9 @@ impl Model {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
             (_, Some(screen)) if screen.detail.is_expanded => &records::RECORD_SPEC,
             (_, Some(_)) => &records::SPEC,
-            _ if self.screen == Screen::Cluster && self.cluster.broker_page.is_some() => &broker::SPEC,
+            _ if self.screen == Screen::Cluster && self.cluster.broker_page.is_some() => {
+                &broker::SPEC
+            }
             _ => self.screen.spec(),
         }
     }

@@ -40,12 +40,20 @@ pub struct Animation {
 impl Animation {
     /// An empty animated SVG.
     pub fn svg() -> Animation {
-        Animation { encoder: Encoder::Svg { start: String::new(), elements: BTreeMap::new() }, now_ms: 0 }
+        Animation {
+            encoder: Encoder::Svg { start: String::new(), elements: BTreeMap::new() },
+            now_ms: 0,
+        }
     }
 
     /// An empty asciicast. It has no date, so the same script gives the same file.
-    pub fn asciicast(title: &str, version: AsciicastVersion, (columns, rows): (u16, u16)) -> Animation {
-        let header = AsciicastHeader { version, columns, rows, timestamp_s: 0, title: title.to_owned() };
+    pub fn asciicast(
+        title: &str,
+        version: AsciicastVersion,
+        (columns, rows): (u16, u16),
+    ) -> Animation {
+        let header =
+            AsciicastHeader { version, columns, rows, timestamp_s: 0, title: title.to_owned() };
         let writer = AsciicastWriter::start(Vec::new(), &header, 0).expect("memory takes it");
         Animation { encoder: Encoder::Asciicast { writer, shown: String::new() }, now_ms: 0 }
     }
@@ -66,7 +74,9 @@ impl Animation {
                 let text = to_ansi(&frame.buffer);
                 let mut output = String::from(if shown.is_empty() { "\x1b[?25l" } else { "" });
                 let mut earlier = shown.lines();
-                for (row, number) in text.lines().zip(1..).filter(|(row, _)| earlier.next() != Some(row)) {
+                for (row, number) in
+                    text.lines().zip(1..).filter(|(row, _)| earlier.next() != Some(row))
+                {
                     let _ = write!(output, "\x1b[{number};1H{row}");
                 }
                 writer.write_output(self.now_ms, &output)?;
@@ -79,7 +89,9 @@ impl Animation {
                     for element in lines.lines() {
                         let intervals = elements.entry((layer, element.to_owned())).or_default();
                         match intervals.last_mut() {
-                            Some((_, last_end_ms)) if *last_end_ms >= self.now_ms => *last_end_ms = end_ms,
+                            Some((_, last_end_ms)) if *last_end_ms >= self.now_ms => {
+                                *last_end_ms = end_ms
+                            }
                             _ => intervals.push((self.now_ms, end_ms)),
                         }
                     }
@@ -130,13 +142,23 @@ fn animate_elements(elements: BTreeMap<(usize, String), Intervals>, duration_ms:
         let changes = intervals.iter().flat_map(|&(start_ms, end_ms)| [(start_ms, 1), (end_ms, 0)]);
         let _ = write!(style, "@keyframes k{index}{{");
         for (at_ms, opacity) in BTreeMap::from_iter([(0, 0)].into_iter().chain(changes)) {
-            let _ = write!(style, "{:.3}%{{opacity:{opacity}}}", 100.0 * at_ms as f64 / duration_ms as f64);
+            let _ = write!(
+                style,
+                "{:.3}%{{opacity:{opacity}}}",
+                100.0 * at_ms as f64 / duration_ms as f64
+            );
         }
         style.push_str("}\n");
         // A viewer without animations shows the frame in the middle.
-        let opacity =
-            u8::from(intervals.iter().any(|&(start_ms, end_ms)| (start_ms..end_ms).contains(&(duration_ms / 2))));
-        let _ = writeln!(body, "<g opacity=\"{opacity}\" style=\"animation-name:k{index}\">{elements}</g>");
+        let opacity = u8::from(
+            intervals
+                .iter()
+                .any(|&(start_ms, end_ms)| (start_ms..end_ms).contains(&(duration_ms / 2))),
+        );
+        let _ = writeln!(
+            body,
+            "<g opacity=\"{opacity}\" style=\"animation-name:k{index}\">{elements}</g>"
+        );
     }
     format!("<style>{style}</style>\n{body}")
 }

@@ -43,7 +43,11 @@ impl<W: Write> AsciicastWriter<W> {
     ///
     /// # Errors
     /// If writing fails.
-    pub(crate) fn start(out: W, header: &AsciicastHeader, now_ms: u64) -> io::Result<AsciicastWriter<W>> {
+    pub(crate) fn start(
+        out: W,
+        header: &AsciicastHeader,
+        now_ms: u64,
+    ) -> io::Result<AsciicastWriter<W>> {
         let AsciicastHeader { version, columns, rows, timestamp_s, title } = header;
         let line = match version {
             AsciicastVersion::V2 => json!({
@@ -64,7 +68,13 @@ impl<W: Write> AsciicastWriter<W> {
             }),
         };
 
-        let mut recorder = AsciicastWriter { out, version: *version, started_ms: now_ms, last_ms: now_ms, written: 0 };
+        let mut recorder = AsciicastWriter {
+            out,
+            version: *version,
+            started_ms: now_ms,
+            last_ms: now_ms,
+            written: 0,
+        };
         recorder.write_json_line(&line)?;
         Ok(recorder)
     }
@@ -121,12 +131,14 @@ impl<W: Write> AsciicastWriter<W> {
 
     fn write_event(&mut self, now_ms: u64, code: &str, data: &str) -> io::Result<()> {
         // Version 2 counts from the start of the recording, and version 3 from the previous event.
-        let since_ms = if self.version == AsciicastVersion::V2 { self.started_ms } else { self.last_ms };
+        let since_ms =
+            if self.version == AsciicastVersion::V2 { self.started_ms } else { self.last_ms };
         self.last_ms = self.last_ms.max(now_ms);
         let interval_ms = self.last_ms - since_ms;
         // Formatted by hand: a double would print 0.033 as 0.033000000000000002.
         let data = serde_json::Value::from(data);
-        let line = format!("[{}.{:03}, \"{code}\", {data}]\n", interval_ms / 1_000, interval_ms % 1_000);
+        let line =
+            format!("[{}.{:03}, \"{code}\", {data}]\n", interval_ms / 1_000, interval_ms % 1_000);
         self.write(line.as_bytes())
     }
 
@@ -159,7 +171,8 @@ pub(crate) fn create_recording_file(
         ));
     }
 
-    let since_1970 = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let since_1970 =
+        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let header = AsciicastHeader {
         version,
         columns: size.0,
@@ -170,7 +183,13 @@ pub(crate) fn create_recording_file(
     // An earlier recording stays if not even the header fits on the disk.
     let AsciicastWriter { out, version, started_ms, last_ms, written } =
         AsciicastWriter::start(Vec::new(), &header, now_ms)?;
-    Ok(AsciicastWriter { out: kafkarium_text::replace_file(path, out)?, version, started_ms, last_ms, written })
+    Ok(AsciicastWriter {
+        out: kafkarium_text::replace_file(path, out)?,
+        version,
+        started_ms,
+        last_ms,
+        written,
+    })
 }
 
 #[cfg(test)]
@@ -191,12 +210,18 @@ mod tests {
         recorder.write_output(10_033, "\x1b[2Jéé\r\n").expect("written");
         recorder.write_output(10_040, "").expect("nothing to write");
         recorder.write_marker(11_500, "kill 2").expect("written");
-        recorder.write_resize(11_400, 100, 30).expect("a clock that goes back is taken to stand still");
+        recorder
+            .write_resize(11_400, 100, 30)
+            .expect("a clock that goes back is taken to stand still");
         let bytes = recorder.finish(12_000, 0).expect("written");
         let text = String::from_utf8(bytes).expect("UTF-8");
-        let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+        let lines: Vec<Value> =
+            text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
         assert_eq!(lines[0]["version"], 3);
-        assert_eq!((&lines[0]["term"]["cols"], &lines[0]["term"]["rows"]), (&80.into(), &24.into()));
+        assert_eq!(
+            (&lines[0]["term"]["cols"], &lines[0]["term"]["rows"]),
+            (&80.into(), &24.into())
+        );
         assert_eq!(lines[0]["title"], "a \"title\"");
         assert_eq!(
             lines[1..],
@@ -223,7 +248,8 @@ mod tests {
         recorder.write_output(12_000, "b").expect("written");
 
         let text = String::from_utf8(recorder.finish(13_000, 0).expect("written")).expect("UTF-8");
-        let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+        let lines: Vec<Value> =
+            text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
         assert_eq!([&lines[0]["version"], &lines[0]["width"], &lines[0]["height"]], [2, 80, 24]);
         assert_eq!(lines[1..], [json!([0.5, "o", "a"]), json!([2.0, "o", "b"])]);
     }

@@ -87,7 +87,12 @@ pub(super) struct InputDecoder {
 
 impl InputDecoder {
     pub(super) const fn new() -> InputDecoder {
-        InputDecoder { state: State::Ground, buffer: Vec::new(), has_escape_prefix: false, events: Vec::new() }
+        InputDecoder {
+            state: State::Ground,
+            buffer: Vec::new(),
+            has_escape_prefix: false,
+            events: Vec::new(),
+        }
     }
 
     /// Decodes the bytes of one read, and returns the events that they complete.
@@ -104,7 +109,9 @@ impl InputDecoder {
         self.report_escape_prefix();
         match self.state {
             State::Escape => self.state = State::LoneEscape { is_reported: false },
-            State::Sequence(introducer) | State::StringIntroducer(introducer) if self.buffer.is_empty() => {
+            State::Sequence(introducer) | State::StringIntroducer(introducer)
+                if self.buffer.is_empty() =>
+            {
                 self.state = State::LateIntroducer { introducer, is_reported: false };
             }
             _ => {}
@@ -118,7 +125,9 @@ impl InputDecoder {
             State::Ground | State::Paste { .. } => None,
             State::LoneEscape { is_reported: false } => Some(ESCAPE_TIMEOUT),
             // The console sends no query whose response begins in this way.
-            State::LateIntroducer { introducer: b'P' | b'X' | b'^' | b'_', .. } => Some(ESCAPE_TIMEOUT),
+            State::LateIntroducer { introducer: b'P' | b'X' | b'^' | b'_', .. } => {
+                Some(ESCAPE_TIMEOUT)
+            }
             State::LateIntroducer { is_reported: true, .. } => Some(SEQUENCE_TIMEOUT),
             State::LateIntroducer { is_reported: false, .. } => Some(INTRODUCER_TIMEOUT),
             _ => Some(SEQUENCE_EXPIRY),
@@ -191,8 +200,12 @@ impl InputDecoder {
                 _ => self.on_key_byte(byte, KeyModifiers::AFTER_ESCAPE),
             },
             State::LoneEscape { is_reported } => match byte {
-                b'[' | b'O' | b']' => self.enter(State::LateIntroducer { introducer: byte, is_reported }),
-                b'P' if !is_reported => self.enter(State::LateIntroducer { introducer: byte, is_reported }),
+                b'[' | b'O' | b']' => {
+                    self.enter(State::LateIntroducer { introducer: byte, is_reported })
+                }
+                b'P' if !is_reported => {
+                    self.enter(State::LateIntroducer { introducer: byte, is_reported })
+                }
                 _ => {
                     self.report_escape(is_reported);
                     self.on_key_byte(byte, KeyModifiers::NONE);
@@ -225,7 +238,8 @@ impl InputDecoder {
             State::X10Mouse => {
                 self.buffer.push(byte);
                 if let [button, column, row] = self.buffer[..] {
-                    let [button, column, row] = [button, column, row].map(|it| u32::from(it.saturating_sub(b' ')));
+                    let [button, column, row] =
+                        [button, column, row].map(|it| u32::from(it.saturating_sub(b' ')));
                     self.finish(decode_mouse(button, column, row));
                 }
             }
@@ -262,7 +276,9 @@ impl InputDecoder {
     fn on_continuation_byte(&mut self, byte: u8, modifiers: KeyModifiers) {
         self.buffer.push(byte);
         match std::str::from_utf8(&self.buffer).map(|text| text.chars().next()) {
-            Ok(character) => self.finish(character.map(|character| character_key(character, modifiers))),
+            Ok(character) => {
+                self.finish(character.map(|character| character_key(character, modifiers)))
+            }
             Err(error) if error.error_len().is_none() => {}
             // The earlier bytes are no UTF-8. This one can still begin something.
             Err(_) => self.on_key_byte(byte, KeyModifiers::NONE),
@@ -337,15 +353,26 @@ fn decode_sequence(parameters: &[u8], last: u8, is_csi: bool) -> Option<Terminal
     let parameters = std::str::from_utf8(parameters).ok()?;
     let is_sgr_mouse = parameters.starts_with('<');
     let parse = |number: &str| if number.is_empty() { Some(1) } else { number.parse::<u32>().ok() };
-    let numbers: Vec<u32> = parameters.trim_start_matches('<').split(';').map(parse).collect::<Option<_>>()?;
+    let numbers: Vec<u32> =
+        parameters.trim_start_matches('<').split(';').map(parse).collect::<Option<_>>()?;
     let modifiers = numbers.get(1).map_or(KeyModifiers::NONE, |number| decode_modifiers(*number));
 
     let code = match (last, &numbers[..]) {
-        (b'M', &[button, column, row, ..]) if is_sgr_mouse => return decode_mouse(button, column, row),
-        (b'M', &[button, column, row, ..]) => return decode_mouse(button.checked_sub(b' '.into())?, column, row),
-        (b'R', &[_, column]) if is_csi => return u16::try_from(column).ok().map(TerminalEvent::CursorColumn),
-        (b'u', &[character, ..]) => return Some(character_key(char::from_u32(character)?, modifiers)),
-        (b'Z', _) => return Some(TerminalEvent::Key(KeyEvent::new(KeyCode::BackTab, KeyModifiers::SHIFT))),
+        (b'M', &[button, column, row, ..]) if is_sgr_mouse => {
+            return decode_mouse(button, column, row);
+        }
+        (b'M', &[button, column, row, ..]) => {
+            return decode_mouse(button.checked_sub(b' '.into())?, column, row);
+        }
+        (b'R', &[_, column]) if is_csi => {
+            return u16::try_from(column).ok().map(TerminalEvent::CursorColumn);
+        }
+        (b'u', &[character, ..]) => {
+            return Some(character_key(char::from_u32(character)?, modifiers));
+        }
+        (b'Z', _) => {
+            return Some(TerminalEvent::Key(KeyEvent::new(KeyCode::BackTab, KeyModifiers::SHIFT)));
+        }
         (b'A', _) => KeyCode::Up,
         (b'B', _) => KeyCode::Down,
         (b'C', _) => KeyCode::Right,
@@ -373,8 +400,12 @@ fn select_modifiers(bits: u32, meanings: &[(u32, KeyModifiers)]) -> KeyModifiers
 
 /// The parameter of a key is one more than its bits.
 fn decode_modifiers(parameter: u32) -> KeyModifiers {
-    let meanings =
-        [(1, KeyModifiers::SHIFT), (2, KeyModifiers::ALT), (4, KeyModifiers::CONTROL), (32, KeyModifiers::META)];
+    let meanings = [
+        (1, KeyModifiers::SHIFT),
+        (2, KeyModifiers::ALT),
+        (4, KeyModifiers::CONTROL),
+        (32, KeyModifiers::META),
+    ];
     select_modifiers(parameter.saturating_sub(1), &meanings)
 }
 
@@ -393,19 +424,28 @@ fn decode_mouse(button: u32, column: u32, row: u32) -> Option<TerminalEvent> {
     let meanings = [(4, KeyModifiers::SHIFT), (8, KeyModifiers::ALT), (16, KeyModifiers::CONTROL)];
     let modifiers = select_modifiers(button, &meanings);
     let cell = |number: u32| u16::try_from(number.checked_sub(1)?).ok();
-    Some(TerminalEvent::Mouse(MouseEvent { kind, column: cell(column)?, row: cell(row)?, modifiers }))
+    Some(TerminalEvent::Mouse(MouseEvent {
+        kind,
+        column: cell(column)?,
+        row: cell(row)?,
+        modifiers,
+    }))
 }
 
 /// The event of the control string `11;rgb:RRRR/GGGG/BBBB`; `None` for any other.
 fn decode_background(string: &[u8]) -> Option<TerminalEvent> {
     let channels = std::str::from_utf8(string).ok()?.strip_prefix("11;rgb:")?;
-    let mut channels = channels.split('/').map(|channel| u32::from_str_radix(channel.get(..2).unwrap_or(channel), 16));
+    let mut channels = channels
+        .split('/')
+        .map(|channel| u32::from_str_radix(channel.get(..2).unwrap_or(channel), 16));
     let red = channels.next()?.ok()?;
     let green = channels.next()?.ok()?;
     let blue = channels.next()?.ok()?;
 
     // The weights of luminance in ITU-R BT.709.
-    Some(TerminalEvent::Background { is_light: 2_126 * red + 7_152 * green + 722 * blue > 10_000 * 128 })
+    Some(TerminalEvent::Background {
+        is_light: 2_126 * red + 7_152 * green + 722 * blue > 10_000 * 128,
+    })
 }
 
 #[cfg(test)]
@@ -413,10 +453,14 @@ mod tests {
     use super::*;
 
     fn describe(event: &TerminalEvent) -> String {
-        let prefix = |held: KeyModifiers| held.iter_names().map(|(name, _)| name.to_owned() + "+").collect::<String>();
+        let prefix = |held: KeyModifiers| {
+            held.iter_names().map(|(name, _)| name.to_owned() + "+").collect::<String>()
+        };
         match event {
             TerminalEvent::Key(key) => format!("{}{:?}", prefix(key.modifiers), key.code),
-            TerminalEvent::Mouse(it) => format!("{}{:?} {},{}", prefix(it.modifiers), it.kind, it.column, it.row),
+            TerminalEvent::Mouse(it) => {
+                format!("{}{:?} {},{}", prefix(it.modifiers), it.kind, it.column, it.row)
+            }
             other => format!("{other:?}"),
         }
     }
@@ -480,14 +524,21 @@ mod tests {
 
                 // Only ESC alone cannot be told from a key.
                 let escape = if head == [ESC] { "Esc" } else { "" };
-                assert_eq!(decode(&[head, b"", tail]), format!("{escape} {expected}").trim(), "{sequence:?} at {at}");
+                assert_eq!(
+                    decode(&[head, b"", tail]),
+                    format!("{escape} {expected}").trim(),
+                    "{sequence:?} at {at}"
+                );
             }
         }
     }
 
     #[test]
     fn other_control_strings_are_dropped() {
-        assert_eq!(decode(&[b"\x1bP>|KK\x1b\\\x1b_GKK\x1b\\\x1b^KK\x1b\\\x1bXKK\x1b\\q"]), "Char('q')");
+        assert_eq!(
+            decode(&[b"\x1bP>|KK\x1b\\\x1b_GKK\x1b\\\x1b^KK\x1b\\\x1bXKK\x1b\\q"]),
+            "Char('q')"
+        );
     }
 
     #[test]
@@ -513,7 +564,11 @@ mod tests {
         for key in b' '..=b'~' {
             let alone = decode(&[&[key]]);
             let together = decode(&[&[ESC, key], LONG_PAUSE]);
-            assert!(together == format!("Esc {alone}") || together.replace("AFTER_ESCAPE+", "") == alone, "{together}");
+            assert!(
+                together == format!("Esc {alone}")
+                    || together.replace("AFTER_ESCAPE+", "") == alone,
+                "{together}"
+            );
         }
     }
 
@@ -522,7 +577,10 @@ mod tests {
         for start in ["\x1b", "\x1b[1;", "\x1b]11;rgb", "\x1bP>|", "\x1b[M "] {
             for keys in ["P2", "[2", "]1", "OA"] {
                 let events = decode(&[start.as_bytes(), LONG_PAUSE, keys.as_bytes()]);
-                assert!(events.ends_with(&decode(&[keys.as_bytes()])), "{start:?} {keys}: {events}");
+                assert!(
+                    events.ends_with(&decode(&[keys.as_bytes()])),
+                    "{start:?} {keys}: {events}"
+                );
             }
         }
     }
@@ -530,7 +588,11 @@ mod tests {
     #[test]
     fn ctrl_c_ends_a_sequence_whose_end_is_lost() {
         for start in ["\x1b[1;", "\x1b]11;rgb", "\x1b[200~KK"] {
-            assert_eq!(decode(&[start.as_bytes(), b"\x03", b"q"]), "CONTROL+Char('c') Char('q')", "{start:?}");
+            assert_eq!(
+                decode(&[start.as_bytes(), b"\x03", b"q"]),
+                "CONTROL+Char('c') Char('q')",
+                "{start:?}"
+            );
         }
     }
 }

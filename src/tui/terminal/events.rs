@@ -78,7 +78,8 @@ pub(super) fn read(limit: Duration) -> io::Result<Vec<TerminalEvent>> {
 /// Whether there are bytes to read within a time. A signal ends the wait.
 fn wait_for_input(limit: Duration) -> io::Result<bool> {
     let stdin = io::stdin();
-    let limit = Timespec { tv_sec: limit.as_secs().cast_signed(), tv_nsec: limit.subsec_nanos().into() };
+    let limit =
+        Timespec { tv_sec: limit.as_secs().cast_signed(), tv_nsec: limit.subsec_nanos().into() };
     let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
     match poll(&mut fds, Some(&limit)) {
         Ok(_) | Err(Errno::INTR) => {}

@@ -20,11 +20,13 @@ pub mod session;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use crossterm::cursor::{Hide, Show};
-use crossterm::event::{DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture};
+use crossterm::event::{
+    DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture,
+};
 use crossterm::execute;
 use crossterm::terminal::{
-    BeginSynchronizedUpdate, EndSynchronizedUpdate, EnterAlternateScreen, LeaveAlternateScreen, disable_raw_mode,
-    enable_raw_mode,
+    BeginSynchronizedUpdate, EndSynchronizedUpdate, EnterAlternateScreen, LeaveAlternateScreen,
+    disable_raw_mode, enable_raw_mode,
 };
 use decoder::TerminalEvent;
 use kafkarium_base::panics::is_expected;
@@ -50,7 +52,8 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     // `theme`).
     crossterm::style::force_color_output(true);
     install_panic_hook();
-    *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner) = Some(std::thread::current().id());
+    *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner) =
+        Some(std::thread::current().id());
     ACTIVE.store(true, Ordering::SeqCst);
     // After a stop the shell has reset the terminal, but crossterm still counts it as raw.
     disable_raw_mode()?;
@@ -69,8 +72,14 @@ pub fn restore() {
         return;
     }
     let mut out = io::stdout();
-    let _ =
-        execute!(out, EndSynchronizedUpdate, DisableMouseCapture, DisableBracketedPaste, LeaveAlternateScreen, Show);
+    let _ = execute!(
+        out,
+        EndSynchronizedUpdate,
+        DisableMouseCapture,
+        DisableBracketedPaste,
+        LeaveAlternateScreen,
+        Show
+    );
     let _ = disable_raw_mode();
     let panics = std::mem::take(&mut *OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner));
     for panic in panics {
@@ -81,7 +90,9 @@ pub fn restore() {
 /// Whether the process may use the terminal. In the background the shell has it, and using it stops the process (SIGTTOU).
 fn is_in_foreground() -> bool {
     // Without job control the query fails.
-    rustix::termios::tcgetpgrp(io::stdin()).ok().is_none_or(|group| group == rustix::process::getpgrp())
+    rustix::termios::tcgetpgrp(io::stdin())
+        .ok()
+        .is_none_or(|group| group == rustix::process::getpgrp())
 }
 
 /// Handles the mouse, or leaves it to the terminal.
@@ -116,7 +127,8 @@ fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> ClipboardCopyDestinati
         return ClipboardCopyDestination::Tmux;
     }
     // Screen and the consoles of operating systems do not support the sequence.
-    let is_unsupported = !sty.is_empty() || matches!(term, "linux" | "dumb" | "") || term.starts_with("screen");
+    let is_unsupported =
+        !sty.is_empty() || matches!(term, "linux" | "dumb" | "") || term.starts_with("screen");
     if is_unsupported { ClipboardCopyDestination::None } else { ClipboardCopyDestination::Terminal }
 }
 
@@ -128,7 +140,9 @@ fn copy_to_clipboard(text: &str) -> io::Result<ClipboardCopyDestination> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
         // By default tmux ignores the sequence from a program (`set-clipboard external`).
-        ClipboardCopyDestination::Tmux if !copy_to_tmux_buffer(text) => ClipboardCopyDestination::None,
+        ClipboardCopyDestination::Tmux if !copy_to_tmux_buffer(text) => {
+            ClipboardCopyDestination::None
+        }
         clipboard => clipboard,
     };
     if clipboard == ClipboardCopyDestination::Terminal {
@@ -144,7 +158,8 @@ fn copy_to_tmux_buffer(text: &str) -> bool {
     let load = |flags: &[&str]| -> io::Result<bool> {
         let mut command = Command::new("tmux");
         command.arg("load-buffer").args(flags).arg("-");
-        let mut tmux = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let mut tmux =
+            command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         if let Some(mut input) = tmux.stdin.take() {
             // A version without the flag has ended already, with an error status.
             let _ = input.write_all(text.as_bytes());
@@ -162,7 +177,9 @@ fn install_panic_hook() {
         let earlier = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             let ours = *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner);
-            if ACTIVE.load(Ordering::SeqCst) && (is_expected() || ours != Some(std::thread::current().id())) {
+            if ACTIVE.load(Ordering::SeqCst)
+                && (is_expected() || ours != Some(std::thread::current().id()))
+            {
                 let mut others = OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner);
                 let message = info.to_string();
                 // A simulated cluster may fail the same assertion for every view.
@@ -208,7 +225,8 @@ pub fn probe_features(timeout: Duration) -> TerminalFeatures {
                 TerminalEvent::Background { is_light } => result.is_light = Some(is_light),
                 TerminalEvent::CursorColumn(column) => {
                     result.wide_glyphs = column >= 3;
-                    result.latency_ms = Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
+                    result.latency_ms =
+                        Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
                 }
                 // The user has not seen the page yet.
                 TerminalEvent::Key(_) | TerminalEvent::Mouse(_) | TerminalEvent::Paste(_) => {}
@@ -281,9 +299,16 @@ mod tests {
     #[test]
     fn only_where_there_is_a_clipboard_something_is_copied() {
         assert_eq!(detect_clipboard("", "", "xterm-256color"), ClipboardCopyDestination::Terminal);
-        assert_eq!(detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"), ClipboardCopyDestination::Tmux);
+        assert_eq!(
+            detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"),
+            ClipboardCopyDestination::Tmux
+        );
         for (sty, term) in [("", "linux"), ("", ""), ("1.pts", "xterm"), ("", "screen.xterm")] {
-            assert_eq!(detect_clipboard("", sty, term), ClipboardCopyDestination::None, "{sty} {term}");
+            assert_eq!(
+                detect_clipboard("", sty, term),
+                ClipboardCopyDestination::None,
+                "{sty} {term}"
+            );
         }
     }
 }

@@ -40,7 +40,10 @@ pub(crate) struct TerminalOutputCapture(CaptureBuffer);
 impl TeeStdout {
     /// The output to the terminal, which is copied while `capture` is open.
     pub(crate) fn new(capture: &TerminalOutputCapture) -> TeeStdout {
-        TeeStdout { out: BufWriter::with_capacity(1 << 16, io::stdout()), captured: Rc::clone(&capture.0) }
+        TeeStdout {
+            out: BufWriter::with_capacity(1 << 16, io::stdout()),
+            captured: Rc::clone(&capture.0),
+        }
     }
 }
 
@@ -127,7 +130,8 @@ impl ScreenRecording {
         capture: &TerminalOutputCapture,
         now_ms: u64,
     ) -> io::Result<ScreenRecording> {
-        let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+        let named =
+            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
 
         let encoder = if formats::is_svg(path) {
             // The user learns now, and not after the demo, that the file cannot be written.
@@ -143,14 +147,20 @@ impl ScreenRecording {
                 shown: None,
             }))
         } else {
-            let mut writer = asciicast::create_recording_file(path, version, size, now_ms).map_err(named)?;
+            let mut writer =
+                asciicast::create_recording_file(path, version, size, now_ms).map_err(named)?;
             // The console's cursor is hidden before the recording begins.
             writer.write_output(now_ms, "\x1b[?25l").map_err(named)?;
             capture.start();
             RecordingEncoder::Asciicast(writer)
         };
 
-        Ok(ScreenRecording { path: path.to_owned(), encoder, capture: capture.clone(), scene: None })
+        Ok(ScreenRecording {
+            path: path.to_owned(),
+            encoder,
+            capture: capture.clone(),
+            scene: None,
+        })
     }
 
     /// Where it is written.
@@ -170,7 +180,11 @@ impl ScreenRecording {
 
         let scene = model.view.lesson.as_ref().map(|lesson| lesson.scene);
         if let (Some(lesson), true) = (&model.view.lesson, scene != self.scene) {
-            let title = lesson.lesson.scenes.get(lesson.scene).map_or(&lesson.lesson.title, |scene| &scene.title);
+            let title = lesson
+                .lesson
+                .scenes
+                .get(lesson.scene)
+                .map_or(&lesson.lesson.title, |scene| &scene.title);
             writer.write_marker(now_ms, title)?;
         }
         self.scene = scene;

@@ -143,7 +143,10 @@ pub enum ConsoleExitReason {
 ///
 /// # Errors
 /// If the terminal cannot be used. One that is closed later is [`ConsoleExitReason::TerminalGone`].
-pub fn run_console(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ConsoleExitReason> {
+pub fn run_console(
+    mut backend: impl ConsoleBackend,
+    options: ConsoleOptions,
+) -> io::Result<ConsoleExitReason> {
     let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(options.mouse)?;
     let (theme, probe) = detect_theme(&options);
@@ -168,7 +171,10 @@ pub fn run_console(mut backend: impl ConsoleBackend, options: ConsoleOptions) ->
 ///
 /// # Errors
 /// When the terminal cannot be used.
-pub fn prompt_for_port(page: &PortInUseErrorPage, options: &ConsoleOptions) -> io::Result<PortInUseChoice> {
+pub fn prompt_for_port(
+    page: &PortInUseErrorPage,
+    options: &ConsoleOptions,
+) -> io::Result<PortInUseChoice> {
     let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(false)?;
     let (theme, _) = detect_theme(options);
@@ -190,7 +196,10 @@ fn port_prompt_loop(
             error_pages::draw_port_in_use(&mut pen, area, page);
             downgrade_for_terminal(&theme, buffer);
         })?;
-        if signals.try_iter().any(|signal| matches!(signal, UnixSignal::Terminate | UnixSignal::HangUp)) {
+        if signals
+            .try_iter()
+            .any(|signal| matches!(signal, UnixSignal::Terminate | UnixSignal::HangUp))
+        {
             return Ok(PortInUseChoice::Quit);
         }
 
@@ -201,7 +210,9 @@ fn port_prompt_loop(
             let TerminalEvent::Key(key) = event else { continue };
             let control = key.modifiers.contains(KeyModifiers::CONTROL);
             match (key.code, page.free) {
-                _ if key.modifiers.contains(KeyModifiers::AFTER_ESCAPE) => return Ok(PortInUseChoice::Quit),
+                _ if key.modifiers.contains(KeyModifiers::AFTER_ESCAPE) => {
+                    return Ok(PortInUseChoice::Quit);
+                }
                 (KeyCode::Enter, Some((first, _))) => return Ok(PortInUseChoice::UseFrom(first)),
                 (KeyCode::Char('r'), _) => return Ok(PortInUseChoice::TryAgain),
                 (KeyCode::Char('q') | KeyCode::Esc, _) => return Ok(PortInUseChoice::Quit),
@@ -217,20 +228,32 @@ fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
     let variable = |name: &str| std::env::var(name).unwrap_or_default();
     let term = variable("TERM");
     let is_basic = matches!(&term[..], "linux" | "dumb" | "");
-    let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe_features(terminal::PROBE_TIMEOUT) };
+    let probe = if is_basic {
+        TerminalFeatures::default()
+    } else {
+        terminal::probe_features(terminal::PROBE_TIMEOUT)
+    };
 
-    let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
+    let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")]
+        .into_iter()
+        .find(|name| !name.is_empty());
     let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
 
     // GNU screen passes COLORTERM on, but reads colours of 24 bits as other attributes.
-    let is_gnu_screen = !variable("STY").is_empty() || term.starts_with("screen") && variable("TMUX").is_empty();
+    let is_gnu_screen =
+        !variable("STY").is_empty() || term.starts_with("screen") && variable("TMUX").is_empty();
     let colorterm = if is_gnu_screen { String::new() } else { variable("COLORTERM") };
     let is_light = probe.is_light.or((term == "linux").then_some(false));
-    let theme = theme::select_theme(options.theme, &variable("NO_COLOR"), &colorterm, &term, is_light);
+    let theme =
+        theme::select_theme(options.theme, &variable("NO_COLOR"), &colorterm, &term, is_light);
 
     let ascii = options.ascii.unwrap_or(is_basic || !utf8 || probe.wide_glyphs);
-    let theme =
-        Theme { ascii, keep_background: options.keep_background, reduced_motion: options.reduced_motion, ..theme };
+    let theme = Theme {
+        ascii,
+        keep_background: options.keep_background,
+        reduced_motion: options.reduced_motion,
+        ..theme
+    };
     (theme, probe)
 }
 
@@ -328,12 +351,19 @@ impl ConsoleApp {
         }
 
         model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
-        model.history = options.history_file.as_deref().map(read_command_history).unwrap_or_default();
+        model.history =
+            options.history_file.as_deref().map(read_command_history).unwrap_or_default();
 
         let record = options.record.as_deref();
         let recording = record
             .map(|path| {
-                ScreenRecording::start(path, options.asciicast_version, (size.width, size.height), &screen.capture, 0)
+                ScreenRecording::start(
+                    path,
+                    options.asciicast_version,
+                    (size.width, size.height),
+                    &screen.capture,
+                    0,
+                )
             })
             .transpose()?;
         let saved_scores = model.learn.scores.clone();
@@ -384,7 +414,9 @@ impl ConsoleApp {
             while !waiting.is_empty() {
                 for event in waiting {
                     self.on_event(backend, event);
-                    if self.run_terminal_commands(backend)? || self.quit_flag.load(Ordering::Acquire) {
+                    if self.run_terminal_commands(backend)?
+                        || self.quit_flag.load(Ordering::Acquire)
+                    {
                         return Ok(ConsoleExitReason::Quit);
                     }
                 }
@@ -439,7 +471,11 @@ impl ConsoleApp {
     }
 
     /// Runs a command that needs the terminal or a file. An immediate result goes back to the console.
-    fn run_terminal_command(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> io::Result<Option<Msg>> {
+    fn run_terminal_command(
+        &mut self,
+        backend: &mut impl ConsoleBackend,
+        cmd: Cmd,
+    ) -> io::Result<Option<Msg>> {
         let failure = |reason| notice_from_result(Err(reason));
         Ok(Some(match cmd {
             Cmd::Copy(text) => copy_with_notice(&text)?,
@@ -449,17 +485,23 @@ impl ConsoleApp {
             },
             Cmd::Screenshot(path) => self.save_screenshot(&path),
             Cmd::Record(path) => self.toggle_recording(path)?,
-            Cmd::SaveRecording(path) => {
-                notice_from_result(backend.export_recording().and_then(|file| write_recording_file(&path, &file)))
-            }
-            Cmd::SaveLesson { name, overwrite } => {
-                notice_from_result(saving::save_lesson(backend, self.replay, Path::new(""), &name, overwrite))
-            }
-            Cmd::SaveQuery { name, sql } => {
-                notice_from_result(saved_queries::write(&name, &sql).map(|path| format!("Saved {}", path.display())))
-            }
+            Cmd::SaveRecording(path) => notice_from_result(
+                backend.export_recording().and_then(|file| write_recording_file(&path, &file)),
+            ),
+            Cmd::SaveLesson { name, overwrite } => notice_from_result(saving::save_lesson(
+                backend,
+                self.replay,
+                Path::new(""),
+                &name,
+                overwrite,
+            )),
+            Cmd::SaveQuery { name, sql } => notice_from_result(
+                saved_queries::write(&name, &sql).map(|path| format!("Saved {}", path.display())),
+            ),
             Cmd::ListQueries => saved_queries::names().map_or_else(failure, Msg::SavedQueries),
-            Cmd::OpenQuery(name) => saved_queries::read(&name).map_or_else(failure, Msg::SavedQuery),
+            Cmd::OpenQuery(name) => {
+                saved_queries::read(&name).map_or_else(failure, Msg::SavedQuery)
+            }
             Cmd::Submit(line) => {
                 // The marker has the time of the key: a simulated cluster may have taken long to run the line.
                 let sent_ms = self.driver.model.now_ms;
@@ -479,10 +521,14 @@ impl ConsoleApp {
 
     fn save_screenshot(&self, path: &Path) -> Msg {
         let name = path.to_string_lossy();
-        let written = formats::check_screenshot_name(path)
-            .and_then(|()| kafkarium_text::replace_file(path, render_screenshot(&self.driver.model, &name)).map(drop));
+        let written = formats::check_screenshot_name(path).and_then(|()| {
+            kafkarium_text::replace_file(path, render_screenshot(&self.driver.model, &name))
+                .map(drop)
+        });
         notice_from_result(
-            written.map(|()| format!("Wrote {name}")).map_err(|error| format!("Cannot write {name}: {error}")),
+            written
+                .map(|()| format!("Wrote {name}"))
+                .map_err(|error| format!("Cannot write {name}: {error}")),
         )
     }
 
@@ -494,7 +540,9 @@ impl ConsoleApp {
         };
         let area = self.driver.model.area;
         Ok(match (path, ended) {
-            (None, Some(path)) => Msg::Notice { is_ok: true, text: format!("Recorded {}", path.display()) },
+            (None, Some(path)) => {
+                Msg::Notice { is_ok: true, text: format!("Recorded {}", path.display()) }
+            }
             (None, None) => Msg::Notice { is_ok: false, text: "Nothing is recorded".to_owned() },
             (Some(path), _) => {
                 match ScreenRecording::start(
@@ -507,16 +555,24 @@ impl ConsoleApp {
                     Ok(recording) => {
                         self.recording = Some(recording);
                         self.screen.clear()?;
-                        Msg::Notice { is_ok: true, text: format!("Records to {}; record off ends it", path.display()) }
+                        Msg::Notice {
+                            is_ok: true,
+                            text: format!("Records to {}; record off ends it", path.display()),
+                        }
                     }
-                    Err(error) => Msg::Notice { is_ok: false, text: format!("Cannot record to {error}") },
+                    Err(error) => {
+                        Msg::Notice { is_ok: false, text: format!("Cannot record to {error}") }
+                    }
                 }
             }
         })
     }
 
     /// If the recording cannot be written, it ends with a message, and the console continues.
-    fn write_to_recording(&mut self, write: impl FnOnce(&mut ScreenRecording, u64, &Model) -> io::Result<()>) {
+    fn write_to_recording(
+        &mut self,
+        write: impl FnOnce(&mut ScreenRecording, u64, &Model) -> io::Result<()>,
+    ) {
         let now_ms = self.now_ms();
         let Some(recording) = &mut self.recording else { return };
         if let Err(error) = write(recording, now_ms, &self.driver.model) {
@@ -536,7 +592,9 @@ impl ConsoleApp {
         let path = recording.path().to_owned();
 
         match recording.finish(self.now_ms()) {
-            Err(error) if formats::is_svg(&path) => Err(io::Error::other(format!("{}: {error}", path.display()))),
+            Err(error) if formats::is_svg(&path) => {
+                Err(io::Error::other(format!("{}: {error}", path.display())))
+            }
             // An asciicast without its last event is valid.
             _ => Ok(Some(path)),
         }
@@ -565,14 +623,17 @@ impl ConsoleApp {
     fn render(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<()> {
         let Size { width, height } = self.screen.terminal.size()?;
         if (width, height) != (self.driver.model.area.width, self.driver.model.area.height) {
-            self.write_to_recording(|recording, now_ms, _| recording.record_resize(now_ms, width, height));
+            self.write_to_recording(|recording, now_ms, _| {
+                recording.record_resize(now_ms, width, height)
+            });
             self.driver.dispatch_message(backend, Msg::Resize(width, height));
         }
 
         self.driver.refresh_view(backend);
         self.run_terminal_commands(backend)?;
         let model = &self.driver.model;
-        self.screen.draw(|area, buffer| draw_console(model, &model.view, &model.theme, area, buffer))?;
+        self.screen
+            .draw(|area, buffer| draw_console(model, &model.view, &model.theme, area, buffer))?;
 
         self.write_to_recording(ScreenRecording::record_frame);
         self.save_lesson_scores();
@@ -595,8 +656,12 @@ fn copy_with_notice(text: &str) -> io::Result<Msg> {
     let line = truncate_first_line(text);
     Ok(notice_from_result(match terminal::copy_to_clipboard(text)? {
         ClipboardCopyDestination::Terminal => Ok(format!("Copied {line}")),
-        ClipboardCopyDestination::Tmux => Ok(format!("Copied {line} to tmux: its prefix and ] pastes it")),
-        ClipboardCopyDestination::None => Err(format!("This terminal has no clipboard. To copy by hand: {line}")),
+        ClipboardCopyDestination::Tmux => {
+            Ok(format!("Copied {line} to tmux: its prefix and ] pastes it"))
+        }
+        ClipboardCopyDestination::None => {
+            Err(format!("This terminal has no clipboard. To copy by hand: {line}"))
+        }
     }))
 }
 

@@ -26,6 +26,7 @@ pub fn save_lesson(
     if !overwrite && file.symlink_metadata().is_ok() {
         return Err(format!("{shown} exists: save {name} --force overwrites it"));
     }
-    kafkarium_text::replace_file(&file, text).map_err(|error| format!("Cannot write {shown}: {error}"))?;
+    kafkarium_text::replace_file(&file, text)
+        .map_err(|error| format!("Cannot write {shown}: {error}"))?;
     Ok(message)
 }

@@ -32,7 +32,10 @@ pub fn load(file: &Path) -> LessonScores {
 pub fn save(file: &Path, scores: &LessonScores) -> io::Result<()> {
     let mut all = load(file);
     all.extend(scores.iter().map(|(name, score)| (Arc::clone(name), *score)));
-    let text: String = all.iter().map(|(name, (right, answered))| format!("{name} {right} {answered}\n")).collect();
+    let text: String = all
+        .iter()
+        .map(|(name, (right, answered))| format!("{name} {right} {answered}\n"))
+        .collect();
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }
@@ -48,10 +51,13 @@ mod tests {
         let home = tempfile::tempdir().expect("a folder");
         let file = home.path().join("state/kafkarium/lessons");
         assert_eq!(load(&file).len(), 0);
-        let scores = |name: &str, score| -> LessonScores { [(Arc::from(name), score)].into_iter().collect() };
+        let scores = |name: &str, score| -> LessonScores {
+            [(Arc::from(name), score)].into_iter().collect()
+        };
         save(&file, &scores("leader-failover", (2, 3))).expect("written");
         save(&file, &scores("compaction", (0, 0))).expect("written");
-        fs::write(&file, fs::read_to_string(&file).expect("text") + "nonsense\n\na b c\n").expect("written");
+        fs::write(&file, fs::read_to_string(&file).expect("text") + "nonsense\n\na b c\n")
+            .expect("written");
         let known: Vec<_> = load(&file).into_iter().collect();
         assert_eq!(known, [("compaction".into(), (0, 0)), ("leader-failover".into(), (2, 3))]);
     }

@@ -23,8 +23,8 @@ use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line
 use kafkarium_view::FaultPrompt;
 use kafkarium_view::write_recording_file;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters, LessonState,
-    PartitionName, SqlQueryState, SubmittedCommandId, ViewChangeLevel, ViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters,
+    LessonState, PartitionName, SqlQueryState, SubmittedCommandId, ViewChangeLevel, ViewRequest,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -125,7 +125,8 @@ impl<W: Write> PlainModeOutput<W> {
             writeln!(self.out, "{}", symbols_to_words(line))?;
         }
         self.out.flush()?;
-        let text: String = lines.iter().map(|line| format!("{}\r\n", symbols_to_words(line))).collect();
+        let text: String =
+            lines.iter().map(|line| format!("{}\r\n", symbols_to_words(line))).collect();
         self.write_to_recording(|recorder, now_ms| recorder.write_output(now_ms, &text))
     }
 
@@ -224,7 +225,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let view = self.backend.view(&ViewRequest::default());
         let ledger_line = view.ledger.as_ref().map(sentences::describe_ledger);
         let loses = view.host.quit_loses.clone();
-        self.out.print_lines(&ledger_line.into_iter().chain(loses).chain(["Left.".to_owned()]).collect::<Vec<_>>())
+        self.out.print_lines(
+            &ledger_line.into_iter().chain(loses).chain(["Left.".to_owned()]).collect::<Vec<_>>(),
+        )
     }
 
     /// Prints the changes, if it is time or `at_once` is set.
@@ -235,7 +238,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
         self.reported_at = Some(Instant::now());
         // Countdowns and ages change the headline without an event.
-        if self.backend.poll_change() == ViewChangeLevel::Nothing && !self.reporter.has_suppressed_changes() && !at_once
+        if self.backend.poll_change() == ViewChangeLevel::Nothing
+            && !self.reporter.has_suppressed_changes()
+            && !at_once
         {
             return Ok(());
         }
@@ -255,7 +260,11 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     }
 
     /// Asks for the name of an attached cluster before its first fault. The next line is the answer.
-    fn answer_fault_prompt(&mut self, lines: &Receiver<String>, is_ending: &AtomicBool) -> io::Result<()> {
+    fn answer_fault_prompt(
+        &mut self,
+        lines: &Receiver<String>,
+        is_ending: &AtomicBool,
+    ) -> io::Result<()> {
         let Some((name, prompt)) = self.fault_prompt.take() else { return Ok(()) };
         self.out.print_line(format!(
             "{} runs your node command on the real servers of {name}. Type {name} to do it, no to leave it.",
@@ -273,20 +282,34 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     }
 
     fn print_incident(&mut self, view: &ClusterView) -> io::Result<()> {
-        let Some(page) = view.lesson.as_ref().filter(|lesson| lesson.incident.is_some()) else { return Ok(()) };
-        self.is_checking_repair = page.conceals_cause() && matches!(page.state, LessonState::Running(_));
+        let Some(page) = view.lesson.as_ref().filter(|lesson| lesson.incident.is_some()) else {
+            return Ok(());
+        };
+        self.is_checking_repair =
+            page.conceals_cause() && matches!(page.state, LessonState::Running(_));
         let paragraphs = self.incident.new_paragraphs(page);
-        self.out
-            .print_lines(&paragraphs.iter().flat_map(|text| text.split('\n')).map(str::to_owned).collect::<Vec<_>>())
+        self.out.print_lines(
+            &paragraphs
+                .iter()
+                .flat_map(|text| text.split('\n'))
+                .map(str::to_owned)
+                .collect::<Vec<_>>(),
+        )
     }
 
     /// Handles an answer, `hint` or `check`. False if the line is none of them.
     fn on_incident_line(&mut self, line: &str) -> io::Result<bool> {
         let view = self.backend.view(&ViewRequest::default());
-        match view.lesson.as_ref().map_or(IncidentLine::Other, |page| IncidentLine::parse(line, page)) {
+        match view
+            .lesson
+            .as_ref()
+            .map_or(IncidentLine::Other, |page| IncidentLine::parse(line, page))
+        {
             IncidentLine::Other => return Ok(false),
             IncidentLine::Message(text) => self.out.print_line(text)?,
-            IncidentLine::Actions(_) if line == "restart" => self.out.print_line("Real brokers cannot go back.")?,
+            IncidentLine::Actions(_) if line == "restart" => {
+                self.out.print_line("Real brokers cannot go back.")?
+            }
             IncidentLine::Actions(_) if line == "check" && view.host.attached.is_some() => {
                 self.out.print_line("The teacher checks the repair.")?;
             }
@@ -325,10 +348,14 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 _ => self.out.print_line("Left as it was.")?,
             }
         }
-        if line.is_empty() || line.starts_with('#') || self.incident.has_printed() && self.on_incident_line(line)? {
+        if line.is_empty()
+            || line.starts_with('#')
+            || self.incident.has_printed() && self.on_incident_line(line)?
+        {
             return Ok(());
         }
-        let (verb, rest) = line.split_once(' ').map_or((line, ""), |(verb, rest)| (verb, rest.trim()));
+        let (verb, rest) =
+            line.split_once(' ').map_or((line, ""), |(verb, rest)| (verb, rest.trim()));
         let plain = ViewRequest { row_count: LIST_ROWS_MAX, ..ViewRequest::default() };
         match verb {
             "quit" | "q" | "exit" => {
@@ -398,7 +425,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     fn await_view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let until = Instant::now() + VIEW_TIMEOUT;
         let mut view = self.backend.view(request);
-        while view.host.attached.as_ref().is_some_and(|attached| attached.is_loading) && Instant::now() < until {
+        while view.host.attached.as_ref().is_some_and(|attached| attached.is_loading)
+            && Instant::now() < until
+        {
             std::thread::sleep(POLL_INTERVAL);
             view = self.backend.view(request);
         }
@@ -418,7 +447,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         self.backend.set_sql_query(None);
         match result {
             Some(result) => self.out.print_lines(&sentences::format_sql_result(&result)),
-            None => self.out.print_line("SQL does not work on this cluster: no client can connect to it."),
+            None => self
+                .out
+                .print_line("SQL does not work on this cluster: no client can connect to it."),
         }
     }
 
@@ -433,52 +464,85 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             // The users of the topic or group are known by now.
             preview = self.backend.preview_deletion(line);
         }
-        let effect =
-            self.backend.predict_effect(line).filter(|effect| effect.severity > CommandEffectSeverity::Harmless);
+        let effect = self
+            .backend
+            .predict_effect(line)
+            .filter(|effect| effect.severity > CommandEffectSeverity::Harmless);
         if let Some(effect) = &effect {
             self.out.print_line(format!("What it means: {}", effect.text))?;
         }
-        let moving = command.as_ref().filter(|command| command.reassign_options().is_some_and(|moving| !moving.plan));
-        if let Some(moving) = moving.and_then(Command::reassign_options).filter(|_| effect.is_some()) {
+        let moving = command
+            .as_ref()
+            .filter(|command| command.reassign_options().is_some_and(|moving| !moving.plan));
+        if let Some(moving) =
+            moving.and_then(Command::reassign_options).filter(|_| effect.is_some())
+        {
             let options = format_kafka_reassign_flags(moving.throttle.map(|rate| rate.0.0));
-            let server = match self.backend.view(&ViewRequest::default()).host.kafka_tool_options() {
+            let server = match self.backend.view(&ViewRequest::default()).host.kafka_tool_options()
+            {
                 server if server.is_empty() => "SERVER".to_owned(),
                 server => server,
             };
-            self.out
-                .print_line(format!("Same as kafka-reassign-partitions.sh --bootstrap-server {server} {options}"))?;
+            self.out.print_line(format!(
+                "Same as kafka-reassign-partitions.sh --bootstrap-server {server} {options}"
+            ))?;
         }
-        let Some(command) = command.filter(|_| needs_confirmation && !(is_read_only && preview.is_some())) else {
+        let Some(command) =
+            command.filter(|_| needs_confirmation && !(is_read_only && preview.is_some()))
+        else {
             return self.submit_command(line);
         };
-        let would_fail = effect.is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
+        let would_fail =
+            effect.is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         let Some(preview) = preview else {
-            self.confirmation =
-                Some(CommandAwaitingConfirmation { line: command.to_string(), expected: "yes".to_owned(), would_fail });
-            return self.out.print_line(format!("{command} cannot be undone. Type yes to do it, no to leave it."));
+            self.confirmation = Some(CommandAwaitingConfirmation {
+                line: command.to_string(),
+                expected: "yes".to_owned(),
+                would_fail,
+            });
+            return self.out.print_line(format!(
+                "{command} cannot be undone. Type yes to do it, no to leave it."
+            ));
         };
         // It belongs to an attached cluster.
         let mut lines = preview.users;
         lines.push(format!("Sends {} to {}.", preview.request, preview.to));
-        lines.extend(Some(format!("Same as {}", preview.same_as)).filter(|_| !preview.same_as.is_empty()));
+        lines.extend(
+            Some(format!("Same as {}", preview.same_as)).filter(|_| !preview.same_as.is_empty()),
+        );
         lines.push(format!("It cannot be undone. Type {} to do it, no to leave it.", preview.name));
-        self.confirmation =
-            Some(CommandAwaitingConfirmation { line: command.to_string(), expected: preview.name, would_fail });
+        self.confirmation = Some(CommandAwaitingConfirmation {
+            line: command.to_string(),
+            expected: preview.name,
+            would_fail,
+        });
         self.out.print_lines(&lines)
     }
 
     /// Waits until an attached cluster has reported what a command destroys, and its users. Returns whether the cluster
     /// is read-only: then there is nothing to confirm.
     fn await_preview(&mut self, command: Option<&Command>) -> bool {
-        let Some(attached) = self.backend.view(&ViewRequest::default()).host.attached.clone() else { return false };
-        let Some(command) = command.filter(|_| attached.may_change) else { return !attached.may_change };
+        let Some(attached) = self.backend.view(&ViewRequest::default()).host.attached.clone()
+        else {
+            return false;
+        };
+        let Some(command) = command.filter(|_| attached.may_change) else {
+            return !attached.may_change;
+        };
         let topic = match command {
             Command::Topic(TopicCommand::Delete { name }) => name.clone(),
-            Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => partition.topic.clone(),
+            Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => {
+                partition.topic.clone()
+            }
             _ => String::new(),
         };
         let opened = (!topic.is_empty()).then(BTreeSet::new);
-        self.await_view(&ViewRequest { row_count: LIST_ROWS_MAX, filter: topic, opened, ..ViewRequest::default() });
+        self.await_view(&ViewRequest {
+            row_count: LIST_ROWS_MAX,
+            filter: topic,
+            opened,
+            ..ViewRequest::default()
+        });
         false
     }
 
@@ -490,15 +554,20 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 
     fn save_screenshot(&mut self, path: &Path) -> io::Result<()> {
         let name = path.to_string_lossy();
-        let mut model =
-            ConsoleModelDriver::new(self.backend, Theme::new(ThemeName::Dark), SCREEN_SIZE.0, SCREEN_SIZE.1).model;
+        let mut model = ConsoleModelDriver::new(
+            self.backend,
+            Theme::new(ThemeName::Dark),
+            SCREEN_SIZE.0,
+            SCREEN_SIZE.1,
+        )
+        .model;
         for _ in 0..2 {
             let view = self.backend.view(&model.view_request());
             let _ = update(&mut model, Msg::View(view));
         }
-        match formats::check_screenshot_name(path)
-            .and_then(|()| kafkarium_text::replace_file(path, render_screenshot(&model, &name)).map(drop))
-        {
+        match formats::check_screenshot_name(path).and_then(|()| {
+            kafkarium_text::replace_file(path, render_screenshot(&model, &name)).map(drop)
+        }) {
             Ok(()) => self.out.print_line(format!("Wrote {name}.")),
             Err(error) => self.out.print_line(format!("Failed: {name}: {error}")),
         }
@@ -532,9 +601,13 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 
     fn start_recording(&mut self, path: &Path) -> io::Result<()> {
         self.out.finish_recording();
-        let recorder =
-            asciicast::create_recording_file(path, self.out.asciicast_version, SCREEN_SIZE, self.out.now_ms())
-                .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        let recorder = asciicast::create_recording_file(
+            path,
+            self.out.asciicast_version,
+            SCREEN_SIZE,
+            self.out.now_ms(),
+        )
+        .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         self.out.recorder = Some((path.to_owned(), recorder));
         Ok(())
     }
@@ -549,9 +622,12 @@ fn parse_explain_subject(text: &str) -> ExplanationSubject {
     if let Some(group) = text.strip_prefix("group ") {
         return ExplanationSubject::Group(group.trim().into());
     }
-    let partition = text.rsplit_once('-').and_then(|(topic, partition)| Some((topic, partition.parse().ok()?)));
+    let partition =
+        text.rsplit_once('-').and_then(|(topic, partition)| Some((topic, partition.parse().ok()?)));
     match partition {
-        Some((topic, partition)) => ExplanationSubject::Partition(PartitionName::new(topic, partition)),
+        Some((topic, partition)) => {
+            ExplanationSubject::Partition(PartitionName::new(topic, partition))
+        }
         None => ExplanationSubject::Group(text.into()),
     }
 }

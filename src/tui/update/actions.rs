@@ -20,7 +20,15 @@ use std::sync::Arc;
 
 /// Shows a message.
 pub(crate) fn show_toast(model: &mut Model, level: HeadlineSeverity, title: String, body: String) {
-    let toast = Toast { level, title, body, partition: None, broker: None, event: None, shown_at_ms: model.now_ms };
+    let toast = Toast {
+        level,
+        title,
+        body,
+        partition: None,
+        broker: None,
+        event: None,
+        shown_at_ms: model.now_ms,
+    };
     push_toast(model, toast);
 }
 
@@ -57,7 +65,10 @@ pub(crate) fn open_help(model: &mut Model) -> Vec<Cmd> {
 
 /// Explains the selected event, or else the headline.
 pub(crate) fn open_explanation(model: &mut Model) -> Vec<Cmd> {
-    let event = model.cluster.event.and_then(|id| model.view.timeline.events.iter().find(|event| event.id == id));
+    let event = model
+        .cluster
+        .event
+        .and_then(|id| model.view.timeline.events.iter().find(|event| event.id == id));
     let about = match event.map(|event| (event.partition.clone(), event.broker)) {
         Some((Some(partition), _)) => ExplanationSubject::Partition(partition),
         Some((None, Some(broker))) => ExplanationSubject::Broker(broker),
@@ -84,10 +95,19 @@ pub(crate) fn toggle_presenter(model: &mut Model) -> Vec<Cmd> {
 /// Quits, after a confirmation if that loses something.
 pub(crate) fn quit(model: &mut Model) -> Vec<Cmd> {
     let Some(loses) = model.view.host.quit_loses.clone() else { return vec![Cmd::Quit] };
-    if model.overlays.iter().any(|overlay| matches!(overlay, Dialog::Confirm(ask) if ask.cmd == Cmd::Quit)) {
+    if model
+        .overlays
+        .iter()
+        .any(|overlay| matches!(overlay, Dialog::Confirm(ask) if ask.cmd == Cmd::Quit))
+    {
         return vec![Cmd::Quit];
     }
-    model.overlays.push(Dialog::Confirm(ConfirmDialog::new("Quit?".into(), loses, ("q", "quit"), Cmd::Quit)));
+    model.overlays.push(Dialog::Confirm(ConfirmDialog::new(
+        "Quit?".into(),
+        loses,
+        ("q", "quit"),
+        Cmd::Quit,
+    )));
     Vec::new()
 }
 
@@ -142,7 +162,8 @@ fn visible_topic(model: &Model) -> Arc<str> {
         _ => None,
     };
     let of_cluster = || {
-        let rows = model.view.rows.rows.iter().map(|row| &row.name).filter(|name| !name.is_internal());
+        let rows =
+            model.view.rows.rows.iter().map(|row| &row.name).filter(|name| !name.is_internal());
         model.cluster.list.selected.iter().chain(rows).next().map(|name| Arc::clone(&name.topic))
     };
     of_screen.or_else(of_cluster).unwrap_or_default()
@@ -169,7 +190,10 @@ pub(super) fn copy_client_config(model: &mut Model, client: ClientLibrary, user:
 /// Saves a screenshot with an automatic name: the screen, the time and, while time is paused, a number, so that none is overwritten.
 pub(crate) fn take_screenshot(model: &mut Model) -> Vec<Cmd> {
     let moment = crate::numbers::format_cluster_time(&model.view, model.view.at_ms, 3);
-    let digits: String = moment.chars().filter(|character| character.is_ascii_digit() || *character == '.').collect();
+    let digits: String = moment
+        .chars()
+        .filter(|character| character.is_ascii_digit() || *character == '.')
+        .collect();
     let (at_ms, taken) = model.screenshots;
     let number = if at_ms == model.view.at_ms { taken + 1 } else { 1 };
     model.screenshots = (model.view.at_ms, number);
@@ -181,8 +205,11 @@ pub(crate) fn take_screenshot(model: &mut Model) -> Vec<Cmd> {
 /// Changes the colours, or reports that they are the same.
 pub(super) fn change_theme(model: &mut Model, theme: crate::theme::Theme) {
     if theme == model.theme {
-        let colours =
-            if theme.depth == crate::theme::ColorDepth::Ansi16 { ", with the terminal's 16 colours" } else { "" };
+        let colours = if theme.depth == crate::theme::ColorDepth::Ansi16 {
+            ", with the terminal's 16 colours"
+        } else {
+            ""
+        };
         let text = format!("The theme is already {}{colours}.", theme.name.name());
         show_toast(model, HeadlineSeverity::Notice, text, String::new());
     }

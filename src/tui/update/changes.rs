@@ -14,10 +14,12 @@ use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::values::{ConsumeStartPosition, RateTimeUnit, RecordRate};
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, ReassignCommand, TopicCommand, parse_line,
-    quote_word,
+    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, ReassignCommand,
+    TopicCommand, parse_line, quote_word,
 };
-use kafkarium_view::{BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart, TopicTailRequest};
+use kafkarium_view::{
+    BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart, TopicTailRequest,
+};
 
 /// How long the effect of a key is shown.
 const PREVIEW_TTL_MS: u64 = 10_000;
@@ -27,7 +29,9 @@ const PREVIEW_REFRESH_MS: u64 = 1_000;
 /// An old effect may no longer be true. It disappears, or is requested again if it has a button.
 pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
     let now_ms = model.now_ms;
-    let expired = model.pending_confirm.take_if(|pending| now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)?;
+    let expired = model
+        .pending_confirm
+        .take_if(|pending| now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)?;
     model.is_in_page.then(|| {
         let request = request_forecast(model, expired.key, expired.forecast.line.clone(), false);
         model.pending_confirm = Some(PendingKeyConfirm { since_ms: now_ms, ..expired });
@@ -38,8 +42,11 @@ pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
 /// Requests the users again while the confirmation is open, because the lookup takes time.
 pub(crate) fn refresh_confirm_dialog(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
-    let Some(Dialog::Confirm(ConfirmDialog { cmd: Cmd::Submit(line), typed_name: Some(confirmation), .. })) =
-        model.overlays.last_mut()
+    let Some(Dialog::Confirm(ConfirmDialog {
+        cmd: Cmd::Submit(line),
+        typed_name: Some(confirmation),
+        ..
+    })) = model.overlays.last_mut()
     else {
         return Vec::new();
     };
@@ -52,8 +59,11 @@ pub(crate) fn refresh_confirm_dialog(model: &mut Model) -> Vec<Cmd> {
 
 /// Asks for the name of an attached cluster if its first fault waits for that, whether a key, a lesson or the HTTP API has given it.
 pub(crate) fn open_fault_prompt(model: &mut Model) {
-    let prompt = model.view.host.attached.as_ref().and_then(|attached| attached.fault_prompt.as_ref());
-    let Some(prompt) = prompt.filter(|prompt| model.last_fault_prompt != Some(prompt.id)) else { return };
+    let prompt =
+        model.view.host.attached.as_ref().and_then(|attached| attached.fault_prompt.as_ref());
+    let Some(prompt) = prompt.filter(|prompt| model.last_fault_prompt != Some(prompt.id)) else {
+        return;
+    };
     model.last_fault_prompt = Some(prompt.id);
 
     let name = &model.view.host.name;
@@ -62,7 +72,9 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
         "This runs your node command, which acts on the real servers of {name}. Later faults run without this question."
     );
     let question = ConfirmDialog::new(title, text, ("D", "run it"), Cmd::ConfirmFaults(true));
-    model.overlays.push(Dialog::Confirm(ConfirmDialog { typed_name: Some(TypedName::of(name)), ..question }));
+    model
+        .overlays
+        .push(Dialog::Confirm(ConfirmDialog { typed_name: Some(TypedName::of(name)), ..question }));
 }
 
 /// The broker of the selected column.
@@ -125,14 +137,19 @@ pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let Some(shown) = kill_preview::effect(model).filter(|shown| shown.key == "K").cloned() else {
-        return match own_clients::selected(model).map(|client| own_clients::command_line(client, ClientAction::Kill)) {
+        return match own_clients::selected(model)
+            .map(|client| own_clients::command_line(client, ClientAction::Kill))
+        {
             Some(line) => preview_or_run(model, "K", line, true),
             None => run_on_selected_broker(model, "K", true, |card| format!("kill {}", card.id)),
         };
     };
 
     // The effect of another key may be in that row for a moment.
-    let is_covered = model.pending_confirm.take().is_some_and(|other| other.forecast.line != shown.forecast.line);
+    let is_covered = model
+        .pending_confirm
+        .take()
+        .is_some_and(|other| other.forecast.line != shown.forecast.line);
     if is_covered || is_refused(&shown) {
         return Vec::new();
     }
@@ -204,21 +221,38 @@ fn run_on_selected_broker(
 }
 
 /// Runs the line of a key if its effect is shown, and else shows it. Without `always_preview`, a line that is not severe runs at once.
-pub(crate) fn preview_or_run(model: &mut Model, key: &'static str, line: String, always_preview: bool) -> Vec<Cmd> {
-    let shown = model.pending_confirm.as_ref().or(kill_preview::effect(model).filter(|effect| !is_refused(effect)));
+pub(crate) fn preview_or_run(
+    model: &mut Model,
+    key: &'static str,
+    line: String,
+    always_preview: bool,
+) -> Vec<Cmd> {
+    let shown = model
+        .pending_confirm
+        .as_ref()
+        .or(kill_preview::effect(model).filter(|effect| !is_refused(effect)));
     if shown.is_some_and(|pending| pending.forecast.line == line) {
         return run_after_preview(model, line);
     }
     vec![request_forecast(model, key, line, !always_preview)]
 }
 
-fn request_forecast(model: &mut Model, key: &'static str, line: String, runs_unless_severe: bool) -> Cmd {
+fn request_forecast(
+    model: &mut Model,
+    key: &'static str,
+    line: String,
+    runs_unless_severe: bool,
+) -> Cmd {
     model.pending_change = Some(PendingChange { line: line.clone(), key, runs_unless_severe });
     Cmd::RequestForecast(line)
 }
 
 fn is_refused(pending: &PendingKeyConfirm) -> bool {
-    pending.forecast.effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused)
+    pending
+        .forecast
+        .effect
+        .as_ref()
+        .is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused)
 }
 
 fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
@@ -239,10 +273,16 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
         Some(Dialog::Form(form)) => form.set_forecast(forecast),
         Some(Dialog::Confirm(ask)) => {
             // Only the first forecast counts: a dialog must not close while the user types into it.
-            let is_first = model.pending_change.take_if(|change| change.line == forecast.line).is_some();
-            let is_harmless =
-                forecast.effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Harmless);
-            if is_first && is_harmless && matches!(&ask.cmd, Cmd::Submit(line) if *line == forecast.line) {
+            let is_first =
+                model.pending_change.take_if(|change| change.line == forecast.line).is_some();
+            let is_harmless = forecast
+                .effect
+                .as_ref()
+                .is_some_and(|effect| effect.severity == CommandEffectSeverity::Harmless);
+            if is_first
+                && is_harmless
+                && matches!(&ask.cmd, Cmd::Submit(line) if *line == forecast.line)
+            {
                 model.overlays.pop();
                 return vec![Cmd::Submit(forecast.line)];
             }
@@ -257,17 +297,25 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
         }
         Some(_) => {}
         None => {
-            let Some(change) = model.pending_change.take_if(|change| change.line == forecast.line) else {
+            let Some(change) = model.pending_change.take_if(|change| change.line == forecast.line)
+            else {
                 return Vec::new();
             };
-            let severe = forecast.effect.as_ref().is_some_and(|c| c.severity >= CommandEffectSeverity::Severe);
+            let severe = forecast
+                .effect
+                .as_ref()
+                .is_some_and(|c| c.severity >= CommandEffectSeverity::Severe);
             if change.runs_unless_severe && !severe {
                 model.pending_confirm = None;
                 return vec![Cmd::Run(forecast.line)];
             }
             let branches = model.view.host.can.rewind && model.view.is_past();
-            model.pending_confirm =
-                Some(PendingKeyConfirm { key: change.key, forecast, since_ms: model.now_ms, branches });
+            model.pending_confirm = Some(PendingKeyConfirm {
+                key: change.key,
+                forecast,
+                since_ms: model.now_ms,
+                branches,
+            });
         }
     }
     Vec::new()
@@ -277,12 +325,16 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
 pub(crate) fn submit_or_confirm(model: &mut Model, line: &str) -> Vec<Cmd> {
     // The parsed command decides, not its spelling: `topic rm` deletes too.
     let command = parse_line(line).ok();
-    if let Some(open) = command.as_ref().and_then(|command| open_records_cmd(command, model.view.wall_ms)) {
+    if let Some(open) =
+        command.as_ref().and_then(|command| open_records_cmd(command, model.view.wall_ms))
+    {
         return vec![open];
     }
     match command {
         Some(command) if command.is_irreversible() => open_confirm_dialog(model, &command),
-        Some(command) if needs_reassignment_plan(&command) => show_reassignment_plan(model, &command),
+        Some(command) if needs_reassignment_plan(&command) => {
+            show_reassignment_plan(model, &command)
+        }
         _ => vec![Cmd::Submit(line.to_string())],
     }
 }
@@ -301,7 +353,8 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     }
     let line = command.to_string();
     let server = model.view.host.kafka_tool_options();
-    let throttle = command.reassign_options().and_then(|moving| moving.throttle).map(|rate| rate.0.0);
+    let throttle =
+        command.reassign_options().and_then(|moving| moving.throttle).map(|rate| rate.0.0);
     let kafka_command = match server.as_str() {
         "" => String::new(),
         _ => format!(
@@ -310,7 +363,8 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
         ),
     };
     let text = "The headline shows its progress, and `reassign cancel` cancels it.".into();
-    let question = ConfirmDialog::new(format!("{line}?"), text, ("M", "move them"), Cmd::Submit(line.clone()));
+    let question =
+        ConfirmDialog::new(format!("{line}?"), text, ("M", "move them"), Cmd::Submit(line.clone()));
     model.overlays.push(Dialog::Confirm(ConfirmDialog { kafka_command, ..question }));
     vec![Cmd::RequestForecast(line)]
 }
@@ -353,9 +407,9 @@ fn irreversible_warning(command: &Command) -> &'static str {
 fn invalid_setting_reason(command: &Command, is_attached: bool) -> Option<String> {
     let (scope, settings) = match command {
         Command::Topic(TopicCommand::Alter { config, .. }) => (ConfigScope::Topic, config),
-        Command::Config(ConfigCommand::Alter { entity: ConfigResourceArg::Topic(_), set, .. }) => {
-            (ConfigScope::Topic, set)
-        }
+        Command::Config(ConfigCommand::Alter {
+            entity: ConfigResourceArg::Topic(_), set, ..
+        }) => (ConfigScope::Topic, set),
         Command::Config(ConfigCommand::Alter {
             entity: ConfigResourceArg::Broker(_) | ConfigResourceArg::Brokers,
             set,
@@ -365,9 +419,8 @@ fn invalid_setting_reason(command: &Command, is_attached: bool) -> Option<String
     };
     settings.iter().find_map(|setting| match config_table::find_config_def(scope, &setting.key) {
         Some(definition) => definition.validate(&setting.value).err(),
-        None => {
-            (scope == ConfigScope::Topic && !is_attached).then(|| format!("Topics have no setting {}.", setting.key))
-        }
+        None => (scope == ConfigScope::Topic && !is_attached)
+            .then(|| format!("Topics have no setting {}.", setting.key)),
     })
 }
 
@@ -382,29 +435,35 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     }
     let line = &command.to_string();
     // The forecast shows whether a new retention deletes records. If not, the question is left out.
-    let adds_partitions = matches!(command, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
-    model.pending_change = (command.may_expire_records() && !adds_partitions).then(|| PendingChange {
-        line: line.clone(),
-        key: "D",
-        runs_unless_severe: false,
-    });
-    let has_name = model.view.host.attached.is_some() && (command.is_destructive() || command.may_expire_records());
+    let adds_partitions =
+        matches!(command, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
+    model.pending_change = (command.may_expire_records() && !adds_partitions)
+        .then(|| PendingChange { line: line.clone(), key: "D", runs_unless_severe: false });
+    let has_name = model.view.host.attached.is_some()
+        && (command.is_destructive() || command.may_expire_records());
     let server = model.view.host.kafka_tool_options();
     let (title, kafka_command, verb) = match command {
         Command::Topic(TopicCommand::Delete { name }) => {
-            let same = format!("kafka-topics.sh --bootstrap-server {server} --delete --topic {name}");
+            let same =
+                format!("kafka-topics.sh --bootstrap-server {server} --delete --topic {name}");
             (format!("Delete topic {name}?"), same, "delete")
         }
         Command::Group(GroupCommand::Delete { name }) => {
-            let same =
-                format!("kafka-consumer-groups.sh --bootstrap-server {server} --delete --group {}", quote_word(name));
+            let same = format!(
+                "kafka-consumer-groups.sh --bootstrap-server {server} --delete --group {}",
+                quote_word(name)
+            );
             (format!("Delete group {name}?"), same, "delete")
         }
         _ => (format!("{line}?"), String::new(), "do it"),
     };
 
-    let question =
-        ConfirmDialog::new(title, irreversible_warning(command).into(), ("D", verb), Cmd::Submit(line.clone()));
+    let question = ConfirmDialog::new(
+        title,
+        irreversible_warning(command).into(),
+        ("D", verb),
+        Cmd::Submit(line.clone()),
+    );
     let kafka_command = if server.is_empty() { String::new() } else { kafka_command };
     let typed_name = has_name.then(TypedName::default);
     model.overlays.push(Dialog::Confirm(ConfirmDialog { kafka_command, typed_name, ..question }));
@@ -426,14 +485,26 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let spec = model.screen_spec();
     let Actions { title, mut items } = (spec.actions)(model);
 
-    let is_offered = |row: &&KeyBinding| row.requirement.is_available(&model.view.host) && (row.is_in_menu)(model);
+    let is_offered = |row: &&KeyBinding| {
+        row.requirement.is_available(&model.view.host) && (row.is_in_menu)(model)
+    };
     for row in spec.keys.0.iter().filter(is_offered) {
         let name = row.keys.split(' ').next().unwrap_or_default();
-        let key =
-            name.parse().ok().filter(|key: &char| key.is_ascii() && items.iter().all(|item| item.key != Some(*key)));
-        items.push(MenuItem { key, text: row.help.to_owned(), note: String::new(), cmd: Cmd::Press(name) });
+        let key = name
+            .parse()
+            .ok()
+            .filter(|key: &char| key.is_ascii() && items.iter().all(|item| item.key != Some(*key)));
+        items.push(MenuItem {
+            key,
+            text: row.help.to_owned(),
+            note: String::new(),
+            cmd: Cmd::Press(name),
+        });
     }
-    open_menu(model, Actions { title: if title.is_empty() { spec.name.to_owned() } else { title }, items })
+    open_menu(
+        model,
+        Actions { title: if title.is_empty() { spec.name.to_owned() } else { title }, items },
+    )
 }
 
 /// Opens the list of the selected broker's links, to cut one.
@@ -441,11 +512,19 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let attached = model.view.host.attached.as_ref();
     if attached.is_some_and(|attached| !attached.cuts_links) {
-        return show_refusal(model, "The node command has no {peer}, so it does not offer to cut links.");
+        return show_refusal(
+            model,
+            "The node command has no {peer}, so it does not offer to cut links.",
+        );
     }
 
     let id = card.id;
-    let clients = MenuItem::command('c', "its clients", "no answer, until healed", format!("link cut {id} clients"));
+    let clients = MenuItem::command(
+        'c',
+        "its clients",
+        "no answer, until healed",
+        format!("link cut {id} clients"),
+    );
     let items = model
         .view
         .nodes()
@@ -453,7 +532,10 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
         .zip('l'..)
         .map(|(other, letter)| {
             // Only the ids of brokers 1 to 9 are sure to have different last digits.
-            let key = u32::try_from(other.id.0).ok().and_then(|id| char::from_digit(id, 10)).unwrap_or(letter);
+            let key = u32::try_from(other.id.0)
+                .ok()
+                .and_then(|id| char::from_digit(id, 10))
+                .unwrap_or(letter);
             MenuItem::command(
                 key,
                 model.view.node_name(other.id).to_string(),
@@ -473,17 +555,52 @@ pub(crate) fn broker_menu_items(view: &ClusterView, card: &BrokerCard) -> Vec<Me
     if card.state.is_dead() {
         items.push(MenuItem::command('R', "start", "same id, port and log", format!("start {id}")));
     } else {
-        items.push(MenuItem::command('K', "kill −9", "process ends, the cache stays", format!("kill {id}")));
-        items.push(MenuItem::command('O', "power loss", "unsynced records go too", format!("powerloss {id}")));
+        items.push(MenuItem::command(
+            'K',
+            "kill −9",
+            "process ends, the cache stays",
+            format!("kill {id}"),
+        ));
+        items.push(MenuItem::command(
+            'O',
+            "power loss",
+            "unsynced records go too",
+            format!("powerloss {id}"),
+        ));
         if card.state == BrokerState::Suspended {
-            items.push(MenuItem::command('S', "resume", "continues where it stopped", format!("resume {id}")));
+            items.push(MenuItem::command(
+                'S',
+                "resume",
+                "continues where it stopped",
+                format!("resume {id}"),
+            ));
         } else {
-            items.push(MenuItem::command('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
+            items.push(MenuItem::command(
+                'S',
+                "suspend",
+                "frozen, sockets stay open",
+                format!("suspend {id}"),
+            ));
         }
-        items.push(MenuItem::command('R', "restart", "clean stop, then start", format!("restart {id}")));
-        items.push(MenuItem::command('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
+        items.push(MenuItem::command(
+            'R',
+            "restart",
+            "clean stop, then start",
+            format!("restart {id}"),
+        ));
+        items.push(MenuItem::command(
+            'Q',
+            "stop",
+            "leaders move first, log flushed",
+            format!("stop {id}"),
+        ));
     }
-    items.push(MenuItem::command('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
+    items.push(MenuItem::command(
+        'N',
+        "wipe",
+        "its disk is replaced by an empty one",
+        format!("wipe {id}"),
+    ));
 
     // A node command has no verb for a loss of power or of a disk.
     items.retain(|item| view.host.attached.is_none() || !matches!(item.key, Some('O' | 'N')));
@@ -495,13 +612,18 @@ pub(crate) fn consumer_actions(name: &str) -> Actions {
     let item = |key, text, note, command: fn(String) -> ConsumeCommand| {
         MenuItem::command(key, text, note, Command::Consume(command(name.to_owned())).to_string())
     };
-    let slow = |name| ConsumeCommand::Slow { name, rate: RecordRate { count: 5, per: RateTimeUnit::Second } };
+    let slow = |name| ConsumeCommand::Slow {
+        name,
+        rate: RecordRate { count: 5, per: RateTimeUnit::Second },
+    };
 
     let items = vec![
         item('p', "pause", "it stops until it is resumed", |name| ConsumeCommand::Pause { name }),
         item('r', "resume", "it polls again", |name| ConsumeCommand::Resume { name }),
         item('s', "slow", "5 records a second", slow),
-        item('l', "leave", "it commits, then leaves its group", |name| ConsumeCommand::Stop { name: Some(name) }),
+        item('l', "leave", "it commits, then leaves its group", |name| ConsumeCommand::Stop {
+            name: Some(name),
+        }),
         item('K', "kill", "its session times out", |name| ConsumeCommand::Kill { name }),
     ];
     Actions { title: format!("Consumer {name}"), items }
@@ -529,21 +651,34 @@ fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<Menu
     }
     if let Some(card) = card.filter(|card| card.state.is_responsive()) {
         let line = format!("drain {}", card.id);
-        items.push(MenuItem::command('d', format!("drain {}", card.id), "others lead and hold its partitions", line));
+        items.push(MenuItem::command(
+            'd',
+            format!("drain {}", card.id),
+            "others lead and hold its partitions",
+            line,
+        ));
     }
-    items.push(MenuItem::command('b', "spread partitions", "equal shares for all brokers", "spread".into()));
+    items.push(MenuItem::command(
+        'b',
+        "spread partitions",
+        "equal shares for all brokers",
+        "spread".into(),
+    ));
     items
 }
 
 fn add_broker_menu_item(view: &ClusterView) -> Option<MenuItem> {
     let is_hosted = view.host.can.faults && view.host.attached.is_none();
-    is_hosted.then(|| MenuItem::command('A', "add a broker", "it starts without partitions", "broker add".into()))
+    is_hosted.then(|| {
+        MenuItem::command('A', "add a broker", "it starts without partitions", "broker add".into())
+    })
 }
 
 /// The commands on the selected broker alone.
 pub(crate) fn broker_actions(model: &Model) -> Actions {
     let Some(card) = selected_broker(model) else { return Actions::default() };
-    let mut items = if model.view.host.can.faults { broker_menu_items(&model.view, &card) } else { Vec::new() };
+    let mut items =
+        if model.view.host.can.faults { broker_menu_items(&model.view, &card) } else { Vec::new() };
     items.extend(reassignment_menu_items(model, Some(&card)));
     items.extend(add_broker_menu_item(&model.view));
     Actions { title: format!("{:#}", model.view.node_name(card.id)), items }

@@ -9,7 +9,9 @@ use crate::overlays::output::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::screen::Screen;
 use kafkarium_command::{Command, ConsoleCommandOutcome, RunCommandDuration, TopicCommand};
-use kafkarium_view::{BrokerState, ClusterView, ConsoleCommandReply, PartitionName, TimelineEvent, TimelineEventKind};
+use kafkarium_view::{
+    BrokerState, ClusterView, ConsoleCommandReply, PartitionName, TimelineEvent, TimelineEventKind,
+};
 use std::sync::Arc;
 
 /// The width of a link in its dialog, which fits the smallest terminal.
@@ -24,11 +26,9 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     super::changes::open_fault_prompt(model);
     // The wait ends if the user has selected another topic, or types a filter.
     let is_filtering = model.filter_input.is_some();
-    let created = model
-        .topics
-        .created
-        .take()
-        .filter(|(topic, until_ms)| model.now_ms < *until_ms && !is_filtering && is_topic_selected(model, topic));
+    let created = model.topics.created.take().filter(|(topic, until_ms)| {
+        model.now_ms < *until_ms && !is_filtering && is_topic_selected(model, topic)
+    });
     let cmds = Screen::ALL.into_iter().flat_map(|screen| (screen.spec().on_view)(model)).collect();
     // A screen replaces a selection that its view lacks.
     if let Some((topic, until_ms)) = created
@@ -67,7 +67,8 @@ fn toast_new_events(model: &mut Model, view: &ClusterView) {
     }
     if view.lesson.is_some() && model.screen == Screen::Learn {
         // The lesson explains them.
-        model.last_event = view.timeline.events.iter().map(|event| event.id).max().or(model.last_event);
+        model.last_event =
+            view.timeline.events.iter().map(|event| event.id).max().or(model.last_event);
         return;
     }
     let newest = view.timeline.events.iter().map(|event| event.id).max();
@@ -75,7 +76,8 @@ fn toast_new_events(model: &mut Model, view: &ClusterView) {
         model.last_event = newest.or((view.at_ms > 0).then_some(0));
         return;
     };
-    let is_over = |id| view.timeline.events.iter().any(|event| event.id == id && event.until_ms.is_some());
+    let is_over =
+        |id| view.timeline.events.iter().any(|event| event.id == id && event.until_ms.is_some());
     model.toasts.retain(|toast| !toast.event.is_some_and(is_over));
 
     for event in view.timeline.events.iter().filter(|event| event.id > last_id) {
@@ -104,10 +106,15 @@ fn event_toast(view: &ClusterView, event: &TimelineEvent, now_ms: u64) -> Option
             title: "Acknowledged records were lost.".to_owned(),
             ..toast
         }),
-        TimelineEventKind::RecordsLost | TimelineEventKind::RuleBroken if event.until_ms.is_none() => Some(toast),
+        TimelineEventKind::RecordsLost | TimelineEventKind::RuleBroken
+            if event.until_ms.is_none() =>
+        {
+            Some(toast)
+        }
         TimelineEventKind::BrokerDied => {
             let card = view.nodes().find(|card| Some(card.id) == event.broker)?;
-            matches!(card.state, BrokerState::Crashed { .. }).then_some(Toast { event: None, ..toast })
+            matches!(card.state, BrokerState::Crashed { .. })
+                .then_some(Toast { event: None, ..toast })
         }
         _ => None,
     }
@@ -128,10 +135,17 @@ fn is_clock_command(line: &str) -> bool {
 /// The reply to a command.
 pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) -> Vec<Cmd> {
     match reply.outcome {
-        ConsoleCommandOutcome::Done { summary, .. } if reply.line.split(' ').next() == Some("url") => {
+        ConsoleCommandOutcome::Done { summary, .. }
+            if reply.line.split(' ').next() == Some("url") =>
+        {
             // A link is longer than a row.
-            let lines = textwrap::wrap(&summary, LINK_COLUMNS).into_iter().map(String::from).collect();
-            model.overlays.push(Dialog::Output(CommandOutputDialog { line: reply.line, lines, scroll: 0 }));
+            let lines =
+                textwrap::wrap(&summary, LINK_COLUMNS).into_iter().map(String::from).collect();
+            model.overlays.push(Dialog::Output(CommandOutputDialog {
+                line: reply.line,
+                lines,
+                scroll: 0,
+            }));
             return vec![Cmd::Copy(summary)];
         }
         ConsoleCommandOutcome::Done { summary, output } => {
@@ -149,7 +163,11 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
                 let title = if summary.is_empty() { reply.line } else { summary };
                 show_toast(model, HeadlineSeverity::Good, title, String::new());
             } else {
-                model.overlays.push(Dialog::Output(CommandOutputDialog { line: reply.line, lines: output, scroll: 0 }));
+                model.overlays.push(Dialog::Output(CommandOutputDialog {
+                    line: reply.line,
+                    lines: output,
+                    scroll: 0,
+                }));
             }
         }
         ConsoleCommandOutcome::Failed { reason, hint } => {

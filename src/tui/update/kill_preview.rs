@@ -29,7 +29,8 @@ pub(crate) fn is_shown(model: &Model) -> bool {
     let is_present = model.past.is_none() && model.overlays.is_empty();
     let has_key = || model.screen_spec().keys.0.iter().any(|row| row.commands.contains(&"kill"));
     // A low terminal has only one row for this and the timeline.
-    let is_timeline_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
+    let is_timeline_focused =
+        model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
     let has_room = !is_timeline_focused || model.area.height >= WITH_TIMELINE_FROM_ROWS;
 
     host.can.faults
@@ -69,19 +70,23 @@ pub(super) fn refresh(model: &mut Model) -> Option<Cmd> {
     };
 
     let newest_event = model.view.timeline.events.iter().map(|event| event.id).max();
-    let request = Some((line.clone(), newest_event, model.now_ms / 1_000, model.view.at_ms / 1_000));
+    let request =
+        Some((line.clone(), newest_event, model.now_ms / 1_000, model.view.at_ms / 1_000));
     let before = std::mem::replace(&mut model.kill_preview.requested, request);
     (before != model.kill_preview.requested).then_some(Cmd::RequestForecast(line))
 }
 
 /// Keeps an effect, if it is that of the row.
 pub(super) fn on_forecast(model: &mut Model, forecast: &CommandEffectPreview) {
-    if let Some(pending) = model.pending_confirm.as_mut().filter(|pending| pending.forecast.line == forecast.line) {
+    if let Some(pending) =
+        model.pending_confirm.as_mut().filter(|pending| pending.forecast.line == forecast.line)
+    {
         pending.forecast = forecast.clone();
     }
     if let Some((key, _)) = key_and_line(model).filter(|(_, line)| *line == forecast.line) {
         let branches = model.view.host.can.rewind && model.view.is_past();
-        let effect = PendingKeyConfirm { key, forecast: forecast.clone(), since_ms: model.now_ms, branches };
+        let effect =
+            PendingKeyConfirm { key, forecast: forecast.clone(), since_ms: model.now_ms, branches };
         model.kill_preview.effect = Some(effect);
     }
 }

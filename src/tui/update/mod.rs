@@ -27,7 +27,9 @@ use super::screen::Screen;
 use super::screens::{access, broker, cluster, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::{INPUT_CHARS_MAX, is_alt_key};
-use actions::{change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit, show_toast};
+use actions::{
+    change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit, show_toast,
+};
 use kafkarium_command::{Command, Reply, redact_line};
 
 /// How long an audience sees a key, in real time.
@@ -37,7 +39,9 @@ const KEY_ECHO_MS: u64 = 3_000;
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     let cmds = match msg {
         Msg::Tick(now_ms) => on_tick(model, now_ms),
-        Msg::Key(key) if key.modifiers.contains(KeyModifiers::AFTER_ESCAPE) => return on_key_after_escape(model, key),
+        Msg::Key(key) if key.modifiers.contains(KeyModifiers::AFTER_ESCAPE) => {
+            return on_key_after_escape(model, key);
+        }
         Msg::Key(key) => on_key(model, &key),
         Msg::Mouse(mouse) => mouse::on_mouse(model, mouse),
         Msg::Line(line) => vec![Cmd::Run(line)],
@@ -68,7 +72,9 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::Topics(topics) => {
             match (model.overlays.last_mut(), &mut model.query) {
                 (Some(Dialog::Form(form)), _) => form.add_topics(topics),
-                (_, Some(query)) => query.topics = topics.into_iter().map(|topic| topic.name).collect(),
+                (_, Some(query)) => {
+                    query.topics = topics.into_iter().map(|topic| topic.name).collect()
+                }
                 _ => {}
             }
             Vec::new()
@@ -90,7 +96,12 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::SavedQueries(names) => query::open_saved_queries_menu(model, &names),
         Msg::SavedQuery(sql) => query::run_saved_query(model, &sql),
         Msg::Notice { is_ok, text } => {
-            show_toast(model, if is_ok { HeadlineSeverity::Good } else { HeadlineSeverity::Bad }, text, String::new());
+            show_toast(
+                model,
+                if is_ok { HeadlineSeverity::Good } else { HeadlineSeverity::Bad },
+                text,
+                String::new(),
+            );
             Vec::new()
         }
     };
@@ -109,7 +120,8 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
 fn on_key_after_escape(model: &mut Model, key: KeyEvent) -> Vec<Cmd> {
     let key = KeyEvent::new(key.code, key.modifiers - KeyModifiers::AFTER_ESCAPE);
     let is_typing = model.overlays.last().map_or_else(|| model.is_typing(), Dialog::is_typing);
-    let is_new_line = key.code == KeyCode::Enter && model.overlays.is_empty() && model.query.is_some();
+    let is_new_line =
+        key.code == KeyCode::Enter && model.overlays.is_empty() && model.query.is_some();
     if is_typing && (is_alt_key(key.code) || is_new_line) {
         return update(model, Msg::Key(KeyEvent::new(key.code, key.modifiers | KeyModifiers::ALT)));
     }
@@ -122,7 +134,9 @@ fn on_key_after_escape(model: &mut Model, key: KeyEvent) -> Vec<Cmd> {
 /// Handles the response to a request of a screen.
 fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     match line.parse() {
-        Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_list_response(model, line, reply),
+        Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => {
+            access::on_list_response(model, line, reply)
+        }
         Ok(Command::Broker(_)) => broker::on_description(model, line, reply),
         Ok(Command::Group(_)) => {
             if let Some(Dialog::Form(form)) = model.overlays.last_mut() {
@@ -141,7 +155,8 @@ fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
     model.toasts.retain(|toast| !toast.is_expired(now_ms));
     let renewal = changes::expire_pending_confirm(model);
     time::on_tick(model);
-    model.pressed_key = model.pressed_key.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
+    model.pressed_key =
+        model.pressed_key.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
     let mut cmds = changes::refresh_confirm_dialog(model);
     cmds.extend(renewal);
     cmds.extend(pipelines::request_sample(model));
@@ -204,8 +219,9 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     let name = keymap::key_name(key);
     let Some(frame) = model.layout() else {
         // Nothing is visible, so other keys cannot be intended.
-        let row =
-            name.and_then(|name| keymap::find_binding(model.screen_spec(), &name)).filter(|row| row.ignores_min_size);
+        let row = name
+            .and_then(|name| keymap::find_binding(model.screen_spec(), &name))
+            .filter(|row| row.ignores_min_size);
         return row.map_or_else(Vec::new, |row| run_binding(model, row));
     };
 
@@ -217,8 +233,10 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
         if let Some(to) = top.list_move(key) {
             return list_input::move_in_focused(model, to);
         }
-        let response =
-            top.on_key(key, DialogContext { area: frame.dialog_area(), view: &model.view, theme: &model.theme });
+        let response = top.on_key(
+            key,
+            DialogContext { area: frame.dialog_area(), view: &model.view, theme: &model.theme },
+        );
         return apply_dialog_response(model, response);
     }
     if is_control_c {
@@ -232,8 +250,11 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     }
     let Some(name) = name else { return Vec::new() };
     let meaning = keymap::key_help(model.screen_spec(), &name).filter(|_| model.is_presenting);
-    model.pressed_key =
-        meaning.map(|(keys, open_help)| PressedKeyLabel { keys, help: open_help, since_ms: model.now_ms });
+    model.pressed_key = meaning.map(|(keys, open_help)| PressedKeyLabel {
+        keys,
+        help: open_help,
+        since_ms: model.now_ms,
+    });
     press_key(model, &name)
 }
 
@@ -265,12 +286,14 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
 
 fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
     if row.action.is_some() && !row.requirement.is_available(&model.view.host) {
-        if let Some((title, reason)) =
-            attached::action_unavailable_reason(&model.view, row.requirement == KeyBindingRequirement::Change)
-        {
+        if let Some((title, reason)) = attached::action_unavailable_reason(
+            &model.view,
+            row.requirement == KeyBindingRequirement::Change,
+        ) {
             show_toast(model, HeadlineSeverity::Notice, title, reason.to_owned());
         }
-        let wants_sql = row.requirement == KeyBindingRequirement::Sql && model.view.host.world.is_some();
+        let wants_sql =
+            row.requirement == KeyBindingRequirement::Sql && model.view.host.world.is_some();
         return Vec::from_iter(wants_sql.then_some(Cmd::ExplainRealBrokers));
     }
     let Some(action) = row.action else { return Vec::new() };
@@ -335,9 +358,10 @@ fn run_command_line(model: &mut Model, line: &str) -> Vec<Cmd> {
 
 fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cmd> {
     match command {
-        ConsoleOnlyCommand::Theme(name) => {
-            change_theme(model, super::theme::Theme { name, ..model.theme }.with_color_depth(model.depth))
-        }
+        ConsoleOnlyCommand::Theme(name) => change_theme(
+            model,
+            super::theme::Theme { name, ..model.theme }.with_color_depth(model.depth),
+        ),
         ConsoleOnlyCommand::AnsiColors => {
             change_theme(model, model.theme.with_color_depth(super::theme::ColorDepth::Ansi16))
         }
@@ -348,8 +372,12 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         ConsoleOnlyCommand::Screenshot(path) => return vec![Cmd::Screenshot(path)],
         ConsoleOnlyCommand::Record(path) => return vec![Cmd::Record(path)],
         ConsoleOnlyCommand::SaveRecording(path) => return vec![Cmd::SaveRecording(path)],
-        ConsoleOnlyCommand::Save { name: Some(name), overwrite } => return vec![Cmd::SaveLesson { name, overwrite }],
-        ConsoleOnlyCommand::Save { name: None, .. } => return actions::open_form(model, save_lesson_form()),
+        ConsoleOnlyCommand::Save { name: Some(name), overwrite } => {
+            return vec![Cmd::SaveLesson { name, overwrite }];
+        }
+        ConsoleOnlyCommand::Save { name: None, .. } => {
+            return actions::open_form(model, save_lesson_form());
+        }
         ConsoleOnlyCommand::Filter(text) => model.cluster.list.set_filter(&text),
         ConsoleOnlyCommand::Sort(sort) => cluster::sort_by(model, sort),
         ConsoleOnlyCommand::Legend(on) => {
@@ -358,11 +386,15 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         }
         ConsoleOnlyCommand::Motion(on) => model.theme.reduced_motion = !on,
         ConsoleOnlyCommand::Copy => return copy_bootstrap_servers(model),
-        ConsoleOnlyCommand::CopySettings(client, user) => return copy_client_config(model, client, &user),
+        ConsoleOnlyCommand::CopySettings(client, user) => {
+            return copy_client_config(model, client, &user);
+        }
         ConsoleOnlyCommand::PartitionDetail { partition: name, offset } => {
             partition::open_at_offset(model, name, offset)
         }
-        ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => return query::open_topic_query(model, ""),
+        ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => {
+            return query::open_topic_query(model, "");
+        }
         ConsoleOnlyCommand::Sql(sql) => return query::open_and_run(model, &sql),
         ConsoleOnlyCommand::Learn(None) => model.screen = Screen::Learn,
         ConsoleOnlyCommand::Learn(Some(lesson)) => return learn::open_lesson(model, lesson),

@@ -26,7 +26,10 @@ pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
     match mouse.kind {
         MouseEventKind::ScrollUp | MouseEventKind::ScrollDown => {
             let with_control = mouse.modifiers.contains(KeyModifiers::CONTROL);
-            on_wheel(model, MouseWheel { at, is_up: mouse.kind == MouseEventKind::ScrollUp, with_control })
+            on_wheel(
+                model,
+                MouseWheel { at, is_up: mouse.kind == MouseEventKind::ScrollUp, with_control },
+            )
         }
         MouseEventKind::Down(MouseButton::Left) => {
             let click = register_click(model, at);
@@ -67,7 +70,9 @@ fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let Some((_, x, y)) = model.last_click else { return Vec::new() };
     let regions = Regions::of(model);
     match (regions.target_at(Position { x, y }), regions.list_at(Position { x, y })) {
-        (Some(Target::Scrollbar), Some(list)) => list_input::jump_to_scrollbar_row(model, list, at.1),
+        (Some(Target::Scrollbar), Some(list)) => {
+            list_input::jump_to_scrollbar_row(model, list, at.1)
+        }
         _ => Vec::new(),
     }
 }
@@ -75,8 +80,11 @@ fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
 /// Selects the item below the pointer, and lists its actions.
 fn on_right_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let regions = Regions::of(model);
-    let is_on_item = matches!(regions.target_at(at.into()), None | Some(Target::List(_) | Target::Row(_)));
-    if !is_on_item || !model.overlays.is_empty() || !model.layout().is_some_and(|frame| frame.body.contains(at.into()))
+    let is_on_item =
+        matches!(regions.target_at(at.into()), None | Some(Target::List(_) | Target::Row(_)));
+    if !is_on_item
+        || !model.overlays.is_empty()
+        || !model.layout().is_some_and(|frame| frame.body.contains(at.into()))
     {
         return Vec::new();
     }
@@ -88,8 +96,9 @@ fn on_right_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
 
 /// Notes a press of the left button, and whether it is the second one of a double click.
 fn register_click(model: &mut Model, at: (u16, u16)) -> MouseClick {
-    let is_again =
-        |(at_ms, x, y): (u64, u16, u16)| (x, y) == at && model.now_ms.saturating_sub(at_ms) < DOUBLE_CLICK_MS;
+    let is_again = |(at_ms, x, y): (u64, u16, u16)| {
+        (x, y) == at && model.now_ms.saturating_sub(at_ms) < DOUBLE_CLICK_MS
+    };
     let is_double = model.last_click.is_some_and(is_again);
     model.last_click = if is_double { None } else { Some((model.now_ms, at.0, at.1)) };
     model.drag_axis = None;
@@ -100,7 +109,9 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
     let target = regions.target_at(click.at.into());
     // The second click of a double click must not confirm a kill, or act on a dialog that the first has opened.
     let is_repeatable = match target {
-        Some(Target::Key(key)) => key_name(key).is_some_and(|name| list_move_for_key(&name).is_some()),
+        Some(Target::Key(key)) => {
+            key_name(key).is_some_and(|name| list_move_for_key(&name).is_some())
+        }
         Some(Target::BrokerKey(..) | Target::ScreenKey(_)) => false,
         _ => model.overlays.is_empty(),
     };
@@ -129,8 +140,12 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
             }
             cmds
         }
-        (Some(Target::List(_)), Some(list)) if !list.is_focused => list_input::select_row(model, list, list.selected),
-        (Some(Target::Scrollbar), Some(list)) => list_input::jump_to_scrollbar_row(model, list, click.at.1),
+        (Some(Target::List(_)), Some(list)) if !list.is_focused => {
+            list_input::select_row(model, list, list.selected)
+        }
+        (Some(Target::Scrollbar), Some(list)) => {
+            list_input::jump_to_scrollbar_row(model, list, click.at.1)
+        }
         (Some(Target::Heading(order)), Some(list)) => {
             list_input::sort_by(model, list, order.clone());
             Vec::new()
@@ -151,7 +166,11 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
 /// Presses a key that is drawn. Such a letter is never text for a field of the screen.
 fn on_key_click(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     match key_name(key) {
-        Some(name) if matches!(key.code, KeyCode::Char(_)) && model.overlays.is_empty() && model.is_typing() => {
+        Some(name)
+            if matches!(key.code, KeyCode::Char(_))
+                && model.overlays.is_empty()
+                && model.is_typing() =>
+        {
             model.filter_input = None;
             press_key(model, &name)
         }
@@ -176,7 +195,9 @@ fn on_click_beside_dialog(model: &mut Model) -> Vec<Cmd> {
 fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
     let MouseClick { at: (x, y), is_double } = click;
     let view = Arc::clone(&model.view);
-    let Some(frame) = model.layout().filter(|frame| y < frame.message.y && !model.shows_welcome_page()) else {
+    let Some(frame) =
+        model.layout().filter(|frame| y < frame.message.y && !model.shows_welcome_page())
+    else {
         return Vec::new();
     };
 
@@ -186,7 +207,8 @@ fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
         if y < events.bottom() {
             let lines = event_list::lines(&view, events, model.cluster.event);
             let clicked = lines.iter().find(|(row, _)| *row == y && !is_double);
-            return clicked.map_or_else(Vec::new, |(_, line)| super::time::show_event(model, line.newest()));
+            return clicked
+                .map_or_else(Vec::new, |(_, line)| super::time::show_event(model, line.newest()));
         }
 
         let axis = TimeAxis::new(frame.timeline, &model.view);

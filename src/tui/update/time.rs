@@ -32,7 +32,8 @@ const RETURN_HINT: &str = "End returns to the present.";
 /// Live speeds, in thousandths; only the simulator has slower ones.
 const SPEEDS: [u32; 4] = [100, 200, 500, 1_000];
 /// The speeds of a simulated cluster, in thousandths.
-const SIM_SPEEDS: [u32; 12] = [10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 100_000, 1_000_000];
+const SIM_SPEEDS: [u32; 12] =
+    [10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 100_000, 1_000_000];
 /// The most marks.
 const MARKS_MAX: usize = 32;
 
@@ -106,7 +107,9 @@ pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
         true => speeds.iter().find(|speed| **speed > now),
         false => speeds.iter().rev().find(|speed| **speed < now),
     };
-    next.map(|&permille| Cmd::Submit(format!("speed {}", SpeedFactor { permille }))).into_iter().collect()
+    next.map(|&permille| Cmd::Submit(format!("speed {}", SpeedFactor { permille })))
+        .into_iter()
+        .collect()
 }
 
 /// Selects the next or previous event, and shows its time if possible.
@@ -136,12 +139,17 @@ pub(crate) fn go_to_present_or_list_end(model: &mut Model) -> Vec<Cmd> {
         return_to_present(model);
         return Vec::new();
     }
-    let was_on_timeline = model.cluster.event.is_some() || model.cluster.pane == ClusterPane::Timeline;
+    let was_on_timeline =
+        model.cluster.event.is_some() || model.cluster.pane == ClusterPane::Timeline;
     model.cluster.focus_partitions();
     if model.view.is_past() {
         return vec![Cmd::Submit(REWIND_TO_END.to_owned())];
     }
-    if was_on_timeline { Vec::new() } else { (model.screen_spec().on_move)(model, SelectionMove::Last) }
+    if was_on_timeline {
+        Vec::new()
+    } else {
+        (model.screen_spec().on_move)(model, SelectionMove::Last)
+    }
 }
 
 /// Changes the length of the timeline.
@@ -171,7 +179,12 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let before = model.view.timeline.events.iter().rev().find(|event| event.at_ms + 1 < now_ms);
     let Some((event, at_ms)) = before.map(|event| (event.id, event.at_ms + 1)) else {
         let how = "Z shows more of the past, and [ goes a second back.".to_owned();
-        show_toast(model, HeadlineSeverity::Notice, "The timeline has no earlier event.".into(), how);
+        show_toast(
+            model,
+            HeadlineSeverity::Notice,
+            "The timeline has no earlier event.".into(),
+            how,
+        );
         return Vec::new();
     };
     model.rewound_from.push(now_ms);
@@ -200,7 +213,12 @@ pub(super) fn drop_cmds_in_past(model: &mut Model, cmds: &mut Vec<Cmd>) {
 
 /// Reports that the past cannot be changed.
 pub(super) fn reject_change_in_past(model: &mut Model) {
-    show_toast(model, HeadlineSeverity::Notice, "Nothing can be changed in the past.".into(), RETURN_HINT.into());
+    show_toast(
+        model,
+        HeadlineSeverity::Notice,
+        "Nothing can be changed in the past.".into(),
+        RETURN_HINT.into(),
+    );
 }
 
 /// Whether the past is shown, in which no records can be read. Then a message gives the reason.
@@ -267,7 +285,10 @@ fn toggle_playback(model: &mut Model) {
 /// Real time has passed: a playing recording continues.
 pub(super) fn on_tick(model: &mut Model) {
     let now_ms = model.now_ms;
-    let Some((past, since_ms)) = model.past.and_then(|past| Some((past, past.played_at_ms?))) else { return };
+    let Some((past, since_ms)) = model.past.and_then(|past| Some((past, past.played_at_ms?)))
+    else {
+        return;
+    };
     let passed_ms = now_ms.saturating_sub(since_ms) / PLAY_STEP_MS * PLAY_STEP_MS;
     if passed_ms == 0 {
         return;
@@ -302,7 +323,12 @@ pub(super) fn seek_to_column(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<
     }
     match axis.time_at(x) {
         Some(at_ms) => {
-            let in_cell = model.view.timeline.events.iter().filter(|event| axis.column_of(event.at_ms) == Some(x));
+            let in_cell = model
+                .view
+                .timeline
+                .events
+                .iter()
+                .filter(|event| axis.column_of(event.at_ms) == Some(x));
             let settled_ms = in_cell.map(|event| event.at_ms + SETTLE_MS).max().unwrap_or(0);
             seek_forward_to(model, Some(at_ms.max(settled_ms)));
         }

@@ -13,12 +13,15 @@
 use super::{fault_summary, mark, sparkline};
 use crate::glyphs;
 use crate::numbers::{
-    UNKNOWN, format_bytes, format_bytes_narrow, format_cluster_time, format_count, format_duration, format_lag,
+    UNKNOWN, format_bytes, format_bytes_narrow, format_cluster_time, format_count, format_duration,
+    format_lag,
 };
 use crate::pen::{Pen, StyledText, longest_fitting, styled, styled_width, truncate_middle, width};
 use crate::regions::Target;
 use crate::theme::{ColorRole, Theme};
-use kafkarium_view::{BrokerCard, BrokerState, ClusterView, Measured, QuorumRoleView, ViewTimeMode};
+use kafkarium_view::{
+    BrokerCard, BrokerState, ClusterView, Measured, QuorumRoleView, ViewTimeMode,
+};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 
@@ -30,7 +33,13 @@ const STATUS_CELLS_MIN: u16 = 8;
 const WIDE_STATUS_CELLS: u16 = 19;
 
 /// Draws a card. `selected`: keys act on this broker.
-pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
+pub(crate) fn draw(
+    pen: &mut Pen<'_>,
+    area: Rect,
+    view: &ClusterView,
+    card: &BrokerCard,
+    selected: bool,
+) {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
     let silent = !card.state.is_responsive();
@@ -39,7 +48,8 @@ pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &Bro
         (false, role @ (ColorRole::Dead | ColorRole::Lag)) if silent => theme.fg(role),
         _ => theme.fg(ColorRole::Line),
     };
-    let mut title = vec![styled_name(theme, card, area.width.saturating_sub(8), area.width, selected)];
+    let mut title =
+        vec![styled_name(theme, card, area.width.saturating_sub(8), area.width, selected)];
     if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
         title.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
     }
@@ -49,7 +59,11 @@ pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &Bro
     let details: &[StyledText<'_>] = if has_port { &port } else { &[] };
     let inside = pen.draw_border(area, border, silent, &title, details);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    let after = if silent { draw_unresponsive(pen, inside, view, card) } else { draw_running(pen, inside, view, card) };
+    let after = if silent {
+        draw_unresponsive(pen, inside, view, card)
+    } else {
+        draw_running(pen, inside, view, card)
+    };
     if let Some(rack) = &card.rack {
         let shown = truncate_rack(rack, inside.right().saturating_sub(after + 2));
         pen.draw_text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
@@ -57,9 +71,19 @@ pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &Bro
     // At full speed it would flicker.
     let slow = !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
     if let Some(wake) = card.next_wake.as_ref().filter(|_| slow && selected && !silent) {
-        let text = format!(" {} in {} ", wake.why, format_duration(wake.at_ms.saturating_sub(view.at_ms) / 50 * 50));
+        let text = format!(
+            " {} in {} ",
+            wake.why,
+            format_duration(wake.at_ms.saturating_sub(view.at_ms) / 50 * 50)
+        );
         if width(&text) + 2 <= area.width {
-            pen.draw_text_right(area.x + 1, area.right() - 1, area.bottom() - 1, &text, theme.fg(ColorRole::Faint));
+            pen.draw_text_right(
+                area.x + 1,
+                area.right() - 1,
+                area.bottom() - 1,
+                &text,
+                theme.fg(ColorRole::Faint),
+            );
         }
     }
 }
@@ -83,17 +107,24 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
     let mut y = inside.y;
     let dim = theme.fg(ColorRole::Dim);
     let number = |count: u32| styled(format_count(count.into()), theme.bold(ColorRole::Text));
-    let roles =
-        [styled("leads ", dim), number(leaders), styled(", follows ", dim), number(replicas.saturating_sub(leaders))];
+    let roles = [
+        styled("leads ", dim),
+        number(leaders),
+        styled(", follows ", dim),
+        number(replicas.saturating_sub(leaders)),
+    ];
     let rack_cells = card.rack.as_ref().map_or(0, |_| RACK_CELLS_MIN + 2);
     let has_room = styled_width(&roles) + rack_cells <= inside.width;
     let after = pen.draw_styled(x, y, inside.width, if has_room { &roles } else { &roles[..2] });
     y += 1;
     let wide = inside.width >= 26;
-    let in_bytes = |rate: u64| if wide { format!("{}/s", format_bytes(rate)) } else { format_bytes_narrow(rate) };
+    let in_bytes = |rate: u64| {
+        if wide { format!("{}/s", format_bytes(rate)) } else { format_bytes_narrow(rate) }
+    };
     // Clients cannot measure bytes, but offsets show the number of records.
     let records = card.records_in_per_s;
-    let in_records = || if wide { format!("{}/s", format_count(records)) } else { format_lag(records) };
+    let in_records =
+        || if wide { format!("{}/s", format_count(records)) } else { format_lag(records) };
     let rate_in = card.bytes_in_per_s.map_or_else(in_records, in_bytes);
     let rate_out = card.bytes_out_per_s.map_or_else(|| UNKNOWN.to_owned(), in_bytes);
     let label = if card.bytes_in_per_s.is_some() { "in  " } else { "rec " };
@@ -131,8 +162,15 @@ fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &B
             let share = format!("{} %", used / 10);
             let cells = end.saturating_sub(x + 5);
             let full = (u32::from(used.min(1_000)) * u32::from(cells)).div_ceil(1_000) as u16;
-            let at = pen.draw_repeated_glyph(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
-            pen.draw_repeated_glyph(at, y, cells - full, glyphs::SPARK[0], theme.fg(ColorRole::Line));
+            let at =
+                pen.draw_repeated_glyph(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
+            pen.draw_repeated_glyph(
+                at,
+                y,
+                cells - full,
+                glyphs::SPARK[0],
+                theme.fg(ColorRole::Line),
+            );
             pen.draw_text_right(x, end, y, &share, theme.fg(ColorRole::Text));
         }
         None => {
@@ -143,7 +181,12 @@ fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &B
 }
 
 /// Draws the card of a broker that does not respond.
-fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
+fn draw_unresponsive(
+    pen: &mut Pen<'_>,
+    inside: Rect,
+    view: &ClusterView,
+    card: &BrokerCard,
+) -> u16 {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
     let is_attached = view.host.attached.is_some();
@@ -154,11 +197,17 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
     let chip = format!(" {} ", mark.label.to_uppercase());
     let was_never_up = was_never_up(view, card);
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
-    let first =
-        pen.draw_styled(x, y, cells, &[styled(chip, theme.badge_style(mark.role)), styled(since, theme.fg(mark.role))]);
+    let first = pen.draw_styled(
+        x,
+        y,
+        cells,
+        &[styled(chip, theme.badge_style(mark.role)), styled(since, theme.fg(mark.role))],
+    );
     y += 1;
     let cause = match &card.state {
-        BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => message.as_str(),
+        BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => {
+            message.as_str()
+        }
         _ => card.cause.as_str(),
     };
     let after = pen.draw_text(x, y, cells, cause, theme.fg(ColorRole::Dim));
@@ -188,13 +237,20 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
 /// How long a broker has been in its state. An attached console notices a change late, so its time is a lower bound.
 fn format_time_in_state(view: &ClusterView, card: &BrokerCard) -> String {
     let time_ms = view.at_ms.saturating_sub(card.since_ms);
-    if view.host.attached.is_some() { Measured::AtLeast(time_ms) } else { Measured::Current(time_ms) }
-        .format(format_duration)
+    if view.host.attached.is_some() {
+        Measured::AtLeast(time_ms)
+    } else {
+        Measured::Current(time_ms)
+    }
+    .format(format_duration)
 }
 
 /// A broker that never responded has been down for an unknown time.
 fn was_never_up(view: &ClusterView, card: &BrokerCard) -> bool {
-    view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id))
+    view.host
+        .attached
+        .as_ref()
+        .is_some_and(|attached| attached.silent_from_start.contains(&card.id))
 }
 
 fn draw_recovery_key(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
@@ -219,7 +275,13 @@ fn user_partition_counts(view: &ClusterView, card: &BrokerCard) -> (u32, u32) {
 }
 
 /// `● broker 1`, or `● 1` in fewer `cells`, or only the id if that is more than `cells_max`. Brackets around it show the selection without colours.
-fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, cells_max: u16, is_selected: bool) -> StyledText<'static> {
+fn styled_name(
+    theme: &Theme,
+    card: &BrokerCard,
+    cells: u16,
+    cells_max: u16,
+    is_selected: bool,
+) -> StyledText<'static> {
     let mark = mark::broker_indicator(card);
     let long = format!("{} broker {}", mark.glyph, card.id);
     let short = format!("{} {}", mark.glyph, card.id);
@@ -234,12 +296,19 @@ fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, cells_max: u16, is_
 }
 
 /// The first of two rows: name, and state or role. The bracket of a selected broker stands before `row`.
-pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard, is_selected: bool) {
+pub(crate) fn draw_title(
+    pen: &mut Pen<'_>,
+    row: Rect,
+    view: &ClusterView,
+    card: &BrokerCard,
+    is_selected: bool,
+) {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
     let name = styled_name(theme, card, row.width.saturating_sub(3), row.width, is_selected);
-    let mut x =
-        pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name]) + 1 + u16::from(!is_selected);
+    let mut x = pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name])
+        + 1
+        + u16::from(!is_selected);
     let mut append = |labels: &[&str], role| {
         let cells = row.right().saturating_sub(x);
         x = pen.draw_text(x, row.y, cells, longest_fitting(labels, cells), theme.fg(role)) + 1;
@@ -248,7 +317,10 @@ pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card:
         let long = format!("{} {}", mark.label, format_time_in_state(view, card));
         append(&[&long, mark.label, ""][usize::from(was_never_up(view, card))..], mark.role);
     } else if card.quorum == QuorumRoleView::Controller {
-        append(&["controller", glyphs::CONTROLLER][usize::from(card.rack.is_some())..], ColorRole::Lead);
+        append(
+            &["controller", glyphs::CONTROLLER][usize::from(card.rack.is_some())..],
+            ColorRole::Lead,
+        );
     }
     if let Some(rack) = &card.rack {
         append(&[&format!("rack {rack}"), rack, ""], ColorRole::Dim);
@@ -261,7 +333,10 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
     let dim = pen.theme.fg(ColorRole::Dim);
     if row.width < STATUS_CELLS_MIN {
         let state = card.faults.first().filter(|_| card.state.is_responsive());
-        let state = state.map_or_else(|| mark::broker_indicator(card), |badge| mark::fault_indicator(badge.kind));
+        let state = state.map_or_else(
+            || mark::broker_indicator(card),
+            |badge| mark::fault_indicator(badge.kind),
+        );
         pen.draw_text(row.x, row.y, 1, state.glyph, theme.fg(state.role));
         return;
     }
@@ -280,7 +355,10 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
         row.x,
         row.y,
         row.width,
-        longest_fitting(&[&format!("leads {count}"), &format!("{} {count}", glyphs::LEADER)], row.width),
+        longest_fitting(
+            &[&format!("leads {count}"), &format!("{} {count}", glyphs::LEADER)],
+            row.width,
+        ),
         dim,
     ) + 1;
     let rate = match card.bytes_in_per_s {
@@ -288,7 +366,14 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
         Some(bytes) => format_bytes(bytes),
         None => format!("{} rec", format_lag(card.records_in_per_s)),
     };
-    sparkline::draw(pen, x, row.y, row.right().saturating_sub(x + 11), &card.in_history, theme.fg(ColorRole::SyncLow));
+    sparkline::draw(
+        pen,
+        x,
+        row.y,
+        row.right().saturating_sub(x + 11),
+        &card.in_history,
+        theme.fg(ColorRole::SyncLow),
+    );
     // Two numbers need more than one blank between them.
     pen.draw_styled_right(x + 1, row.right(), row.y, &[styled(format!("{rate}/s"), dim)]);
 }

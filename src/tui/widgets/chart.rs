@@ -28,14 +28,16 @@ pub struct ChartPoint {
 
 /// The position of a date, a time or a number on a scale; a time is in milliseconds since 1970.
 pub fn parse_x_value(text: &str) -> Option<f64> {
-    let padded = if text.len() == "2026-01-31".len() { format!("{text} 00:00") } else { text.to_owned() };
+    let padded =
+        if text.len() == "2026-01-31".len() { format!("{text} 00:00") } else { text.to_owned() };
     parse_timestamp(&padded).map(|at_ms| at_ms as f64).or_else(|| text.trim().parse().ok())
 }
 
 /// A position on a scale of this length, in words.
 fn tick_label(at: f64, span: f64) -> String {
     let day = 86_400_000.0;
-    let time = (at >= MIN_TIMESTAMP_MS).then(|| Timestamp::from_millisecond(at as i64).ok()).flatten();
+    let time =
+        (at >= MIN_TIMESTAMP_MS).then(|| Timestamp::from_millisecond(at as i64).ok()).flatten();
     match time {
         Some(time) if span > 2.0 * day => time.strftime("%Y-%m-%d").to_string(),
         Some(time) => time.strftime("%H:%M:%S").to_string(),
@@ -63,8 +65,11 @@ fn truncate_text(text: &str, width: usize) -> String {
 
 /// Draws values in this many columns. A line has `height` rows, and each bar has one.
 pub fn render_chart(points: &[ChartPoint], title: &str, width: u16, height: u16) -> Vec<String> {
-    let scaled: Option<Vec<(f64, f64)>> = points.iter().map(|point| Some((point.at?, point.value))).collect();
-    let grows = |points: &Vec<(f64, f64)>| points.len() > 2 && points.windows(2).all(|pair| pair[0].0 < pair[1].0);
+    let scaled: Option<Vec<(f64, f64)>> =
+        points.iter().map(|point| Some((point.at?, point.value))).collect();
+    let grows = |points: &Vec<(f64, f64)>| {
+        points.len() > 2 && points.windows(2).all(|pair| pair[0].0 < pair[1].0)
+    };
     match scaled.filter(grows) {
         Some(points) => render_line_chart(&points, title, width, height),
         None => render_bar_chart(points, usize::from(width)),
@@ -98,15 +103,23 @@ fn render_line_chart(points: &[(f64, f64)], title: &str, width: u16, height: u16
     // The scale starts at zero, and a constant line needs a height.
     up[0] = up[0].min(0.0);
     up[1] = if up[0] == up[1] { up[1] + 1.0 } else { up[1] };
-    let labels = |[from, to]: [f64; 2]| [from, f64::midpoint(from, to), to].map(|at| tick_label(at, to - from));
+    let labels = |[from, to]: [f64; 2]| {
+        [from, f64::midpoint(from, to), to].map(|at| tick_label(at, to - from))
+    };
     let data = Dataset::default().marker(Marker::Braille).graph_type(GraphType::Line).data(points);
     let plot = Chart::new(vec![data])
         .x_axis(Axis::default().bounds(across).labels(labels(across)))
-        .y_axis(Axis::default().bounds(up).labels([up[0], f64::midpoint(up[0], up[1]), up[1]].map(format_number)));
+        .y_axis(
+            Axis::default()
+                .bounds(up)
+                .labels([up[0], f64::midpoint(up[0], up[1]), up[1]].map(format_number)),
+        );
     let area = Rect::new(0, 0, width, height.saturating_sub(1));
     let mut buffer = Buffer::empty(area);
     plot.render(area, &mut buffer);
-    let text = |y: u16| (0..width).map(|x| buffer[(x, y)].symbol()).collect::<String>().trim_end().to_owned();
+    let text = |y: u16| {
+        (0..width).map(|x| buffer[(x, y)].symbol()).collect::<String>().trim_end().to_owned()
+    };
     std::iter::once(title.to_owned()).chain((0..area.height).map(text)).collect()
 }
 
@@ -117,7 +130,12 @@ mod tests {
     #[test]
     fn a_bar_is_as_long_as_its_value() {
         let point = |name: &str, value| ChartPoint { label: name.to_owned(), at: None, value };
-        let drawn = render_chart(&[point("Berlin", 40.0), point("Bern", 10.0), point("Rome", 0.0)], "", 26, 9);
+        let drawn = render_chart(
+            &[point("Berlin", 40.0), point("Bern", 10.0), point("Rome", 0.0)],
+            "",
+            26,
+            9,
+        );
         assert_eq!(drawn, ["Berlin  40  ██████████████", "Bern    10  ███▌", "Rome     0"]);
         assert_eq!(truncate_text("Llanfairpwllgwyngyll", 6), "Llanf…");
     }
@@ -126,9 +144,19 @@ mod tests {
     fn a_time_in_front_makes_a_line() {
         assert_eq!(parse_x_value("2026-01-31"), Some(1_769_817_600_000.0));
         assert_eq!(parse_x_value("Berlin"), None);
-        let point =
-            |hour: f64, value| ChartPoint { label: String::new(), at: Some(1_769_817_600_000.0 + hour * 3.6e6), value };
-        let drawn = render_chart(&[point(0.0, 1.0), point(1.0, 4.0), point(2.0, 2.0)], "orders", 60, 17).join("\n");
-        assert!(drawn.starts_with("orders\n4") && drawn.contains("00:00:00") && drawn.contains("02:00:00"), "{drawn}");
+        let point = |hour: f64, value| ChartPoint {
+            label: String::new(),
+            at: Some(1_769_817_600_000.0 + hour * 3.6e6),
+            value,
+        };
+        let drawn =
+            render_chart(&[point(0.0, 1.0), point(1.0, 4.0), point(2.0, 2.0)], "orders", 60, 17)
+                .join("\n");
+        assert!(
+            drawn.starts_with("orders\n4")
+                && drawn.contains("00:00:00")
+                && drawn.contains("02:00:00"),
+            "{drawn}"
+        );
     }
 }

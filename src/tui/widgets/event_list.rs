@@ -54,11 +54,19 @@ impl<'a> EventLine<'a> {
 
         let mut notes = String::new();
         // The end of a start would read as a crash.
-        if let Some(until_ms) = event.until_ms.filter(|_| event.kind != TimelineEventKind::BrokerStarting) {
+        if let Some(until_ms) =
+            event.until_ms.filter(|_| event.kind != TimelineEventKind::BrokerStarting)
+        {
             notes = match event.since_ms {
                 // Only bounds of its start and its end are known.
-                Some(since_ms) => format!(" (ended within {})", format_duration(until_ms.saturating_sub(since_ms))),
-                None => format!(" (ended after {})", format_duration(until_ms.saturating_sub(event.at_ms))),
+                Some(since_ms) => format!(
+                    " (ended within {})",
+                    format_duration(until_ms.saturating_sub(since_ms))
+                ),
+                None => format!(
+                    " (ended after {})",
+                    format_duration(until_ms.saturating_sub(event.at_ms))
+                ),
             };
         }
         if is_selected {
@@ -69,7 +77,8 @@ impl<'a> EventLine<'a> {
         }
 
         let texts: Vec<String> = self.events.iter().map(|event| describe(view, event)).collect();
-        let available = cells.saturating_sub(styled_width(std::slice::from_ref(&time)) + width(&notes));
+        let available =
+            cells.saturating_sub(styled_width(std::slice::from_ref(&time)) + width(&notes));
         let role = match mark::event_indicator(event.kind).role {
             _ if event.until_ms.is_some() => ColorRole::Dim,
             role @ (ColorRole::Dead | ColorRole::Lag) => role,
@@ -84,11 +93,16 @@ fn describe(view: &ClusterView, event: &TimelineEvent) -> String {
     let Some(id) = event.broker else { return event.text.clone() };
     let node = view.node_name(id);
     match event.kind {
-        TimelineEventKind::Fenced if view.host.attached.is_none() => format!("the controller fenced {node}"),
-        _ => match event.text.strip_prefix(&format!("{id} ")).filter(|rest| rest.starts_with("is ")) {
-            Some(rest) => format!("{node} {rest}"),
-            None => event.text.clone(),
-        },
+        TimelineEventKind::Fenced if view.host.attached.is_none() => {
+            format!("the controller fenced {node}")
+        }
+        _ => {
+            match event.text.strip_prefix(&format!("{id} ")).filter(|rest| rest.starts_with("is "))
+            {
+                Some(rest) => format!("{node} {rest}"),
+                None => event.text.clone(),
+            }
+        }
     }
 }
 
@@ -98,7 +112,11 @@ fn join_fitting(texts: &[String], cells: u16) -> String {
         0 => texts.join("; "),
         others => format!("{}; and {others} more", texts[..count].join("; ")),
     };
-    (2..=texts.len()).rev().map(join).find(|joined| width(joined) <= cells).unwrap_or_else(|| join(1))
+    (2..=texts.len())
+        .rev()
+        .map(join)
+        .find(|joined| width(joined) <= cells)
+        .unwrap_or_else(|| join(1))
 }
 
 /// Whether an event is a stall that is over. A busy machine has many short ones.
@@ -108,40 +126,56 @@ pub(crate) fn is_past_stall(event: &TimelineEvent) -> bool {
 
 /// Whether an event would only crowd out others: a stall that is over, or one that the events of these later lines replace.
 fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
-    let mut of_same_kind = later.iter().map(EventLine::newest).filter(|other| other.kind == event.kind);
+    let mut of_same_kind =
+        later.iter().map(EventLine::newest).filter(|other| other.kind == event.kind);
     match event.kind {
         _ if is_past_stall(event) => true,
         // Each report of a loss has the total so far.
-        TimelineEventKind::RecordsLost => of_same_kind.any(|other| other.partition == event.partition),
+        TimelineEventKind::RecordsLost => {
+            of_same_kind.any(|other| other.partition == event.partition)
+        }
         // Without a majority, a voter becomes a candidate again and again.
-        TimelineEventKind::CandidateStands => of_same_kind.any(|other| other.broker == event.broker),
+        TimelineEventKind::CandidateStands => {
+            of_same_kind.any(|other| other.broker == event.broker)
+        }
         _ => false,
     }
 }
 
 /// The lines of an area, each with its row, the oldest first. They end with the selected event, or else at the shown time.
-pub(crate) fn lines(view: &ClusterView, area: Rect, selected: Option<u64>) -> Vec<(u16, EventLine<'_>)> {
+pub(crate) fn lines(
+    view: &ClusterView,
+    area: Rect,
+    selected: Option<u64>,
+) -> Vec<(u16, EventLine<'_>)> {
     let events = &view.timeline.events;
     let happened = events.partition_point(|event| event.at_ms <= view.at_ms);
     let mut lines = newest_lines(&events[..happened], area.height.into(), selected);
 
     let is_listed = |id| lines.iter().any(|line| line.newest().id == id);
-    if let Some(position) = events.iter().position(|event| Some(event.id) == selected && !is_listed(event.id)) {
+    if let Some(position) =
+        events.iter().position(|event| Some(event.id) == selected && !is_listed(event.id))
+    {
         lines = newest_lines(&events[..=position], area.height.into(), selected);
     }
     (area.y..).zip(lines.into_iter().rev()).collect()
 }
 
 /// The last lines of some events, the newest first. The selected event shares its line with no other.
-fn newest_lines(events: &[TimelineEvent], count: usize, selected: Option<u64>) -> Vec<EventLine<'_>> {
+fn newest_lines(
+    events: &[TimelineEvent],
+    count: usize,
+    selected: Option<u64>,
+) -> Vec<EventLine<'_>> {
     let mut lines: Vec<EventLine<'_>> = Vec::new();
     for event in events.iter().rev() {
         let is_selected = Some(event.id) == selected;
         if !is_selected && is_outdated(event, &lines) {
             continue;
         }
-        let can_share =
-            |line: &EventLine<'_>| !is_selected && Some(line.newest().id) != selected && line.accepts(event);
+        let can_share = |line: &EventLine<'_>| {
+            !is_selected && Some(line.newest().id) != selected && line.accepts(event)
+        };
         match lines.iter().position(can_share) {
             Some(index) => lines[index].events.insert(0, event),
             None if lines.len() < count => lines.push(EventLine::of(event)),
@@ -156,8 +190,10 @@ pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, selected: 
     let cells = area.width.saturating_sub(2);
     let lines = lines(view, area, selected);
     if lines.is_empty() && !area.is_empty() && view.timeline.end_ms <= view.at_ms {
-        let text =
-            format!("There were no notable events in the last {}.", format_round_duration(view.timeline.window_ms));
+        let text = format!(
+            "There were no notable events in the last {}.",
+            format_round_duration(view.timeline.window_ms)
+        );
         pen.draw_text(area.x + 1, area.y, cells, &text, theme.fg(ColorRole::Faint));
     }
 
@@ -198,9 +234,16 @@ mod tests {
     /// The lines without their times.
     fn texts(view: &ClusterView, cells: u16, rows: u16, selected: Option<u64>) -> Vec<String> {
         let text = |line: EventLine<'_>| {
-            line.pieces(&Theme::default(), view, cells, false).into_iter().skip(1).map(|(text, _)| text).collect()
+            line.pieces(&Theme::default(), view, cells, false)
+                .into_iter()
+                .skip(1)
+                .map(|(text, _)| text)
+                .collect()
         };
-        lines(view, Rect::new(0, 0, cells, rows), selected).into_iter().map(|(_, line)| text(line)).collect()
+        lines(view, Rect::new(0, 0, cells, rows), selected)
+            .into_iter()
+            .map(|(_, line)| text(line))
+            .collect()
     }
 
     #[test]

@@ -33,7 +33,9 @@ fn describe_steps(steps: &FailoverSteps, is_attached: bool, detail: Detail) -> V
         BrokerState::Crashed { .. } => ("crashed", "started"),
         _ => ("no answer", "answers"),
     };
-    let after = |ms: u64| if is_attached { String::new() } else { format!(" after {}", format_duration(ms)) };
+    let after = |ms: u64| {
+        if is_attached { String::new() } else { format!(" after {}", format_duration(ms)) }
+    };
     let mut all = vec![(true, failure.to_owned())];
 
     // A broker that returns within its session is never fenced.
@@ -70,12 +72,17 @@ pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, steps: &FailoverSteps, is_attac
                 true => (glyphs::DONE, ColorRole::Sync, ColorRole::Text),
                 false => (glyphs::OUT_OF_SYNC, ColorRole::Dim, ColorRole::Dim),
             };
-            pieces.extend([styled(format!("  {glyph} "), theme.fg(mark)), styled(text, theme.fg(words))]);
+            pieces.extend([
+                styled(format!("  {glyph} "), theme.fg(mark)),
+                styled(text, theme.fg(words)),
+            ]);
         }
         pieces
     };
 
-    let fitting =
-        [Detail::All, Detail::LastStep].map(pieces).into_iter().find(|pieces| styled_width(pieces) <= row.width);
+    let fitting = [Detail::All, Detail::LastStep]
+        .map(pieces)
+        .into_iter()
+        .find(|pieces| styled_width(pieces) <= row.width);
     pen.draw_styled(row.x, row.y, row.width, &fitting.unwrap_or_else(|| pieces(Detail::Ends)));
 }

@@ -26,7 +26,11 @@ impl FaultSummary {
 
 /// The nodes and clients that a node has a cut link to or from.
 fn cut_peers(view: &ClusterView, node: BrokerId) -> BTreeSet<BrokerId> {
-    let links = view.faults.iter().filter(|fault| fault.kind == FaultKind::LinkCut).flat_map(|fault| &fault.links);
+    let links = view
+        .faults
+        .iter()
+        .filter(|fault| fault.kind == FaultKind::LinkCut)
+        .flat_map(|fault| &fault.links);
     links
         .filter(|(from, to)| *from == node || *to == node)
         .map(|(from, to)| if *from == node { *to } else { *from })
@@ -35,9 +39,15 @@ fn cut_peers(view: &ClusterView, node: BrokerId) -> BTreeSet<BrokerId> {
 
 /// The texts for cut links to several peers, the longest first.
 fn describe_cuts(peers: &BTreeSet<BrokerId>) -> Vec<String> {
-    let names: Vec<String> =
-        peers.iter().map(|id| if *id == CLIENTS { "clients".to_owned() } else { id.to_string() }).collect();
-    vec![format!("cut from {}", names.join(", ")), format!("cut {}", names.join(",")), format!("{} cuts", names.len())]
+    let names: Vec<String> = peers
+        .iter()
+        .map(|id| if *id == CLIENTS { "clients".to_owned() } else { id.to_string() })
+        .collect();
+    vec![
+        format!("cut from {}", names.join(", ")),
+        format!("cut {}", names.join(",")),
+        format!("{} cuts", names.len()),
+    ]
 }
 
 /// The faults of a node, the newest first.
@@ -48,7 +58,9 @@ pub(crate) fn summarize(view: &ClusterView, card: &BrokerCard) -> Vec<FaultSumma
     for badge in &card.faults {
         let indicator = mark::fault_indicator(badge.kind);
         let (forms, count) = match badge.kind {
-            FaultGlyphKind::Cut if peers.len() > 1 && std::mem::replace(&mut has_cuts, true) => continue,
+            FaultGlyphKind::Cut if peers.len() > 1 && std::mem::replace(&mut has_cuts, true) => {
+                continue;
+            }
             FaultGlyphKind::Cut if peers.len() > 1 => (describe_cuts(&peers), peers.len()),
             _ => (vec![badge.text.clone(), indicator.label.to_owned()], 1),
         };
@@ -59,7 +71,11 @@ pub(crate) fn summarize(view: &ClusterView, card: &BrokerCard) -> Vec<FaultSumma
 }
 
 /// All faults of a node in one text of at most `cells` cells if that is possible, and its colour; `None` without faults.
-pub(crate) fn in_one_line(view: &ClusterView, card: &BrokerCard, cells: u16) -> Option<(String, ColorRole)> {
+pub(crate) fn in_one_line(
+    view: &ClusterView,
+    card: &BrokerCard,
+    cells: u16,
+) -> Option<(String, ColorRole)> {
     let summaries = summarize(view, card);
     let (first, others) = summaries.split_first()?;
     if others.is_empty() {

@@ -39,7 +39,8 @@ pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
             }
             "}" | "]" => {
                 depth -= 1;
-                if !matches!(tokens.get(at.wrapping_sub(1)), Some((_, before)) if before == "{" || before == "[") {
+                if !matches!(tokens.get(at.wrapping_sub(1)), Some((_, before)) if before == "{" || before == "[")
+                {
                     push_indented_line(&mut lines, depth);
                 }
                 push_tokens(&mut lines, &tokens[at..=at]);
@@ -57,8 +58,8 @@ pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
 
 /// JSON on one line, in its order, with names without quotes; `None` if the text is not an object or list.
 pub(crate) fn format_inline(text: &str) -> Option<String> {
-    let is_json =
-        text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
+    let is_json = text.trim_start().starts_with(['{', '['])
+        && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
     let word = |(role, token): (ColorRole, String)| match token.as_str() {
         ":" | "," => format!("{token} "),
         _ if role == ColorRole::Focus => token.trim_matches('"').to_owned(),
@@ -133,7 +134,9 @@ fn tokenize(text: &str) -> Vec<(ColorRole, String)> {
             character if character.is_whitespace() => {}
             character => {
                 let mut word = String::from(character);
-                while let Some(next) = characters.next_if(|next| !next.is_whitespace() && !",:{}[]\"".contains(*next)) {
+                while let Some(next) =
+                    characters.next_if(|next| !next.is_whitespace() && !",:{}[]\"".contains(*next))
+                {
                     word.push(next);
                 }
                 tokens.push((ColorRole::Client, word));
@@ -148,7 +151,9 @@ mod tests {
     use super::*;
 
     fn pretty(text: &str) -> Option<String> {
-        let line = |line: &StyledJsonLine| line.iter().map(|(_, token)| token.as_str()).collect::<String>();
+        let line = |line: &StyledJsonLine| {
+            line.iter().map(|(_, token)| token.as_str()).collect::<String>()
+        };
         pretty_lines(text).map(|lines| lines.iter().map(line).collect::<Vec<_>>().join("\n"))
     }
 

@@ -3,7 +3,9 @@
 //! Not here: how many letters fit, and the text (`screens/learn/presenter`).
 
 use crate::pen::Pen;
-use font8x8::{BASIC_FONTS, BLOCK_FONTS, BOX_FONTS, GREEK_FONTS, LATIN_FONTS, MISC_FONTS, UnicodeFonts};
+use font8x8::{
+    BASIC_FONTS, BLOCK_FONTS, BOX_FONTS, GREEK_FONTS, LATIN_FONTS, MISC_FONTS, UnicodeFonts,
+};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -11,7 +13,8 @@ use ratatui::style::Style;
 pub(crate) const LARGE_LETTER_CELLS: u16 = 4;
 
 /// What a cell shows, by its points: top left 1, top right 2, bottom left 4, bottom right 8.
-const QUADRANTS: [char; 16] = [' ', '▘', '▝', '▀', '▖', '▌', '▞', '▛', '▗', '▚', '▐', '▜', '▄', '▙', '▟', '█'];
+const QUADRANTS: [char; 16] =
+    [' ', '▘', '▝', '▀', '▖', '▌', '▞', '▛', '▗', '▚', '▐', '▜', '▄', '▙', '▟', '█'];
 
 /// The points of a letter, a byte for each row with the leftmost point lowest; `None` if there are none.
 fn glyph_bitmap(letter: char) -> Option<[u8; 8]> {
@@ -38,7 +41,8 @@ pub(crate) fn draw_large_text(pen: &mut Pen<'_>, area: Rect, lines: &[String], s
         let lefts = (area.x..area.right()).step_by(usize::from(LARGE_LETTER_CELLS));
         for (letter, left) in line.chars().zip(lefts) {
             let Some(bitmap) = glyph_bitmap(letter) else { continue };
-            let place = Rect::new(left, top, LARGE_LETTER_CELLS, LARGE_LETTER_CELLS).intersection(area);
+            let place =
+                Rect::new(left, top, LARGE_LETTER_CELLS, LARGE_LETTER_CELLS).intersection(area);
             for cell in place.positions() {
                 let pair = |row: u8| usize::from(row >> (2 * (cell.x - left)) & 3);
                 let row = usize::from(2 * (cell.y - top));

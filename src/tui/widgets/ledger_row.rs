@@ -23,9 +23,12 @@ pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
     }
     let theme = pen.theme;
     let broken = view.verdict.broken.as_ref();
-    let is_harmed = view.ledger.is_some_and(|ledger| ledger.lost + ledger.duplicated + ledger.reordered > 0);
+    let is_harmed =
+        view.ledger.is_some_and(|ledger| ledger.lost + ledger.duplicated + ledger.reordered > 0);
     let (glyph, role) = match view.ledger {
-        _ if broken.is_some() || is_harmed || view.health.lost.is_some() => (glyphs::DEAD, ColorRole::Dead),
+        _ if broken.is_some() || is_harmed || view.health.lost.is_some() => {
+            (glyphs::DEAD, ColorRole::Dead)
+        }
         Some(LedgerView { unknown_since_ms: None, .. }) => (glyphs::DONE, ColorRole::Sync),
         Some(_) => (glyphs::ATTENTION, ColorRole::Lag),
         None => (" ", ColorRole::Dim),
@@ -41,18 +44,23 @@ pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
             // On a narrow terminal there are fewer words, but always the losses.
             let available = cells.saturating_sub(styled_width(&pieces));
             let counts = |length| ledger_pieces(theme, view, ledger, length);
-            let mut longer_forms =
-                [LedgerLength::Full, LedgerLength::Long, LedgerLength::Short].into_iter().map(counts);
+            let mut longer_forms = [LedgerLength::Full, LedgerLength::Long, LedgerLength::Short]
+                .into_iter()
+                .map(counts);
             let fitting = longer_forms.find(|form| styled_width(form) <= available);
             pieces.extend(fitting.unwrap_or_else(|| counts(LedgerLength::Shortest)));
         }
         (None, Some(lost)) => {
             pieces.push(styled(
-                format!("{} lost", lost.count.format(|count| pluralize(count, "acknowledged record"))),
+                format!(
+                    "{} lost",
+                    lost.count.format(|count| pluralize(count, "acknowledged record"))
+                ),
                 theme.bold(ColorRole::Dead),
             ));
         }
-        (None, None) => pieces.push(styled("No acknowledged record is known to be lost.", theme.fg(ColorRole::Dim))),
+        (None, None) => pieces
+            .push(styled("No acknowledged record is known to be lost.", theme.fg(ColorRole::Dim))),
     }
     pen.draw_styled(row.x + 1, row.y, cells, &pieces);
 }
@@ -75,20 +83,29 @@ fn ledger_pieces(
 ) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let strong = theme.bold(ColorRole::Text);
-    let acknowledged =
-        if length == LedgerLength::Full && ledger.acked != 1 { " records acknowledged" } else { " acknowledged" };
+    let acknowledged = if length == LedgerLength::Full && ledger.acked != 1 {
+        " records acknowledged"
+    } else {
+        " acknowledged"
+    };
     let mut pieces = vec![styled(format_count(ledger.acked), strong), styled(acknowledged, dim)];
 
     // The ledger counts what its own reader has seen, and a fault can hold that reader up.
-    let is_reader_behind = !view.faults.is_empty() && ledger.acked > ledger.readable + ledger.lost + IN_FLIGHT_MAX;
-    let seen =
-        |count| if is_reader_behind { Measured::AtLeast(count) } else { Measured::Current(count) }.format(format_count);
+    let is_reader_behind =
+        !view.faults.is_empty() && ledger.acked > ledger.readable + ledger.lost + IN_FLIGHT_MAX;
+    let seen = |count| {
+        if is_reader_behind { Measured::AtLeast(count) } else { Measured::Current(count) }
+            .format(format_count)
+    };
     if length > LedgerLength::Shortest {
         let readable = ledger.readable.saturating_sub(ledger.unavailable);
         pieces.extend([styled(format!("   {}", seen(readable)), strong), styled(" readable", dim)]);
     }
     if ledger.unavailable > 0 {
-        pieces.push(styled(format!("   {} unavailable", seen(ledger.unavailable)), theme.bold(ColorRole::Lag)));
+        pieces.push(styled(
+            format!("   {} unavailable", seen(ledger.unavailable)),
+            theme.bold(ColorRole::Lag),
+        ));
     }
 
     // The other counts are those of the program's own producers, so they need not add up with the losses.
@@ -98,9 +115,11 @@ fn ledger_pieces(
         LedgerLength::Full | LedgerLength::Long => "lost, counting other programs too",
         LedgerLength::Short | LedgerLength::Shortest => "lost (all producers)",
     };
-    let is_crowded = length == LedgerLength::Shortest && ledger.unavailable + ledger.unacked_sent > 0
+    let is_crowded = length == LedgerLength::Shortest
+        && ledger.unavailable + ledger.unacked_sent > 0
         || length <= LedgerLength::Short && has_foreign_losses;
-    let lost_count = view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
+    let lost_count =
+        view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
     for (count, word) in [
         (lost_count, lost),
         (Measured::Current(ledger.duplicated), "duplicated"),
@@ -111,7 +130,10 @@ fn ledger_pieces(
             continue;
         }
         let style = if is_zero { strong } else { theme.bold(ColorRole::Dead) };
-        pieces.extend([styled(format!("   {}", count.format(format_count)), style), styled(format!(" {word}"), dim)]);
+        pieces.extend([
+            styled(format!("   {}", count.format(format_count)), style),
+            styled(format!(" {word}"), dim),
+        ]);
     }
 
     if ledger.unacked_sent > 0 {
@@ -122,7 +144,9 @@ fn ledger_pieces(
     if let Some(since_ms) = ledger.unknown_since_ms {
         let age = format_duration(view.at_ms.saturating_sub(since_ms));
         let text = match length {
-            LedgerLength::Full | LedgerLength::Long => format!("   these counts are uncertain for the last {age}"),
+            LedgerLength::Full | LedgerLength::Long => {
+                format!("   these counts are uncertain for the last {age}")
+            }
             LedgerLength::Short | LedgerLength::Shortest => format!("   unknown for {age}"),
         };
         pieces.push(styled(text, theme.fg(ColorRole::Lag)));

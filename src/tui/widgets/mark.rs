@@ -6,8 +6,8 @@ use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
 use crate::theme::ColorRole;
 use kafkarium_view::{
-    BrokerCard, BrokerState, CollapsedPartitions, FaultGlyphKind, PartitionSeverity, QuorumRoleView, ReplicaSyncStatus,
-    TimelineEventKind,
+    BrokerCard, BrokerState, CollapsedPartitions, FaultGlyphKind, PartitionSeverity,
+    QuorumRoleView, ReplicaSyncStatus, TimelineEventKind,
 };
 
 /// The look and name of a state.
@@ -18,17 +18,23 @@ pub(crate) struct StatusIndicator {
     pub label: &'static str,
 }
 
-const fn new_indicator(role: ColorRole, glyph: &'static str, label: &'static str) -> StatusIndicator {
+const fn new_indicator(
+    role: ColorRole,
+    glyph: &'static str,
+    label: &'static str,
+) -> StatusIndicator {
     StatusIndicator { role, glyph, label }
 }
 
 /// The state of a broker. A running broker has the symbol of its fault, but not that of a cut link, which means dead.
 pub(crate) fn broker_indicator(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
-        BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultGlyphKind::Cut) {
-            Some(chip) => fault_indicator(chip.kind),
-            None => new_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
-        },
+        BrokerState::Running => {
+            match card.faults.iter().find(|chip| chip.kind != FaultGlyphKind::Cut) {
+                Some(chip) => fault_indicator(chip.kind),
+                None => new_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
+            }
+        }
         BrokerState::Starting => new_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
         BrokerState::Stopping => new_indicator(ColorRole::Lag, glyphs::STARTING, "stopping"),
         BrokerState::Stopped => new_indicator(ColorRole::Dead, glyphs::DEAD, "stopped"),
@@ -47,8 +53,12 @@ pub(crate) fn quorum_role_indicator(role: QuorumRoleView) -> Option<StatusIndica
     match role {
         QuorumRoleView::Observer => None,
         QuorumRoleView::Voter => Some(new_indicator(ColorRole::Faint, glyphs::VOTER, "voter")),
-        QuorumRoleView::Candidate => Some(new_indicator(ColorRole::Lead, glyphs::VOTER, "candidate")),
-        QuorumRoleView::Controller => Some(new_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller")),
+        QuorumRoleView::Candidate => {
+            Some(new_indicator(ColorRole::Lead, glyphs::VOTER, "candidate"))
+        }
+        QuorumRoleView::Controller => {
+            Some(new_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller"))
+        }
     }
 }
 
@@ -70,7 +80,9 @@ pub(crate) fn partition_health_indicator(severity: PartitionSeverity) -> StatusI
     match severity {
         PartitionSeverity::NoLeader => new_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
         PartitionSeverity::Stalled => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "stalled"),
-        PartitionSeverity::MissingCopy => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "under-replicated"),
+        PartitionSeverity::MissingCopy => {
+            new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "under-replicated")
+        }
         PartitionSeverity::Healthy => new_indicator(ColorRole::Sync, glyphs::ALIVE, "all in sync"),
     }
 }
@@ -91,13 +103,23 @@ pub(crate) fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
     match role {
         ReplicaSyncStatus::Leader => new_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
         ReplicaSyncStatus::InSync => new_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
-        ReplicaSyncStatus::OutOfSync => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
-        ReplicaSyncStatus::CatchingUp => new_indicator(ColorRole::Lag, glyphs::STARTING, "catching up"),
+        ReplicaSyncStatus::OutOfSync => {
+            new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync")
+        }
+        ReplicaSyncStatus::CatchingUp => {
+            new_indicator(ColorRole::Lag, glyphs::STARTING, "catching up")
+        }
         ReplicaSyncStatus::Starting => new_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
-        ReplicaSyncStatus::StaleLeader => new_indicator(ColorRole::Dead, glyphs::LEADER, "zombie leader"),
-        ReplicaSyncStatus::Truncating => new_indicator(ColorRole::Lag, glyphs::STARTING, "truncating"),
+        ReplicaSyncStatus::StaleLeader => {
+            new_indicator(ColorRole::Dead, glyphs::LEADER, "zombie leader")
+        }
+        ReplicaSyncStatus::Truncating => {
+            new_indicator(ColorRole::Lag, glyphs::STARTING, "truncating")
+        }
         ReplicaSyncStatus::Dead => new_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
-        ReplicaSyncStatus::LastComplete => new_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
+        ReplicaSyncStatus::LastComplete => {
+            new_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader")
+        }
         ReplicaSyncStatus::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
     }
 }

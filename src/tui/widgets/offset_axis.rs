@@ -52,8 +52,9 @@ impl OffsetAxis {
 
     /// The offset after the last cell.
     pub(crate) fn end_offset(&self) -> i64 {
-        self.from
-            .saturating_add(self.offsets_per_cell().saturating_mul(i64::from(self.cells / self.cells_per_offset())))
+        self.from.saturating_add(
+            self.offsets_per_cell().saturating_mul(i64::from(self.cells / self.cells_per_offset())),
+        )
     }
 
     /// The column after the last cell.
@@ -72,7 +73,8 @@ impl OffsetAxis {
     /// The visible columns from an offset up to the one before another; empty if there are none.
     pub(crate) fn columns_of(&self, from: i64, to: i64) -> std::ops::Range<u16> {
         let within = |offset: i64, up: i64| {
-            let cell = (offset.saturating_sub(self.from).saturating_add(up)).div_euclid(self.offsets_per_cell());
+            let cell = (offset.saturating_sub(self.from).saturating_add(up))
+                .div_euclid(self.offsets_per_cell());
             let cell = cell.saturating_mul(i64::from(self.cells_per_offset()));
             self.x + u16::try_from(cell.clamp(0, i64::from(self.cells))).unwrap_or(self.cells)
         };
@@ -84,13 +86,15 @@ impl OffsetAxis {
     #[cfg(test)]
     fn offset_at(&self, column: u16) -> i64 {
         self.from.saturating_add(
-            self.offsets_per_cell().saturating_mul(i64::from(column.saturating_sub(self.x) / self.cells_per_offset())),
+            self.offsets_per_cell()
+                .saturating_mul(i64::from(column.saturating_sub(self.x) / self.cells_per_offset())),
         )
     }
 
     /// The distance between two marks of the ruler, in offsets: a round number with room for the label.
     pub(crate) fn tick_interval(&self) -> i64 {
-        let available = self.per_cell.saturating_mul(16).div_ceil(u64::from(self.cells_per_offset()));
+        let available =
+            self.per_cell.saturating_mul(16).div_ceil(u64::from(self.cells_per_offset()));
         let step = STEPS.into_iter().find(|step| *step >= available).unwrap_or(available);
         i64::try_from(step).unwrap_or(i64::MAX)
     }
@@ -111,12 +115,19 @@ pub(crate) fn zoom_in(now: u64) -> u64 {
 pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
     let of_replica = |replica: &kafkarium_view::ReplicaLogView| {
-        let counts = !matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::Suspended);
+        let counts =
+            !matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::Suspended);
         replica.diverges_at.or(replica.log_end.filter(|_| counts))
     };
     let marks = [view.high_watermark, view.last_stable_offset];
     let cut = view.truncation.as_ref().filter(|cut| !cut.is_over).map(|cut| cut.to);
-    let lowest = view.replicas.iter().filter_map(of_replica).chain(marks.into_iter().flatten()).chain(cut).min();
+    let lowest = view
+        .replicas
+        .iter()
+        .filter_map(of_replica)
+        .chain(marks.into_iter().flatten())
+        .chain(cut)
+        .min();
     let spread = u64::try_from(end - lowest.unwrap_or(end)).unwrap_or(0);
     let needed = spread.max(view.records_per_s.unwrap_or(0) * MIN_VISIBLE_MS / 1_000);
     let available = u64::from(cells.max(4)) * 2 / 3;
@@ -130,7 +141,10 @@ pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, befo
 
 /// The cells per offset: more than one if the whole log fits with room to grow, so that few records are easy to see.
 pub(crate) fn auto_cells_per_offset(view: &PartitionDetailView, cells: u16, per_cell: u64) -> u16 {
-    [16, 8, 4, 2].into_iter().find(|wide| per_cell == 1 && is_short_log(view, cells / wide)).unwrap_or(1)
+    [16, 8, 4, 2]
+        .into_iter()
+        .find(|wide| per_cell == 1 && is_short_log(view, cells / wide))
+        .unwrap_or(1)
 }
 
 /// Whether the whole log fits with room to grow, with one cell per offset.
@@ -139,7 +153,11 @@ pub(crate) fn is_short_log(view: &PartitionDetailView, cells: u16) -> bool {
 }
 
 /// The start of the axis while it follows the end.
-pub(crate) fn start_offset_when_following(view: &PartitionDetailView, cells: u16, per_cell: u64) -> i64 {
+pub(crate) fn start_offset_when_following(
+    view: &PartitionDetailView,
+    cells: u16,
+    per_cell: u64,
+) -> i64 {
     let end = max_log_end(view);
     let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX / 4);
     let jump = (length / 4).max(1);
@@ -149,7 +167,12 @@ pub(crate) fn start_offset_when_following(view: &PartitionDetailView, cells: u16
 
 /// The largest log end offset.
 pub(crate) fn max_log_end(view: &PartitionDetailView) -> i64 {
-    view.replicas.iter().filter_map(|replica| replica.log_end).chain(view.high_watermark).max().unwrap_or(0)
+    view.replicas
+        .iter()
+        .filter_map(|replica| replica.log_end)
+        .chain(view.high_watermark)
+        .max()
+        .unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -164,10 +187,18 @@ mod tests {
     fn offsets_have_columns_and_columns_offsets() {
         let axis = axis(1);
         assert_eq!(
-            (axis.column_of(1_000), axis.column_of(1_099), axis.column_of(1_100), axis.column_of(999)),
+            (
+                axis.column_of(1_000),
+                axis.column_of(1_099),
+                axis.column_of(1_100),
+                axis.column_of(999)
+            ),
             (Some(10), Some(109), None, None)
         );
-        assert_eq!((axis.offset_at(10), axis.offset_at(109), axis.end_offset()), (1_000, 1_099, 1_100));
+        assert_eq!(
+            (axis.offset_at(10), axis.offset_at(109), axis.end_offset()),
+            (1_000, 1_099, 1_100)
+        );
         let coarse = super::tests::axis(20);
         assert_eq!(
             (coarse.column_of(1_019), coarse.column_of(1_020), coarse.offset_at(11)),
@@ -194,7 +225,10 @@ mod tests {
             (Some(10), Some(50), Some(58), None)
         );
         assert_eq!((axis.columns_of(1, 3), axis.columns_of(5, 9)), (18..34, 50..60));
-        assert_eq!((axis.offset_at(17), axis.offset_at(18), axis.end_offset(), axis.tick_interval()), (0, 1, 6, 2));
+        assert_eq!(
+            (axis.offset_at(17), axis.offset_at(18), axis.end_offset(), axis.tick_interval()),
+            (0, 1, 6, 2)
+        );
     }
 
     #[test]

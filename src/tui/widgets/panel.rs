@@ -62,7 +62,10 @@ impl<'a> Panel<'a> {
         }
 
         let mut end = pen.draw_styled_right(row.x, row.right(), row.y, &self.status);
-        let title = truncate_middle(&self.title, (end - row.x).saturating_sub(GAP * u16::from(end < row.right())));
+        let title = truncate_middle(
+            &self.title,
+            (end - row.x).saturating_sub(GAP * u16::from(end < row.right())),
+        );
         let title_role = if self.is_focused { ColorRole::Focus } else { ColorRole::Text };
         let start = pen.draw_text(row.x, row.y, width(&title), &title, theme.bold(title_role)) + 1;
 
@@ -84,12 +87,20 @@ impl<'a> Panel<'a> {
 
 /// The area of a panel below its title, without its margins.
 pub(crate) fn inside(area: Rect) -> Rect {
-    Rect { x: area.x + 1, y: area.y + 1, width: area.width.saturating_sub(2), height: area.height.saturating_sub(1) }
+    Rect {
+        x: area.x + 1,
+        y: area.y + 1,
+        width: area.width.saturating_sub(2),
+        height: area.height.saturating_sub(1),
+    }
 }
 
 /// Divides an area into `N` panels from top to bottom. Each step lets the panel at an index grow up to a height, as long as rows
 /// are left.
-pub(crate) fn stack<const N: usize>(area: Rect, steps: impl IntoIterator<Item = (usize, u16)>) -> [Rect; N] {
+pub(crate) fn stack<const N: usize>(
+    area: Rect,
+    steps: impl IntoIterator<Item = (usize, u16)>,
+) -> [Rect; N] {
     let mut heights = [0_u16; N];
     let mut spare = area.height;
     for (index, height) in steps {

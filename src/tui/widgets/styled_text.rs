@@ -85,8 +85,12 @@ pub(crate) fn wrap_lines(pieces: &[StyledText<'_>], cells: u16) -> Vec<StyledLin
     }
     let mut rows = Vec::new();
     for (index, line) in lines.iter().enumerate() {
-        let spaces = line.iter().flat_map(|(text, _)| text.chars()).take_while(|character| *character == ' ');
-        let indent: String = spaces.take(if index == 0 { 0 } else { usize::from(cells / 2) }).collect();
+        let spaces = line
+            .iter()
+            .flat_map(|(text, _)| text.chars())
+            .take_while(|character| *character == ' ');
+        let indent: String =
+            spaces.take(if index == 0 { 0 } else { usize::from(cells / 2) }).collect();
         for mut row in wrap(line, cells - width(&indent)) {
             if !indent.is_empty() {
                 row.insert(0, styled(indent.clone(), Style::new()));
@@ -109,8 +113,11 @@ mod tests {
     #[test]
     fn a_word_with_several_styles_is_not_split() {
         let strong = Style::new().add_modifier(Modifier::BOLD);
-        let text =
-            [styled("It is the ", Style::new()), styled("leader", strong), styled(", and no other.", Style::new())];
+        let text = [
+            styled("It is the ", Style::new()),
+            styled("leader", strong),
+            styled(", and no other.", Style::new()),
+        ];
         let rows = wrap(&text, 12);
         assert_eq!(plain_text(&rows), ["It is the", "leader, and", "no other."]);
         assert_eq!(rows[1][0], styled("leader".to_owned(), strong));
@@ -118,7 +125,10 @@ mod tests {
 
     #[test]
     fn long_words_are_broken_and_empty_text_is_one_row() {
-        assert_eq!(plain_text(&wrap(&[styled("a bcdefgh", Style::new())], 3)), ["a", "bcd", "efg", "h"]);
+        assert_eq!(
+            plain_text(&wrap(&[styled("a bcdefgh", Style::new())], 3)),
+            ["a", "bcd", "efg", "h"]
+        );
         assert_eq!(plain_text(&wrap(&[], 3)), [""]);
     }
 }

@@ -18,7 +18,9 @@ pub(crate) fn table_rows(
     cells: u16,
     (rule, rule_style): (&str, Style),
 ) -> Vec<StyledLine> {
-    let Some(widths) = column_widths(table, alignments.len(), cells) else { return stacked_rows(table, cells) };
+    let Some(widths) = column_widths(table, alignments.len(), cells) else {
+        return stacked_rows(table, cells);
+    };
     let blank = |cells: u16| styled(" ".repeat(usize::from(cells)), Style::new());
     let mut records: Vec<Vec<StyledLine>> = Vec::new();
     for record in table {
@@ -68,7 +70,8 @@ fn column_widths(table: &[Vec<StyledLine>], columns: usize, cells: u16) -> Optio
     for (column, cell) in table.iter().flat_map(|record| record.iter().take(columns).enumerate()) {
         let text: String = cell.iter().map(|(text, _)| &**text).collect();
         widths[column] = styled_width(cell).min(cells).max(widths[column]);
-        longest_words[column] = text.split_whitespace().map(crate::pen::width).fold(longest_words[column], u16::max);
+        longest_words[column] =
+            text.split_whitespace().map(crate::pen::width).fold(longest_words[column], u16::max);
     }
     let total = |widths: &[u16]| widths.iter().copied().map(usize::from).sum::<usize>();
     for _ in available..total(&widths) {
@@ -103,11 +106,24 @@ mod tests {
         let table = [["name", "ms"], ["a long one", "5"], ["b", "300"]]
             .map(|record| record.map(|cell| vec![styled(cell, Style::new())]).to_vec());
         let text = |cells| {
-            let rows = table_rows(&table, &[ColumnAlignment::Left, ColumnAlignment::Right], cells, ("-", Style::new()));
-            rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect()).collect::<Vec<String>>()
+            let rows = table_rows(
+                &table,
+                &[ColumnAlignment::Left, ColumnAlignment::Right],
+                cells,
+                ("-", Style::new()),
+            );
+            rows.iter()
+                .map(|row| row.iter().map(|(text, _)| &**text).collect())
+                .collect::<Vec<String>>()
         };
-        assert_eq!(text(20), ["name         ms", "----------  ---", "a long one    5", "b           300"]);
-        assert_eq!(text(11), ["name     ms", "------  ---", "a long    5", "one", "------  ---", "b       300"]);
+        assert_eq!(
+            text(20),
+            ["name         ms", "----------  ---", "a long one    5", "b           300"]
+        );
+        assert_eq!(
+            text(11),
+            ["name     ms", "------  ---", "a long    5", "one", "------  ---", "b       300"]
+        );
         assert_eq!(text(8), ["name: a", "long one", "ms: 5", "", "name: b", "ms: 300"]);
     }
 }

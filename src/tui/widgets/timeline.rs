@@ -45,9 +45,15 @@ pub struct TimeAxis {
 impl TimeAxis {
     /// The axis of a timeline in `area`.
     pub fn new(area: Rect, view: &ClusterView) -> TimeAxis {
-        let x = area.x + if area.height >= HISTORIES_FROM_ROWS { HISTORY_LABEL_CELLS } else { LABEL_CELLS };
+        let x = area.x
+            + if area.height >= HISTORIES_FROM_ROWS { HISTORY_LABEL_CELLS } else { LABEL_CELLS };
         let end = area.right().saturating_sub(if area.width >= 140 { 10 } else { 6 }).max(x + 1);
-        TimeAxis { x, end, now_ms: view.timeline.end_ms.max(view.at_ms), window_ms: view.timeline.window_ms.max(1) }
+        TimeAxis {
+            x,
+            end,
+            now_ms: view.timeline.end_ms.max(view.at_ms),
+            window_ms: view.timeline.window_ms.max(1),
+        }
     }
 
     fn width(&self) -> u16 {
@@ -63,7 +69,11 @@ impl TimeAxis {
 
     /// The column of the playhead: the end, or the time in the past that is shown.
     fn playhead_column(&self, view: &ClusterView) -> u16 {
-        if view.at_ms >= self.now_ms { self.end } else { self.column_of(view.at_ms).unwrap_or(self.x) }
+        if view.at_ms >= self.now_ms {
+            self.end
+        } else {
+            self.column_of(view.at_ms).unwrap_or(self.x)
+        }
     }
 
     /// The column of a time, if it is visible.
@@ -78,7 +88,11 @@ impl TimeAxis {
 pub(crate) fn event_area(area: Rect) -> Rect {
     let title_rows = u16::from(area.height >= TITLE_FROM_ROWS);
     let history_rows = if area.height >= HISTORIES_FROM_ROWS { HISTORY_ROWS } else { 0 };
-    Rect { y: area.y + title_rows, height: area.height.saturating_sub(title_rows + history_rows + 1), ..area }
+    Rect {
+        y: area.y + title_rows,
+        height: area.height.saturating_sub(title_rows + history_rows + 1),
+        ..area
+    }
 }
 
 /// Draws the timeline. `selected` is the id of the selected event.
@@ -106,16 +120,28 @@ pub(crate) fn draw(
     }
 
     // With a single row, the selected event takes the place of the axis.
-    match view.timeline.events.iter().find(|event| Some(event.id) == selected && events.is_empty()) {
+    match view.timeline.events.iter().find(|event| Some(event.id) == selected && events.is_empty())
+    {
         Some(event) => {
             let cells = axis.end - area.x - 1;
-            pen.draw_styled(area.x + 1, axis_row.y, cells, &EventLine::of(event).pieces(pen.theme, view, cells, true));
+            pen.draw_styled(
+                area.x + 1,
+                axis_row.y,
+                cells,
+                &EventLine::of(event).pieces(pen.theme, view, cells, true),
+            );
         }
         None => draw_axis(pen, axis_row, view, axis, is_focused),
     }
     let x = pen.draw_text(axis.end, axis_row.y, 1, glyphs::BAR, pen.theme.bold(clock_color(view)));
     let cells = area.right().saturating_sub(x);
-    pen.draw_text(x, axis_row.y, cells, &format!(" {} ", clock_label(view)), pen.theme.badge_style(clock_color(view)));
+    pen.draw_text(
+        x,
+        axis_row.y,
+        cells,
+        &format!(" {} ", clock_label(view)),
+        pen.theme.badge_style(clock_color(view)),
+    );
 }
 
 fn is_live(view: &ClusterView) -> bool {
@@ -138,10 +164,19 @@ fn clock_label(view: &ClusterView) -> &'static str {
     }
 }
 
-fn draw_title(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, has_selection: bool, is_focused: bool) {
+fn draw_title(
+    pen: &mut Pen<'_>,
+    frame: &ScreenLayout,
+    view: &ClusterView,
+    has_selection: bool,
+    is_focused: bool,
+) {
     let theme = pen.theme;
     let area = frame.timeline;
-    let mut title = vec![styled(" Timeline", theme.bold(if is_focused { ColorRole::Focus } else { ColorRole::Text }))];
+    let mut title = vec![styled(
+        " Timeline",
+        theme.bold(if is_focused { ColorRole::Focus } else { ColorRole::Text }),
+    )];
     if view.timeline.dropped > 0 {
         let dropped = pluralize(view.timeline.dropped.into(), "older event");
         title.push(styled(format!("  without {dropped}"), theme.fg(ColorRole::Lag)));
@@ -155,8 +190,9 @@ fn draw_title(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, has_s
         ("- =", "speed", KeyBindingRequirement::Slow, !is_recalled),
         ("End", "live", KeyBindingRequirement::Nothing, has_selection || !is_live(view)),
     ];
-    let works =
-        keys.into_iter().filter(|(.., requirement, has_effect)| requirement.is_available(&view.host) && *has_effect);
+    let works = keys.into_iter().filter(|(.., requirement, has_effect)| {
+        requirement.is_available(&view.host) && *has_effect
+    });
     let keys: Vec<_> = works.map(|(key, label, ..)| (key, label)).collect();
 
     let right = area.right().saturating_sub(u16::from(frame.width >= WidthBreakpoint::Medium));

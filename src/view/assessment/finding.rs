@@ -3,11 +3,12 @@
 //! Invariant: the names of problems, levels and remedies are an interface for programs.
 
 use crate::{
-    AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis, CommitBeyondLogEnd,
-    CommitStall, DiagnosisCause, DiskRecordLossView, ExplanationSubject, FaultSuspect, GroupLagDiagnosis,
-    GroupsWithoutCoordinator, LongTransaction, LostRecords, NodeName, ObservedInvariantViolation, OutageSummary,
-    PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup, ThrottledClient,
-    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
+    AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis,
+    CommitBeyondLogEnd, CommitStall, DiagnosisCause, DiskRecordLossView, ExplanationSubject,
+    FaultSuspect, GroupLagDiagnosis, GroupsWithoutCoordinator, LongTransaction, LostRecords,
+    NodeName, ObservedInvariantViolation, OutageSummary, PartitionCount, PartitionName,
+    PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup, ThrottledClient, UncleanElection,
+    UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 use serde::Serialize;
 use std::sync::Arc;
@@ -143,8 +144,8 @@ impl From<Problem> for Finding {
             remedy: Remedy::None,
             awaited_brokers: Vec::new(),
         };
-        let is_certain =
-            finding.level() != FindingLevel::Unknown && finding.any_diagnosis().is_none_or(|one| one.is_certain);
+        let is_certain = finding.level() != FindingLevel::Unknown
+            && finding.any_diagnosis().is_none_or(|one| one.is_certain);
         Finding { is_certain, ..finding }
     }
 }
@@ -157,7 +158,8 @@ impl Finding {
     /// The diagnosis that it is, or has.
     pub fn any_diagnosis(&self) -> Option<&ClusterProblemDiagnosis> {
         match &self.problem {
-            Problem::Diagnosed(diagnosis) | Problem::GroupLag(GroupLagDiagnosis { diagnosis, .. }) => Some(diagnosis),
+            Problem::Diagnosed(diagnosis)
+            | Problem::GroupLag(GroupLagDiagnosis { diagnosis, .. }) => Some(diagnosis),
             _ => self.diagnosis.as_ref(),
         }
     }
@@ -165,7 +167,10 @@ impl Finding {
     /// The node that is down, unless a diagnosis has another cause for that than its process.
     pub fn plainly_down_node(&self) -> Option<NodeName> {
         let Problem::NodeDown { node, .. } = self.problem else { return None };
-        self.diagnosis.as_ref().is_none_or(|one| one.cause == DiagnosisCause::BrokerDown).then_some(node)
+        self.diagnosis
+            .as_ref()
+            .is_none_or(|one| one.cause == DiagnosisCause::BrokerDown)
+            .then_some(node)
     }
 
     /// Its name in JSON.
@@ -206,9 +211,16 @@ impl Finding {
     pub fn level(&self) -> FindingLevel {
         use DiagnosisCause as Cause;
         let is_alarm = match &self.problem {
-            Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => return FindingLevel::Unknown,
-            Problem::NoResponse | Problem::NoBroker { .. } | Problem::RuleBroken(_) | Problem::RecordsLost(_) => true,
-            Problem::NoController { .. } | Problem::NoLeader { .. } | Problem::StaleLeader(_) => true,
+            Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => {
+                return FindingLevel::Unknown;
+            }
+            Problem::NoResponse
+            | Problem::NoBroker { .. }
+            | Problem::RuleBroken(_)
+            | Problem::RecordsLost(_) => true,
+            Problem::NoController { .. } | Problem::NoLeader { .. } | Problem::StaleLeader(_) => {
+                true
+            }
             Problem::ControllerCannotCommit(_) | Problem::NoCoordinator(_) => true,
             Problem::DiskLoss(loss) => loss.is_permanent,
             Problem::UncleanElection(election) => election.lost_offsets > 0,
@@ -227,8 +239,12 @@ impl Finding {
             | Problem::NotServing { .. }
             | Problem::CatchingUp(_)
             | Problem::Stalled { .. } => false,
-            Problem::UnderReplicated { .. } | Problem::Reassigning(_) | Problem::GroupStuck(_) => false,
-            Problem::UnreadableRecords(_) | Problem::CommitBeyondLogEnd(_) | Problem::OpenTransaction(_) => false,
+            Problem::UnderReplicated { .. } | Problem::Reassigning(_) | Problem::GroupStuck(_) => {
+                false
+            }
+            Problem::UnreadableRecords(_)
+            | Problem::CommitBeyondLogEnd(_)
+            | Problem::OpenTransaction(_) => false,
             Problem::Throttled(_) | Problem::Bottleneck { .. } | Problem::NoSpareVoter(_) => false,
         };
         if is_alarm { FindingLevel::Alarm } else { FindingLevel::Notice }
@@ -240,11 +256,19 @@ impl Finding {
             Problem::NodeDown { node, .. } => !node.is_dedicated_controller,
             Problem::Diagnosed(diagnosis) => matches!(
                 diagnosis.cause,
-                DiagnosisCause::DiskFull | DiagnosisCause::DiskFailed | DiagnosisCause::NotEnoughReplicas
+                DiagnosisCause::DiskFull
+                    | DiagnosisCause::DiskFailed
+                    | DiagnosisCause::NotEnoughReplicas
             ),
-            Problem::NoBroker { .. } | Problem::NoController { .. } | Problem::NotServing { .. } => true,
-            Problem::NoLeader { .. } | Problem::Stalled { .. } | Problem::UnderReplicated { .. } => true,
-            Problem::UnreadableRecords(_) | Problem::StaleLeader(_) | Problem::ControllerCannotCommit(_) => true,
+            Problem::NoBroker { .. }
+            | Problem::NoController { .. }
+            | Problem::NotServing { .. } => true,
+            Problem::NoLeader { .. }
+            | Problem::Stalled { .. }
+            | Problem::UnderReplicated { .. } => true,
+            Problem::UnreadableRecords(_)
+            | Problem::StaleLeader(_)
+            | Problem::ControllerCannotCommit(_) => true,
             _ => false,
         }
     }
@@ -252,31 +276,43 @@ impl Finding {
     /// What `w` explains. [`ExplanationSubject::Headline`] stands for the finding itself.
     pub fn subject(&self) -> ExplanationSubject {
         match &self.problem {
-            Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => ExplanationSubject::Quorum,
+            Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => {
+                ExplanationSubject::Quorum
+            }
             Problem::NoBroker { last: Some(node), .. }
             | Problem::NodeDown { node, .. }
             | Problem::NotServing { node, .. } => ExplanationSubject::Broker(node.id),
             Problem::NoLeader { partition, .. } | Problem::Stalled { partition, .. } => {
                 ExplanationSubject::Partition(partition.name.clone())
             }
-            Problem::UnderReplicated { example: Some(name), .. } | Problem::StaleLeader(StaleLeader { name, .. }) => {
+            Problem::UnderReplicated { example: Some(name), .. }
+            | Problem::StaleLeader(StaleLeader { name, .. }) => {
                 ExplanationSubject::Partition(name.clone())
             }
-            Problem::UnreadableRecords(unreadable) => ExplanationSubject::Partition(unreadable.partition.clone()),
+            Problem::UnreadableRecords(unreadable) => {
+                ExplanationSubject::Partition(unreadable.partition.clone())
+            }
             Problem::OpenTransaction(long) => ExplanationSubject::Transaction(Arc::clone(&long.id)),
             Problem::Bottleneck { bottleneck, .. } => {
                 ExplanationSubject::Application(Arc::clone(&bottleneck.application))
             }
-            Problem::NoSpareVoter(shortage) => {
-                shortage.missing.first().map_or(ExplanationSubject::Quorum, |id| ExplanationSubject::Broker(*id))
-            }
+            Problem::NoSpareVoter(shortage) => shortage
+                .missing
+                .first()
+                .map_or(ExplanationSubject::Quorum, |id| ExplanationSubject::Broker(*id)),
             Problem::GroupLag(GroupLagDiagnosis { group, .. })
             | Problem::NoCoordinator(GroupsWithoutCoordinator { group, .. })
             | Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { group, .. })
-            | Problem::GroupStuck(StuckGroup { name: group, .. }) => ExplanationSubject::Group(Arc::clone(group)),
+            | Problem::GroupStuck(StuckGroup { name: group, .. }) => {
+                ExplanationSubject::Group(Arc::clone(group))
+            }
             Problem::Diagnosed(diagnosis) => match diagnosis.suspects.first() {
-                Some(FaultSuspect::Partition { partition }) => ExplanationSubject::Partition(partition.clone()),
-                _ if diagnosis.cause.is_of_clients() || diagnosis.cause == DiagnosisCause::Paused => {
+                Some(FaultSuspect::Partition { partition }) => {
+                    ExplanationSubject::Partition(partition.clone())
+                }
+                _ if diagnosis.cause.is_of_clients()
+                    || diagnosis.cause == DiagnosisCause::Paused =>
+                {
                     ExplanationSubject::Diagnosis(diagnosis.cause)
                 }
                 _ => ExplanationSubject::Headline,

@@ -19,7 +19,9 @@ pub struct FindingGroup<'a> {
 pub fn group_findings(findings: &[Finding]) -> Vec<FindingGroup<'_>> {
     let mut groups: Vec<FindingGroup<'_>> = Vec::new();
     let position = |groups: &[FindingGroup<'_>], wanted: &Finding| {
-        groups.iter().position(|group| group.findings.iter().any(|member| is_same_problem(member, wanted)))
+        groups
+            .iter()
+            .position(|group| group.findings.iter().any(|member| is_same_problem(member, wanted)))
     };
 
     for finding in findings {
@@ -29,7 +31,8 @@ pub fn group_findings(findings: &[Finding]) -> Vec<FindingGroup<'_>> {
 
         let root = root_cause(finding, findings);
         let group_of_root = root.and_then(|root| position(&groups, root));
-        let joined = position(&groups, finding).or(group_of_root.filter(|_| finding.level() != FindingLevel::Alarm));
+        let joined = position(&groups, finding)
+            .or(group_of_root.filter(|_| finding.level() != FindingLevel::Alarm));
         let index = joined.unwrap_or_else(|| {
             groups.push(FindingGroup { findings: Vec::new() });
             groups.len() - 1
@@ -70,7 +73,9 @@ pub fn root_cause<'a>(effect: &Finding, findings: &'a [Finding]) -> Option<&'a F
     let recovery = |problem: &Problem| match problem {
         Problem::NotServing { node, .. } => is_awaited(node.id),
         // Such a broker is outside the ISR, so no high watermark waits for it.
-        Problem::CatchingUp(one) => is_awaited(one.broker) && !matches!(effect.problem, Problem::Stalled { .. }),
+        Problem::CatchingUp(one) => {
+            is_awaited(one.broker) && !matches!(effect.problem, Problem::Stalled { .. })
+        }
         _ => false,
     };
     find(&node_down).or_else(|| find(&device_fault)).or_else(|| find(&recovery))
@@ -79,7 +84,9 @@ pub fn root_cause<'a>(effect: &Finding, findings: &'a [Finding]) -> Option<&'a F
 /// A root cause in one sentence. For a node that is down, it names all such nodes of its role.
 pub fn describe_root_cause(root: &Finding, findings: &[Finding]) -> String {
     match &nodes_down_with(root, findings)[..] {
-        nodes @ [_, _, ..] if root.is_certain => format!("{} are down.", capitalize(&format_nodes(nodes))),
+        nodes @ [_, _, ..] if root.is_certain => {
+            format!("{} are down.", capitalize(&format_nodes(nodes)))
+        }
         nodes @ [_, _, ..] => format!("{} do not answer.", capitalize(&format_nodes(nodes))),
         _ => root.statements().swap_remove(0),
     }
@@ -106,15 +113,25 @@ fn is_same_problem(one: &Finding, other: &Finding) -> bool {
         (Problem::NoBroker { .. }, Problem::NodeDown { node, .. }) => {
             !node.is_dedicated_controller && other.plainly_down_node().is_some()
         }
-        (Problem::NoBroker { .. }, Problem::NotServing { .. } | Problem::NoController { .. }) => true,
+        (Problem::NoBroker { .. }, Problem::NotServing { .. } | Problem::NoController { .. }) => {
+            true
+        }
         (Problem::NoBroker { .. }, Problem::NoLeader { .. } | Problem::NoCoordinator(_)) => true,
         (Problem::Stalled { .. }, Problem::UnderReplicated { .. }) => {
             one.diagnosis.is_some() && one.diagnosis == other.diagnosis
         }
-        (Problem::GroupLag(lagging), Problem::Bottleneck { groups, .. }) => groups.contains(&lagging.group),
-        (Problem::GroupLag(lagging), Problem::Throttled(_)) => lagging.diagnosis.cause == Cause::Quota,
-        (Problem::GroupLag(lagging), Problem::OpenTransaction(_)) => lagging.diagnosis.cause == Cause::OpenTransaction,
-        (Problem::RecordsLost(lost), Problem::UncleanElection(election)) => lost.name == election.name,
+        (Problem::GroupLag(lagging), Problem::Bottleneck { groups, .. }) => {
+            groups.contains(&lagging.group)
+        }
+        (Problem::GroupLag(lagging), Problem::Throttled(_)) => {
+            lagging.diagnosis.cause == Cause::Quota
+        }
+        (Problem::GroupLag(lagging), Problem::OpenTransaction(_)) => {
+            lagging.diagnosis.cause == Cause::OpenTransaction
+        }
+        (Problem::RecordsLost(lost), Problem::UncleanElection(election)) => {
+            lost.name == election.name
+        }
         _ => false,
     }
 }

@@ -18,9 +18,9 @@ pub use readiness::check_readiness;
 pub use sentences::format_nodes;
 
 use crate::{
-    AttachedClusterDataKind, BrokerCard, BrokerId, BrokerState, ClusterProblemDiagnosis, ClusterView,
-    DiagnosisCause as Cause, GroupDetail, GroupState, GroupsWithoutCoordinator, NodeName, PartitionSeverity,
-    QuorumRoleView, StuckGroup, UnhealthyPartition,
+    AttachedClusterDataKind, BrokerCard, BrokerId, BrokerState, ClusterProblemDiagnosis,
+    ClusterView, DiagnosisCause as Cause, GroupDetail, GroupState, GroupsWithoutCoordinator,
+    NodeName, PartitionSeverity, QuorumRoleView, StuckGroup, UnhealthyPartition,
 };
 
 /// The controller has elected a replica that returns within this time, if it ever does, in milliseconds.
@@ -56,7 +56,9 @@ pub fn without_internal_partitions(findings: Vec<Finding>) -> Vec<Finding> {
     };
     let affects_users = findings.iter().any(|finding| leaderless(finding) == Some(false));
 
-    let shown = findings.into_iter().filter(|finding| !(affects_users && leaderless(finding) == Some(true)));
+    let shown = findings
+        .into_iter()
+        .filter(|finding| !(affects_users && leaderless(finding) == Some(true)));
     shown.map(Finding::shortened).collect()
 }
 
@@ -65,22 +67,34 @@ fn diagnosed(view: &ClusterView) -> impl Iterator<Item = Finding> {
     let is_own_problem = |cause: Cause| {
         cause.is_of_replication()
             || cause.is_of_clients()
-            || matches!(cause, Cause::DiskFull | Cause::ClientLinkDown | Cause::NotEnoughReplicas | Cause::Paused)
+            || matches!(
+                cause,
+                Cause::DiskFull | Cause::ClientLinkDown | Cause::NotEnoughReplicas | Cause::Paused
+            )
     };
 
     // A broker that has ended because of its disk has a finding of its own.
     let is_of_log_dir = |one: &ClusterProblemDiagnosis| {
         one.cause == Cause::DiskFailed
-            && view.brokers.iter().any(|card| card.state.is_responsive() && one.involves_broker(card.id))
+            && view
+                .brokers
+                .iter()
+                .any(|card| card.state.is_responsive() && one.involves_broker(card.id))
     };
 
-    view.health.diagnoses.iter().filter(move |one| is_own_problem(one.cause) || is_of_log_dir(one)).map(|one| {
-        let finding = Finding::from(Problem::Diagnosed(one.clone()));
-        match one.cause {
-            Cause::NotEnoughReplicas => finding.awaiting(view.health.missing_for_min_isr.clone()),
-            _ => finding,
-        }
-    })
+    view.health
+        .diagnoses
+        .iter()
+        .filter(move |one| is_own_problem(one.cause) || is_of_log_dir(one))
+        .map(|one| {
+            let finding = Finding::from(Problem::Diagnosed(one.clone()));
+            match one.cause {
+                Cause::NotEnoughReplicas => {
+                    finding.awaiting(view.health.missing_for_min_isr.clone())
+                }
+                _ => finding,
+            }
+        })
 }
 
 /// The problems of brokers and of the quorum's voters.
@@ -90,13 +104,16 @@ fn node_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Vec<Fin
     found.extend(catching_up(view));
 
     // Only the active controller of an attached cluster reports the others.
-    let is_active = |card: &BrokerCard| card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
+    let is_active =
+        |card: &BrokerCard| card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
     if view.host.attached.is_none() || no_controller.is_none() && view.nodes().any(is_active) {
         found.extend(nodes_down(view, &view.controllers));
     }
 
-    if let Some(shortage) = view.health.voter_shortage.as_ref().filter(|_| no_controller.is_none()) {
-        let finding = Finding::from(Problem::NoSpareVoter(shortage.clone())).awaiting(shortage.missing.clone());
+    if let Some(shortage) = view.health.voter_shortage.as_ref().filter(|_| no_controller.is_none())
+    {
+        let finding = Finding::from(Problem::NoSpareVoter(shortage.clone()))
+            .awaiting(shortage.missing.clone());
         found.push(Finding { is_certain: view.host.attached.is_none(), ..finding });
     }
     found
@@ -111,7 +128,9 @@ fn partition_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Ve
     }
 
     found.extend(stalled(view));
-    found.extend(health.unreadable.clone().map(|unreadable| Problem::UnreadableRecords(unreadable).into()));
+    found.extend(
+        health.unreadable.clone().map(|unreadable| Problem::UnreadableRecords(unreadable).into()),
+    );
     found.extend(under_replicated(view));
     if view.totals.moving > 0 && no_controller.is_none() {
         found.push(Problem::Reassigning(view.totals.moving).into());
@@ -122,7 +141,8 @@ fn partition_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Ve
 /// The problems of groups, transactions and quotas.
 fn client_problems(view: &ClusterView) -> Vec<Finding> {
     let health = &view.health;
-    let mut problems: Vec<Problem> = health.lagging.iter().cloned().map(Problem::GroupLag).collect();
+    let mut problems: Vec<Problem> =
+        health.lagging.iter().cloned().map(Problem::GroupLag).collect();
     problems.extend(stuck_groups(view).into_iter().map(Problem::GroupStuck));
     problems.extend(health.commits_beyond_log_end.iter().cloned().map(Problem::CommitBeyondLogEnd));
     problems.extend(health.long_transaction.clone().map(Problem::OpenTransaction));
@@ -155,7 +175,8 @@ fn stuck_groups(view: &ClusterView) -> Vec<StuckGroup> {
 /// The groups without a coordinator. It names the selected group if that is one of them.
 fn no_coordinator(view: &ClusterView) -> Option<Finding> {
     let all = view.health.without_coordinator.as_ref();
-    let groups = match selected_group(view).filter(|group| group.state == GroupState::NoCoordinator) {
+    let groups = match selected_group(view).filter(|group| group.state == GroupState::NoCoordinator)
+    {
         Some(selected) => GroupsWithoutCoordinator {
             group: selected.name.clone(),
             coordinator: selected.coordinator,
@@ -187,7 +208,10 @@ fn find_diagnosis(
     view.health.diagnoses.iter().find(|one| is_wanted(one)).cloned()
 }
 
-fn worst(view: &ClusterView, severity: PartitionSeverity) -> impl Iterator<Item = &UnhealthyPartition> {
+fn worst(
+    view: &ClusterView,
+    severity: PartitionSeverity,
+) -> impl Iterator<Item = &UnhealthyPartition> {
     view.health.worst.iter().filter(move |partition| partition.severity == severity)
 }
 
@@ -198,18 +222,26 @@ fn is_down(card: &BrokerCard) -> bool {
 /// Those of these nodes that are down, or shut down.
 fn down_among(view: &ClusterView, ids: &[BrokerId]) -> Vec<NodeName> {
     ids.iter()
-        .filter(|id| view.node(**id).is_none_or(|card| is_down(card) || card.state == BrokerState::Stopping))
+        .filter(|id| {
+            view.node(**id).is_none_or(|card| is_down(card) || card.state == BrokerState::Stopping)
+        })
         .map(|id| view.node_name(*id))
         .collect()
 }
 
 fn no_broker(view: &ClusterView) -> Option<Finding> {
-    if !view.health.lacks_serving_broker && view.brokers.iter().any(|card| card.state.is_responsive()) {
+    if !view.health.lacks_serving_broker
+        && view.brokers.iter().any(|card| card.state.is_responsive())
+    {
         return None;
     }
     let is_starting = |card: &&BrokerCard| card.state == BrokerState::Starting;
     let starting = view.brokers.iter().filter(is_starting).count();
-    let last = view.brokers.iter().find(is_starting).or_else(|| view.brokers.iter().max_by_key(|card| card.since_ms));
+    let last = view
+        .brokers
+        .iter()
+        .find(is_starting)
+        .or_else(|| view.brokers.iter().max_by_key(|card| card.since_ms));
     let problem = Problem::NoBroker { starting, last: last.map(|card| view.node_name(card.id)) };
     // An attached console cannot tell a broker that starts from one that it has not asked yet.
     Some(Finding {
@@ -222,8 +254,10 @@ fn no_broker(view: &ClusterView) -> Option<Finding> {
 fn losses(view: &ClusterView) -> impl Iterator<Item = Finding> {
     let health = &view.health;
     let acknowledged = health.lost.clone().map(|lost| Problem::RecordsLost(lost).into());
-    let on_disk =
-        health.disk.clone().map(|loss| Finding { is_certain: loss.is_certain, ..Problem::DiskLoss(loss).into() });
+    let on_disk = health
+        .disk
+        .clone()
+        .map(|loss| Finding { is_certain: loss.is_certain, ..Problem::DiskLoss(loss).into() });
     let by_election = health.unclean_election.clone().map(|election| {
         // Between two responses of an attached cluster, the replica may have joined the ISR.
         let is_certain = view.host.attached.is_none() || election.lost_offsets > 0;
@@ -239,11 +273,15 @@ fn no_controller(view: &ClusterView) -> Option<Finding> {
     if since_ms.is_none() && election.is_none() {
         return view.health.commit_stall.map(|stall| Problem::ControllerCannotCommit(stall).into());
     }
-    let voters: Vec<BrokerId> =
-        view.nodes().filter(|card| card.quorum != QuorumRoleView::Observer).map(|card| card.id).collect();
+    let voters: Vec<BrokerId> = view
+        .nodes()
+        .filter(|card| card.quorum != QuorumRoleView::Observer)
+        .map(|card| card.id)
+        .collect();
     let down = down_among(view, &voters);
     // A voter whose disk has lost records does not vote, so a majority that runs may not be enough.
-    let remedy = if down.is_empty() || election.is_none() { Remedy::None } else { Remedy::Start(down) };
+    let remedy =
+        if down.is_empty() || election.is_none() { Remedy::None } else { Remedy::Start(down) };
     Some(Finding {
         is_certain: view.host.attached.is_none(),
         remedy,
@@ -255,11 +293,9 @@ fn no_controller(view: &ClusterView) -> Option<Finding> {
 fn nodes_down(view: &ClusterView, cards: &[BrokerCard]) -> Vec<Finding> {
     let finding = |card: &BrokerCard| {
         let has_returned = matches!(card.state, BrokerState::Starting | BrokerState::Fenced);
-        let outage = view
-            .health
-            .last_outage
-            .clone()
-            .filter(|outage| outage.broker == card.id && outage.back_at_ms.is_none() && !has_returned);
+        let outage = view.health.last_outage.clone().filter(|outage| {
+            outage.broker == card.id && outage.back_at_ms.is_none() && !has_returned
+        });
         if !is_down(card) && card.state != BrokerState::Stopping && outage.is_none() {
             return None;
         }
@@ -271,7 +307,8 @@ fn nodes_down(view: &ClusterView, cards: &[BrokerCard]) -> Vec<Finding> {
         let rank = (is_plain, outage.is_none());
         let node = view.node_name(card.id);
         let is_certain = diagnosis.as_ref().is_none_or(|one| one.is_certain);
-        let remedy = if is_plain && is_down(card) { Remedy::Start(vec![node]) } else { Remedy::None };
+        let remedy =
+            if is_plain && is_down(card) { Remedy::Start(vec![node]) } else { Remedy::None };
         let problem = Problem::NodeDown { node, state: card.state.clone(), outage };
         Some((rank, Finding { is_certain, diagnosis, remedy, ..problem.into() }))
     };
@@ -281,32 +318,45 @@ fn nodes_down(view: &ClusterView, cards: &[BrokerCard]) -> Vec<Finding> {
 }
 
 fn not_serving(view: &ClusterView) -> impl Iterator<Item = Finding> {
-    view.brokers.iter().filter(|card| matches!(card.state, BrokerState::Starting | BrokerState::Fenced)).map(|card| {
-        let problem =
-            Problem::NotServing { node: view.node_name(card.id), is_fenced: card.state == BrokerState::Fenced };
-        Finding { is_certain: view.host.attached.is_none(), ..problem.into() }.awaiting(vec![card.id])
-    })
+    view.brokers
+        .iter()
+        .filter(|card| matches!(card.state, BrokerState::Starting | BrokerState::Fenced))
+        .map(|card| {
+            let problem = Problem::NotServing {
+                node: view.node_name(card.id),
+                is_fenced: card.state == BrokerState::Fenced,
+            };
+            Finding { is_certain: view.host.attached.is_none(), ..problem.into() }
+                .awaiting(vec![card.id])
+        })
 }
 
 fn catching_up(view: &ClusterView) -> impl Iterator<Item = Finding> {
     view.health.catching_up.iter().map(|one| {
-        let diagnosis =
-            find_diagnosis(view, |known| known.cause == Cause::CatchingUp && known.involves_broker(one.broker));
+        let diagnosis = find_diagnosis(view, |known| {
+            known.cause == Cause::CatchingUp && known.involves_broker(one.broker)
+        });
         Finding {
             diagnosis,
             // An attached console sees no fetch.
-            is_certain: one.is_fetching && view.host.attached.is_none() && !view.health.has_uncommitted_elections,
+            is_certain: one.is_fetching
+                && view.host.attached.is_none()
+                && !view.health.has_uncommitted_elections,
             ..Problem::CatchingUp(one.clone()).into()
         }
     })
 }
 
 /// One finding for each set of candidates among the partitions without a leader.
-fn leaderless(view: &ClusterView, no_controller: Option<&Finding>) -> impl Iterator<Item = Finding> {
+fn leaderless(
+    view: &ClusterView,
+    no_controller: Option<&Finding>,
+) -> impl Iterator<Item = Finding> {
     worst(view, PartitionSeverity::NoLeader).map(move |partition| {
         let (remedy, is_certain) = leaderless_remedy(view, partition);
         // The next controller can commit a change of its predecessor that makes another replica eligible.
-        let may_need_others = no_controller.is_some() && !down_among(view, &partition.candidates.ineligible).is_empty();
+        let may_need_others = no_controller.is_some()
+            && !down_among(view, &partition.candidates.ineligible).is_empty();
         let is_certain = is_certain && !may_need_others && !view.health.has_uncommitted_elections;
         let problem = Problem::NoLeader {
             partition: partition.clone(),
@@ -327,25 +377,35 @@ fn leaderless(view: &ClusterView, no_controller: Option<&Finding>) -> impl Itera
 fn leaderless_remedy(view: &ClusterView, partition: &UnhealthyPartition) -> (Remedy, bool) {
     let candidates = &partition.candidates;
     let is_hosted = view.host.attached.is_none();
-    let is_running = |id: &BrokerId| view.node(*id).is_some_and(|card| card.state == BrokerState::Running);
+    let is_running =
+        |id: &BrokerId| view.node(*id).is_some_and(|card| card.state == BrokerState::Running);
     if candidates.eligible.iter().any(is_running) {
         return (Remedy::Wait, is_hosted);
     }
     // A crash ends a replica's eligibility when it registers again, so one of several may not be enough (KIP-966).
-    let needed = if candidates.eligible.is_empty() { &candidates.ineligible } else { &candidates.eligible };
+    let needed =
+        if candidates.eligible.is_empty() { &candidates.ineligible } else { &candidates.eligible };
     let mut down = down_among(view, needed);
     if !down.is_empty() {
         // If all of them have crashed, the controller waits for the last leader.
         let stays_eligible = |id: &BrokerId| {
-            view.node(*id).is_some_and(|card| matches!(card.state, BrokerState::Stopped | BrokerState::Suspended))
+            view.node(*id).is_some_and(|card| {
+                matches!(card.state, BrokerState::Stopped | BrokerState::Suspended)
+            })
         };
         if is_hosted && !needed.iter().any(stays_eligible) {
-            down.extend(down_among(view, candidates.last_leader.filter(|id| !needed.contains(id)).as_slice()));
+            down.extend(down_among(
+                view,
+                candidates.last_leader.filter(|id| !needed.contains(id)).as_slice(),
+            ));
         }
         return (Remedy::Start(down), is_hosted && !candidates.eligible.is_empty());
     }
-    let changed_ms =
-        needed.iter().filter_map(|id| view.node(*id)).map(|card| card.since_ms).fold(partition.since_ms, u64::max);
+    let changed_ms = needed
+        .iter()
+        .filter_map(|id| view.node(*id))
+        .map(|card| card.since_ms)
+        .fold(partition.since_ms, u64::max);
     if needed.iter().all(is_running) && view.at_ms >= changed_ms + ELECTION_MS {
         (Remedy::ElectUnclean(partition.name.clone()), true)
     } else {
@@ -362,7 +422,8 @@ fn stalled(view: &ClusterView) -> Option<Finding> {
     let partition = worst(view, PartitionSeverity::Stalled).next()?.clone();
     let all = view.partition_count(PartitionSeverity::Stalled);
     // Below `min.insync.replicas`, a write with `acks=all` does not wait: it is refused.
-    let refusing = view.health.unreadable.as_ref().map(|unreadable| unreadable.count).unwrap_or_default();
+    let refusing =
+        view.health.unreadable.as_ref().map(|unreadable| unreadable.count).unwrap_or_default();
     let count = all.without(refusing);
 
     let in_sync = [partition.waits_for.as_slice(), &partition.candidates.eligible].concat();
@@ -386,7 +447,9 @@ fn under_replicated(view: &ClusterView) -> Option<Finding> {
 
     let out_of_sync = match partition {
         _ if diagnosis.is_some() => Vec::new(),
-        Some(partition) => [partition.waits_for.as_slice(), &partition.candidates.ineligible].concat(),
+        Some(partition) => {
+            [partition.waits_for.as_slice(), &partition.candidates.ineligible].concat()
+        }
         None => view.brokers.iter().map(|card| card.id).collect(),
     };
     Some(Finding { is_certain, diagnosis, ..problem.into() }.awaiting(out_of_sync))
@@ -394,7 +457,13 @@ fn under_replicated(view: &ClusterView) -> Option<Finding> {
 
 /// What an attached cluster has not shown, and a healthy state needs.
 fn missing_evidence(view: &ClusterView) -> impl Iterator<Item = AttachedClusterDataKind> {
-    let lacks = |kind| view.host.attached.iter().flat_map(|attached| &attached.missing).any(|data| data.kind == kind);
+    let lacks = |kind| {
+        view.host
+            .attached
+            .iter()
+            .flat_map(|attached| &attached.missing)
+            .any(|data| data.kind == kind)
+    };
     let knows_controller = view.host.attached.is_none()
         || view.health.no_controller_since_ms.is_some()
         || view.nodes().any(|card| card.quorum == QuorumRoleView::Controller);

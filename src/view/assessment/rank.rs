@@ -54,17 +54,22 @@ pub(super) fn sort_by_harm(findings: &mut [Finding], view: &ClusterView) {
 
 /// The harm of a finding, and its place among those with the same harm, the lowest first.
 fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
-    let loss = |is_recent: bool, place| (if is_recent { Harm::RecentLoss } else { Harm::NotNow }, place);
+    let loss =
+        |is_recent: bool, place| (if is_recent { Harm::RecentLoss } else { Harm::NotNow }, place);
 
     match &finding.problem {
         Problem::NoResponse | Problem::NoBroker { .. } => (Harm::NoService, 0),
 
         // Partitions wait for the controller, so it has to come back first.
-        Problem::NoController { .. } | Problem::ControllerCannotCommit(_) if view.totals.no_leader > 0 => {
+        Problem::NoController { .. } | Problem::ControllerCannotCommit(_)
+            if view.totals.no_leader > 0 =>
+        {
             (Harm::Outage, 1)
         }
         // The return of a broker does not end this one.
-        Problem::NoLeader { .. } if matches!(finding.remedy, Remedy::ElectUnclean(_)) => (Harm::Outage, 2),
+        Problem::NoLeader { .. } if matches!(finding.remedy, Remedy::ElectUnclean(_)) => {
+            (Harm::Outage, 2)
+        }
         Problem::NoLeader { .. } => (Harm::Outage, 3),
         Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => (Harm::Outage, 6),
         Problem::StaleLeader(_) => (Harm::Outage, 7),
@@ -79,14 +84,18 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
 
         Problem::Stalled { .. } => (Harm::Delay, 3),
         Problem::UnreadableRecords(_) => (Harm::Delay, 4),
-        Problem::GroupLag(lagging) if lagging.diagnosis.cause == Cause::NoMember => (Harm::NotNow, 5),
+        Problem::GroupLag(lagging) if lagging.diagnosis.cause == Cause::NoMember => {
+            (Harm::NotNow, 5)
+        }
         Problem::GroupLag(_) => (Harm::Delay, 6),
         Problem::GroupStuck(_) => (Harm::Delay, 7),
         Problem::OpenTransaction(_) => (Harm::Delay, 8),
         Problem::Bottleneck { .. } => (Harm::Delay, 9),
         Problem::Throttled(_) => (Harm::Delay, 10),
 
-        Problem::NodeDown { node, .. } if !node.is_dedicated_controller => (Harm::LessRedundancy, 0),
+        Problem::NodeDown { node, .. } if !node.is_dedicated_controller => {
+            (Harm::LessRedundancy, 0)
+        }
         Problem::NotServing { .. } => (Harm::LessRedundancy, 2),
         Problem::CatchingUp(_) => (Harm::LessRedundancy, 3),
         Problem::DiskLoss(_) | Problem::UncleanElection(_) => (Harm::LessRedundancy, 4),

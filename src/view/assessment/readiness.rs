@@ -8,7 +8,9 @@ use crate::{DiagnosisCause as Cause, FaultSuspect};
 /// # Errors
 /// The worst finding that prevents it and its root cause, as sentences.
 pub fn check_readiness(findings: &[Finding]) -> Result<(), String> {
-    let Some(obstacle) = findings.iter().find(|finding| prevents_writes(finding, findings)) else { return Ok(()) };
+    let Some(obstacle) = findings.iter().find(|finding| prevents_writes(finding, findings)) else {
+        return Ok(());
+    };
 
     let root = root_cause(obstacle, findings).map(|root| describe_root_cause(root, findings));
     let sentences: Vec<String> = [obstacle.symptom()].into_iter().chain(root).collect();
@@ -22,11 +24,17 @@ fn prevents_writes(finding: &Finding, findings: &[Finding]) -> bool {
         // Programs wait for readiness before they create topics that need every broker.
         Problem::NotServing { is_fenced, .. } => !is_fenced && finding.is_certain,
         // Leaders serve without a controller, but cannot remove a follower from the ISR.
-        Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => findings.iter().any(stops_a_replica),
+        Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => {
+            findings.iter().any(stops_a_replica)
+        }
         // A slow follower only delays the response.
-        Problem::Stalled { count, .. } => count.user > 0 && root_cause(finding, findings).is_some_and(stops_a_replica),
+        Problem::Stalled { count, .. } => {
+            count.user > 0 && root_cause(finding, findings).is_some_and(stops_a_replica)
+        }
         Problem::Diagnosed(diagnosis) => match (diagnosis.cause, diagnosis.suspects.first()) {
-            (Cause::NotEnoughReplicas, Some(FaultSuspect::Partition { partition })) => !partition.is_internal(),
+            (Cause::NotEnoughReplicas, Some(FaultSuspect::Partition { partition })) => {
+                !partition.is_internal()
+            }
             (cause, _) => matches!(cause, Cause::Paused | Cause::DiskFull | Cause::ClientLinkDown),
         },
         _ => false,

@@ -4,15 +4,20 @@
 
 use super::{Finding, Problem, Remedy};
 use crate::{
-    AttachedClusterDataKind, BrokerId, BrokerState, CommitBeyondLogEnd, DiagnosisCause, NodeName, PartitionCount,
-    PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, UncleanElection, UnhealthyPartition, VoterShortage,
+    AttachedClusterDataKind, BrokerId, BrokerState, CommitBeyondLogEnd, DiagnosisCause, NodeName,
+    PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, UncleanElection,
+    UnhealthyPartition, VoterShortage,
 };
 use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 /// `1,204 records`.
 fn format_records(count: u64, noun: &str) -> String {
-    format!("{} {}", format_thousands(i64::try_from(count).unwrap_or(i64::MAX)), inflect(noun, count == 1))
+    format!(
+        "{} {}",
+        format_thousands(i64::try_from(count).unwrap_or(i64::MAX)),
+        inflect(noun, count == 1)
+    )
 }
 
 /// A duration without its milliseconds.
@@ -52,8 +57,17 @@ fn format_partitions(example: &PartitionName, count: PartitionCount) -> String {
 }
 
 /// The name of the only partition or their number, and the verb that agrees with it.
-fn partitions_with_verb(example: &PartitionName, count: PartitionCount, singular: &str, plural: &str) -> String {
-    if count.total() <= 1 { format!("{example} {singular}") } else { count.with_verb(singular, plural) }
+fn partitions_with_verb(
+    example: &PartitionName,
+    count: PartitionCount,
+    singular: &str,
+    plural: &str,
+) -> String {
+    if count.total() <= 1 {
+        format!("{example} {singular}")
+    } else {
+        count.with_verb(singular, plural)
+    }
 }
 
 fn ids_of(nodes: &[NodeName]) -> Vec<BrokerId> {
@@ -70,7 +84,9 @@ impl Finding {
 
     /// The sentences without the remedy. There is at least one.
     pub(super) fn statements(&self) -> Vec<String> {
-        let Some(diagnosis) = self.any_diagnosis().filter(|one| one.cause != DiagnosisCause::CatchingUp) else {
+        let Some(diagnosis) =
+            self.any_diagnosis().filter(|one| one.cause != DiagnosisCause::CatchingUp)
+        else {
             return [vec![self.symptom()], self.reasons()].concat();
         };
 
@@ -98,7 +114,9 @@ impl Finding {
     pub fn symptom(&self) -> String {
         match &self.problem {
             Problem::NoResponse | Problem::NoBroker { .. } => "No broker answers.".to_owned(),
-            Problem::RuleBroken(broken) => format!("{} does not hold: {}.", broken.rule, broken.what),
+            Problem::RuleBroken(broken) => {
+                format!("{} does not hold: {}.", broken.rule, broken.what)
+            }
             Problem::RecordsLost(lost) => {
                 format!(
                     "The cluster has lost {}.",
@@ -112,10 +130,18 @@ impl Finding {
                 loss.broker
             ),
             Problem::UncleanElection(UncleanElection { name, lost_offsets: 0, .. }) => {
-                format!("{name} {} an unclean election.", if self.is_certain { "has had" } else { "may have had" })
+                format!(
+                    "{name} {} an unclean election.",
+                    if self.is_certain { "has had" } else { "may have had" }
+                )
             }
-            Problem::UncleanElection(election) => format!("{} lost records in an unclean election.", election.name),
-            Problem::NoController { election: Some(QuorumOutage { cut_off: Some((leader, _)), .. }), .. } => {
+            Problem::UncleanElection(election) => {
+                format!("{} lost records in an unclean election.", election.name)
+            }
+            Problem::NoController {
+                election: Some(QuorumOutage { cut_off: Some((leader, _)), .. }),
+                ..
+            } => {
                 format!("Controller {leader} has lost its majority.")
             }
             Problem::NoController { .. } if self.is_certain => "There is no controller.".to_owned(),
@@ -126,22 +152,35 @@ impl Finding {
             Problem::NodeDown { node, state: BrokerState::Silent { reason }, .. } => {
                 format!("{node:#} {}.", BrokerState::describe_silence(reason))
             }
-            Problem::NodeDown { node, state, .. } => format!("{node:#} is down: {}.", state.description()),
+            Problem::NodeDown { node, state, .. } => {
+                format!("{node:#} is down: {}.", state.description())
+            }
             Problem::NotServing { node, is_fenced: true } => format!("{node:#} is fenced."),
             Problem::NotServing { node, .. } if self.is_certain => format!("{node:#} is starting."),
             Problem::NotServing { node, .. } => format!("{node:#} has not answered yet."),
             Problem::NoLeader { partition, count } => {
-                format!("{} no leader.", partitions_with_verb(&partition.name, *count, "has", "have"))
+                format!(
+                    "{} no leader.",
+                    partitions_with_verb(&partition.name, *count, "has", "have")
+                )
             }
             Problem::StaleLeader(StaleLeader { name, broker, count }) => {
-                format!("Broker {broker} still acts as the leader of {}.", format_partitions(name, count.shortened()))
+                format!(
+                    "Broker {broker} still acts as the leader of {}.",
+                    format_partitions(name, count.shortened())
+                )
             }
             Problem::CatchingUp(one) if self.is_certain => {
                 format!("Broker {} is back, and fetches what it missed.", one.broker)
             }
-            Problem::CatchingUp(one) => format!("Broker {} is back, and has to fetch what it missed.", one.broker),
+            Problem::CatchingUp(one) => {
+                format!("Broker {} is back, and has to fetch what it missed.", one.broker)
+            }
             Problem::Stalled { partition, count } => {
-                format!("Writes with acks=all wait in {}.", format_partitions(&partition.name, *count))
+                format!(
+                    "Writes with acks=all wait in {}.",
+                    format_partitions(&partition.name, *count)
+                )
             }
             Problem::UnreadableRecords(unreadable) => format!(
                 "Consumers cannot read {} of {} yet.",
@@ -149,23 +188,35 @@ impl Finding {
                 format_partitions(&unreadable.partition, unreadable.count.shortened())
             ),
             Problem::UnderReplicated { count, .. } if !self.is_certain => {
-                format!("{} under-replicated in the metadata of one broker.", count.with_verb("is", "are"))
+                format!(
+                    "{} under-replicated in the metadata of one broker.",
+                    count.with_verb("is", "are")
+                )
             }
-            Problem::UnderReplicated { count, .. } => format!("{} under-replicated.", count.with_verb("is", "are")),
+            Problem::UnderReplicated { count, .. } => {
+                format!("{} under-replicated.", count.with_verb("is", "are"))
+            }
             Problem::Reassigning(count) => {
-                format!("The controller reassigns {}.", format_counted_noun(*count as usize, "partition"))
+                format!(
+                    "The controller reassigns {}.",
+                    format_counted_noun(*count as usize, "partition")
+                )
             }
             Problem::Diagnosed(diagnosis) => diagnosis.symptom.clone(),
             Problem::GroupLag(lagging) => lagging.diagnosis.symptom.clone(),
             Problem::GroupStuck(stuck) => format!(
                 "{} has committed nothing in {} for {}.",
                 stuck.name,
-                format_partitions(&stuck.partition, PartitionCount { user: stuck.partitions as u32, internal: 0 }),
+                format_partitions(
+                    &stuck.partition,
+                    PartitionCount { user: stuck.partitions as u32, internal: 0 }
+                ),
                 format_seconds(stuck.stalled_ms)
             ),
             Problem::NoCoordinator(groups) => {
                 // An attached console may not have found the new one yet.
-                let coordinator = if self.is_certain { "coordinator" } else { "coordinator, as far as is known" };
+                let coordinator =
+                    if self.is_certain { "coordinator" } else { "coordinator, as far as is known" };
                 match groups.group_count {
                     0 | 1 => format!("{} has no {coordinator}.", groups.group),
                     count => format!(
@@ -175,18 +226,37 @@ impl Finding {
                     ),
                 }
             }
-            Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { group, partition, partition_count, .. }) => {
+            Problem::CommitBeyondLogEnd(CommitBeyondLogEnd {
+                group,
+                partition,
+                partition_count,
+                ..
+            }) => {
                 let count = PartitionCount { user: *partition_count as u32, internal: 0 };
-                format!("{group} has committed beyond the end of {}.", format_partitions(partition, count))
+                format!(
+                    "{group} has committed beyond the end of {}.",
+                    format_partitions(partition, count)
+                )
             }
             Problem::OpenTransaction(long) => match long.transaction_count {
-                0 | 1 => format!("{} has had a transaction open for {}.", long.id, format_seconds(long.open.for_ms)),
-                count => format!("{count} transactions have been open for up to {}.", format_seconds(long.open.for_ms)),
+                0 | 1 => format!(
+                    "{} has had a transaction open for {}.",
+                    long.id,
+                    format_seconds(long.open.for_ms)
+                ),
+                count => format!(
+                    "{count} transactions have been open for up to {}.",
+                    format_seconds(long.open.for_ms)
+                ),
             },
             Problem::Throttled(throttled) => match throttled.client_count {
                 0 | 1 => format!("A quota slows {}.", throttled.client),
                 count => {
-                    format!("Quotas slow {} and {}.", throttled.client, format_counted_noun(count - 1, "other client"))
+                    format!(
+                        "Quotas slow {} and {}.",
+                        throttled.client,
+                        format_counted_noun(count - 1, "other client")
+                    )
                 }
             },
             Problem::Bottleneck { bottleneck, .. } => {
@@ -197,13 +267,16 @@ impl Finding {
                 )
             }
             Problem::NoSpareVoter(VoterShortage { voters, missing }) => {
-                let state = if self.is_certain { "are up and connected" } else { "are known to be up" };
+                let state =
+                    if self.is_certain { "are up and connected" } else { "are known to be up" };
                 format!("Only {} of {voters} voters {state}.", voters - missing.len())
             }
             Problem::CommitIntervalUnknown { group, records } => {
                 format!("{group} has not committed {} yet.", format_records(*records, "record"))
             }
-            Problem::NotObserved(AttachedClusterDataKind::Quorum) => "The state of the quorum is unknown.".to_owned(),
+            Problem::NotObserved(AttachedClusterDataKind::Quorum) => {
+                "The state of the quorum is unknown.".to_owned()
+            }
             Problem::NotObserved(kind) => format!("The state of the {} is unknown.", kind.label()),
         }
     }
@@ -288,7 +361,11 @@ impl Finding {
         vec![reason]
     }
 
-    fn leaderless_reasons(&self, partition: &UnhealthyPartition, count: PartitionCount) -> Vec<String> {
+    fn leaderless_reasons(
+        &self,
+        partition: &UnhealthyPartition,
+        count: PartitionCount,
+    ) -> Vec<String> {
         let candidates = &partition.candidates;
         let replicas = [&candidates.eligible[..], &candidates.ineligible].concat();
         // Other partitions can have other candidates, so the reason names its own.
@@ -301,13 +378,22 @@ impl Finding {
             (Remedy::Wait, _) if self.cause.is_some() => {
                 format!("An eligible replica{of_name} runs, but no controller can elect it.")
             }
-            (Remedy::Wait, _) => format!("The controller has yet to elect an eligible replica{of_name}."),
-            (Remedy::Start(_), [only]) => format!("{subject} has only one replica, on broker {only}."),
-            _ if candidates.eligible.is_empty() => format!("No replica{of_name} is known to have every record."),
+            (Remedy::Wait, _) => {
+                format!("The controller has yet to elect an eligible replica{of_name}.")
+            }
+            (Remedy::Start(_), [only]) => {
+                format!("{subject} has only one replica, on broker {only}.")
+            }
+            _ if candidates.eligible.is_empty() => {
+                format!("No replica{of_name} is known to have every record.")
+            }
             _ if candidates.ineligible.is_empty() => format!("No replica{of_name} is available."),
             _ => {
                 let is = if candidates.eligible.len() == 1 { "is" } else { "are" };
-                format!("Only {} {is} eligible as the leader{of_name}.", format_ids("broker", &candidates.eligible))
+                format!(
+                    "Only {} {is} eligible as the leader{of_name}.",
+                    format_ids("broker", &candidates.eligible)
+                )
             }
         }];
 
@@ -322,11 +408,12 @@ impl Finding {
         }
 
         if &*name.topic == "__consumer_offsets" {
-            reasons.push(format!("The groups in {name} have no coordinator, so they cannot join or commit."));
-            reasons.extend(
-                (replicas.len() == 1)
-                    .then(|| "offsets.topic.replication.factor was 1, and `reassign` adds replicas.".to_owned()),
-            );
+            reasons.push(format!(
+                "The groups in {name} have no coordinator, so they cannot join or commit."
+            ));
+            reasons.extend((replicas.len() == 1).then(|| {
+                "offsets.topic.replication.factor was 1, and `reassign` adds replicas.".to_owned()
+            }));
         }
         reasons
     }
@@ -336,7 +423,9 @@ impl Finding {
         match &self.remedy {
             Remedy::None | Remedy::Wait => None,
             Remedy::Start(nodes) => Some(start_sentence(nodes)),
-            Remedy::ElectUnclean(name) => Some(format!("`elect unclean {name}` ends it, and can lose records.")),
+            Remedy::ElectUnclean(name) => {
+                Some(format!("`elect unclean {name}` ends it, and can lose records."))
+            }
         }
     }
 }
@@ -344,7 +433,9 @@ impl Finding {
 fn quorum_reason(election: Option<&QuorumOutage>) -> String {
     match election {
         None => "The quorum has too few voters, or the brokers do not reach its leader.".to_owned(),
-        Some(QuorumOutage { up: 0, voters: 1, .. }) => "The only voter of the quorum is down.".to_owned(),
+        Some(QuorumOutage { up: 0, voters: 1, .. }) => {
+            "The only voter of the quorum is down.".to_owned()
+        }
         Some(QuorumOutage { up, voters, needed, .. }) if up < needed => {
             format!("The quorum needs a majority of {needed}, and has {up} of its {voters} voters.")
         }

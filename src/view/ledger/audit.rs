@@ -34,7 +34,8 @@ pub struct RecordAudit {
 
 impl RecordAudit {
     pub(super) fn on_acked(&mut self, partition: &TopicPartition, offset: i64) {
-        if let (Some(acked), Ok(offset)) = (bounded_entry(&mut self.acked, partition.clone()), u64::try_from(offset))
+        if let (Some(acked), Ok(offset)) =
+            (bounded_entry(&mut self.acked, partition.clone()), u64::try_from(offset))
             && acked.range_count() < RANGES_MAX
         {
             acked.insert(offset);
@@ -42,7 +43,13 @@ impl RecordAudit {
     }
 
     /// A member of a group has read a record: a background consumer, or a command that only prints it.
-    pub fn on_read(&mut self, group: &str, partition: &TopicPartition, offset: i64, is_printed: bool) {
+    pub fn on_read(
+        &mut self,
+        group: &str,
+        partition: &TopicPartition,
+        offset: i64,
+        is_printed: bool,
+    ) {
         let reads = bounded_entry(&mut self.reads, (group.to_owned(), partition.clone()));
         let (Some(reads), Ok(offset)) = (reads, u64::try_from(offset)) else { return };
         let offsets = if is_printed { &mut reads.printed } else { &mut reads.processed };
@@ -53,7 +60,8 @@ impl RecordAudit {
 
     pub(super) fn on_topic_deleted(&mut self, topic: &str) {
         let of_topic = self.acked.iter().filter(|(partition, _)| partition.topic == topic);
-        self.deleted_with_topics += of_topic.map(|(_, acked)| acked.numbers().count() as u64).sum::<u64>();
+        self.deleted_with_topics +=
+            of_topic.map(|(_, acked)| acked.numbers().count() as u64).sum::<u64>();
         self.acked.retain(|partition, _| partition.topic != topic);
         self.reads.retain(|(_, partition), _| partition.topic != topic);
     }
@@ -68,9 +76,15 @@ impl RecordAudit {
         self.reads.keys().map(|(group, _)| group.as_str()).collect()
     }
 
-    fn acked_in(&self, partition: &TopicPartition, offsets: Range<i64>) -> impl Iterator<Item = u64> {
+    fn acked_in(
+        &self,
+        partition: &TopicPartition,
+        offsets: Range<i64>,
+    ) -> impl Iterator<Item = u64> {
         let all = self.acked.get(partition).into_iter().flat_map(RangeSet::numbers);
-        all.filter(move |offset| i64::try_from(*offset).is_ok_and(|offset| offsets.contains(&offset)))
+        all.filter(move |offset| {
+            i64::try_from(*offset).is_ok_and(|offset| offsets.contains(&offset))
+        })
     }
 
     /// How many acknowledged records have these offsets.
@@ -88,7 +102,9 @@ impl RecordAudit {
     ) -> u64 {
         let reads = self.reads.get(&(group.to_owned(), partition.clone()));
         let is_incomplete = match reads {
-            Some(reads) => reads.processed.range_count().max(reads.printed.range_count()) >= RANGES_MAX,
+            Some(reads) => {
+                reads.processed.range_count().max(reads.printed.range_count()) >= RANGES_MAX
+            }
             None => self.reads.len() >= SETS_MAX,
         };
         if is_incomplete {
@@ -118,10 +134,11 @@ mod tests {
         let partition = TopicPartition::new("orders", 0);
         // Offset 3 is the marker of a transaction.
         [0, 1, 2, 4, 5, 6].into_iter().for_each(|offset| audit.on_acked(&partition, offset));
-        [(0, false), (1, true), (5, false)]
-            .into_iter()
-            .for_each(|(offset, is_printed)| audit.on_read("billing", &partition, offset, is_printed));
-        let unread = |counts_printed| audit.count_unread("billing", &partition, 0..6, counts_printed);
+        [(0, false), (1, true), (5, false)].into_iter().for_each(|(offset, is_printed)| {
+            audit.on_read("billing", &partition, offset, is_printed)
+        });
+        let unread =
+            |counts_printed| audit.count_unread("billing", &partition, 0..6, counts_printed);
         assert_eq!((unread(false), unread(true), audit.count_acked(&partition, 2..5)), (3, 2, 2));
         audit.on_topic_deleted("orders");
         assert_eq!((audit.deleted_with_topics, audit.partitions().count()), (6, 0));
@@ -136,7 +153,18 @@ mod tests {
             audit.on_read("billing", &partition, 2 * number + 1, false);
             audit.on_read(&format!("group-{number}"), &partition, 0, false);
         }
-        assert_eq!((audit.acked[&partition].range_count(), audit.reads.len()), (RANGES_MAX, SETS_MAX));
-        assert_eq!(["billing", "group-4999"].map(|group| audit.count_unread(group, &partition, 0..9, false)), [0, 0]);
+        assert_eq!(
+            (audit.acked[&partition].range_count(), audit.reads.len()),
+            (RANGES_MAX, SETS_MAX)
+        );
+        assert_eq!(
+            ["billing", "group-4999"].map(|group| audit.count_unread(
+                group,
+                &partition,
+                0..9,
+                false
+            )),
+            [0, 0]
+        );
     }
 }

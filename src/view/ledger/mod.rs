@@ -187,13 +187,21 @@ impl Ledger {
         if self.loads.len() >= LOADS_MAX {
             self.forget_idlest_load();
         }
-        self.loads
-            .insert(load, LoadProducerLedger { acks, last_active: self.counts.acked, ..LoadProducerLedger::default() });
+        self.loads.insert(
+            load,
+            LoadProducerLedger {
+                acks,
+                last_active: self.counts.acked,
+                ..LoadProducerLedger::default()
+            },
+        );
     }
 
     /// From now on the records of that load are treated like those of other producers.
     fn forget_idlest_load(&mut self) {
-        let Some((&idlest, _)) = self.loads.iter().min_by_key(|(_, load)| load.last_active) else { return };
+        let Some((&idlest, _)) = self.loads.iter().min_by_key(|(_, load)| load.last_active) else {
+            return;
+        };
         self.loads.remove(&idlest);
         for tracked in self.partitions.values_mut() {
             tracked.newest.remove(&idlest);
@@ -240,7 +248,9 @@ impl Ledger {
             Some((last, _)) if *last >= offset => self.mark_lost(tag, partition.clone(), offset),
             _ => {
                 // Two records were acknowledged at one offset: a new leader has reused it, and the first is lost.
-                if let Some(dropped) = tracked.unread.insert(offset, tag).filter(|dropped| *dropped != tag) {
+                if let Some(dropped) =
+                    tracked.unread.insert(offset, tag).filter(|dropped| *dropped != tag)
+                {
                     self.mark_lost(dropped, partition.clone(), offset);
                 }
             }
@@ -248,7 +258,12 @@ impl Ledger {
     }
 
     /// A record was read. Records without a tag of ours are reported too: they show which offsets were reused.
-    pub(crate) fn on_read(&mut self, partition: &TopicPartition, offset: i64, tag: Option<LedgerTag>) {
+    pub(crate) fn on_read(
+        &mut self,
+        partition: &TopicPartition,
+        offset: i64,
+        tag: Option<LedgerTag>,
+    ) {
         let tag = tag.filter(|tag| self.loads.contains_key(&tag.load));
         let tracked = self.partitions.entry(partition.clone()).or_default();
         tracked.from.get_or_insert(offset);
@@ -316,7 +331,12 @@ impl Ledger {
     }
 
     /// Counts acknowledged records as lost if a consumer passed their offsets without finding them.
-    fn mark_skipped_as_lost(&mut self, partition: &TopicPartition, offset: i64, tag: Option<LedgerTag>) {
+    fn mark_skipped_as_lost(
+        &mut self,
+        partition: &TopicPartition,
+        offset: i64,
+        tag: Option<LedgerTag>,
+    ) {
         let tracked = self.partitions.get_mut(partition).expect("a partition that is read");
         let ahead = tracked.unread.split_off(&(offset + 1));
         let passed = std::mem::replace(&mut tracked.unread, ahead);
@@ -352,15 +372,22 @@ impl Ledger {
     }
 
     /// Takes back records that were read and are no longer in the log.
-    fn retract_truncated_reads(&mut self, partition: &TopicPartition, dropped: Vec<(i64, Option<LedgerTag>)>) {
+    fn retract_truncated_reads(
+        &mut self,
+        partition: &TopicPartition,
+        dropped: Vec<(i64, Option<LedgerTag>)>,
+    ) {
         // If a record was written twice, the other one may still be there.
-        let retained: BTreeSet<LedgerTag> = match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0)
-        {
-            Some(tracked) => tracked.window.iter().filter_map(|(_, tag)| *tag).collect(),
-            None => BTreeSet::new(),
-        };
+        let retained: BTreeSet<LedgerTag> =
+            match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0) {
+                Some(tracked) => tracked.window.iter().filter_map(|(_, tag)| *tag).collect(),
+                None => BTreeSet::new(),
+            };
         for (offset, tag) in dropped.into_iter().filter_map(|(offset, tag)| Some((offset, tag?))) {
-            let Some(load) = self.loads.get_mut(&tag.load).filter(|_| !retained.contains(&tag)) else { continue };
+            let Some(load) = self.loads.get_mut(&tag.load).filter(|_| !retained.contains(&tag))
+            else {
+                continue;
+            };
             let was_read = load.consumed.remove(tag.number);
             self.counts.unacked_found -= u64::from(was_read && load.acks == Acks::None);
             if was_read && load.acked.contains(tag.number) {
@@ -399,14 +426,29 @@ impl Ledger {
     /// The present counts and losses.
     pub fn report(&self) -> LedgerReport {
         let lost = self.lost.iter().next().map(|(tag, (partition, _))| {
-            let offsets = self.lost.values().filter(|(other, _)| other == partition).map(|(_, offset)| *offset);
-            let (first_offset, last_offset) =
-                offsets.fold((i64::MAX, i64::MIN), |(first, last), offset| (first.min(offset), last.max(offset)));
+            let offsets = self
+                .lost
+                .values()
+                .filter(|(other, _)| other == partition)
+                .map(|(_, offset)| *offset);
+            let (first_offset, last_offset) = offsets
+                .fold((i64::MAX, i64::MIN), |(first, last), offset| {
+                    (first.min(offset), last.max(offset))
+                });
             let acks = self.loads.get(&tag.load).map_or(Acks::All, |load| load.acks);
             let count = self.counts.lost;
-            AckedRecordLoss { count, partition: partition.clone(), first_offset, last_offset, acks, leader_epoch: None }
+            AckedRecordLoss {
+                count,
+                partition: partition.clone(),
+                first_offset,
+                last_offset,
+                acks,
+                leader_epoch: None,
+            }
         });
-        let has_acks_1 = |tag: &&LedgerTag| self.loads.get(&tag.load).is_some_and(|load| load.acks == Acks::Leader);
+        let has_acks_1 = |tag: &&LedgerTag| {
+            self.loads.get(&tag.load).is_some_and(|load| load.acks == Acks::Leader)
+        };
         let lost_with_acks_1 = self.lost.keys().filter(has_acks_1).count() as u64;
         LedgerReport {
             counts: self.counts,
@@ -455,7 +497,9 @@ mod tests {
     #[test]
     fn an_acknowledged_and_read_record_is_readable_in_either_order() {
         let mut ledger = acked(10, Acks::All);
-        (0..12).for_each(|offset| read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1));
+        (0..12).for_each(|offset| {
+            read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1)
+        });
         ledger.on_acked(tag(11), &partition(), 10);
         let counts = ledger.report().counts;
         assert_eq!((counts.acked, counts.readable), (11, 11));
@@ -471,7 +515,10 @@ mod tests {
         let report = ledger.report();
         assert_eq!((report.counts.lost, report.counts.readable), (2, 3));
         let loss = report.lost.expect("two are lost");
-        assert_eq!((loss.count, loss.first_offset, loss.last_offset, loss.acks), (2, 2, 3, Acks::Leader));
+        assert_eq!(
+            (loss.count, loss.first_offset, loss.last_offset, loss.acks),
+            (2, 2, 3, Acks::Leader)
+        );
     }
 
     #[test]
@@ -499,7 +546,9 @@ mod tests {
     #[test]
     fn records_that_were_read_and_then_truncated_are_lost_until_they_reappear() {
         let mut ledger = acked(6, Acks::Leader);
-        (0..6).for_each(|offset| read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1));
+        (0..6).for_each(|offset| {
+            read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1)
+        });
         assert_eq!(ledger.report().counts.readable, 6);
         // The log was truncated at 4 and continues with other records.
         read(&mut ledger, 4, 9);
@@ -514,19 +563,27 @@ mod tests {
     #[test]
     fn a_reported_truncation_loses_read_and_unread_records() {
         let mut ledger = acked(6, Acks::Leader);
-        (0..4).for_each(|offset| read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1));
+        (0..4).for_each(|offset| {
+            read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1)
+        });
         ledger.on_truncated(&partition(), 3);
         assert_eq!((ledger.report().counts.lost, ledger.report().counts.readable), (3, 3));
         // The broker only lagged behind: all records are read again.
-        (3..6).for_each(|offset| read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1));
+        (3..6).for_each(|offset| {
+            read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1)
+        });
         assert_eq!((ledger.report().counts.lost, ledger.report().counts.readable), (0, 6));
     }
 
     #[test]
     fn reading_the_same_again_is_no_duplicate_but_the_same_record_elsewhere_is() {
         let mut ledger = acked(3, Acks::All);
-        (0..3).for_each(|offset| read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1));
-        (0..3).for_each(|offset| read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1));
+        (0..3).for_each(|offset| {
+            read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1)
+        });
+        (0..3).for_each(|offset| {
+            read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1)
+        });
         assert_eq!(ledger.report().counts.duplicated, 0);
         read(&mut ledger, 3, 2);
         let counts = ledger.report().counts;
@@ -562,7 +619,9 @@ mod tests {
     #[test]
     fn records_of_a_deleted_topic_are_not_lost() {
         let mut ledger = acked(6, Acks::All);
-        (0..4).for_each(|offset| read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1));
+        (0..4).for_each(|offset| {
+            read(&mut ledger, offset, u64::try_from(offset).expect("positive") + 1)
+        });
         ledger.on_truncated(&partition(), 3);
         assert_eq!(ledger.report().counts.lost, 3);
         ledger.on_topic_deleted("orders");
@@ -603,7 +662,11 @@ mod tests {
     #[test]
     fn a_tag_is_read_as_it_is_written() {
         assert_eq!(LedgerTag::parse(tag(12).to_string().as_bytes()), Some(tag(12)));
-        assert!([&b""[..], b"x/1", b"7", b"\xff/1", b"7/-1"].iter().all(|text| LedgerTag::parse(text).is_none()));
+        assert!(
+            [&b""[..], b"x/1", b"7", b"\xff/1", b"7/-1"]
+                .iter()
+                .all(|text| LedgerTag::parse(text).is_none())
+        );
     }
 
     #[test]
@@ -626,9 +689,15 @@ mod tests {
             ledger.on_read(&partition(), offset(round), Some(short(round)));
             read(&mut ledger, offset(round) + 1, round + 1);
         }
-        assert_eq!((ledger.loads.len(), ledger.partitions[&partition()].newest.len()), (LOADS_MAX, LOADS_MAX));
+        assert_eq!(
+            (ledger.loads.len(), ledger.partitions[&partition()].newest.len()),
+            (LOADS_MAX, LOADS_MAX)
+        );
         assert!(ledger.loads.contains_key(&LOAD));
         let counts = ledger.counts();
-        assert_eq!((counts.acked, counts.lost, counts.duplicated, counts.reordered), (2 * rounds, 0, 0, 0));
+        assert_eq!(
+            (counts.acked, counts.lost, counts.duplicated, counts.reordered),
+            (2 * rounds, 0, 0, 0)
+        );
     }
 }

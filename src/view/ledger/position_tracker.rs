@@ -46,8 +46,10 @@ impl LedgerConsumerPositionTracker {
         let Some(position) = self.positions.get_mut(partition) else {
             if let Some(next) = next {
                 ledger.on_read_start(partition, next);
-                self.positions
-                    .insert(partition.clone(), LedgerConsumerPosition { next, ..LedgerConsumerPosition::default() });
+                self.positions.insert(
+                    partition.clone(),
+                    LedgerConsumerPosition { next, ..LedgerConsumerPosition::default() },
+                );
             }
             return;
         };
@@ -92,7 +94,8 @@ mod tests {
 
     fn record(offset: i64, number: u64) -> ConsumerRecord {
         let tag = LedgerTag { load: LOAD, number }.to_string();
-        let headers = vec![("source".to_owned(), None), (TAG_HEADER.to_owned(), Some(Bytes::from(tag)))];
+        let headers =
+            vec![("source".to_owned(), None), (TAG_HEADER.to_owned(), Some(Bytes::from(tag)))];
         let record = Record { offset, timestamp: 0, key: None, value: None, headers };
         ConsumerRecord { partition: partition(), record, leader_epoch: 0 }
     }
@@ -107,10 +110,15 @@ mod tests {
         tracker.update_position(&mut ledger, &partition(), Some(0), 0);
         assert!(tracker.has_at_least_positions(1));
         for number in 1..=6_u64 {
-            ledger.on_acked(LedgerTag { load: LOAD, number }, &partition(), i64::try_from(number).expect("small") - 1);
+            ledger.on_acked(
+                LedgerTag { load: LOAD, number },
+                &partition(),
+                i64::try_from(number).expect("small") - 1,
+            );
         }
-        let records: Vec<_> =
-            (0..4).map(|offset| record(offset, u64::try_from(offset).expect("positive") + 1)).collect();
+        let records: Vec<_> = (0..4)
+            .map(|offset| record(offset, u64::try_from(offset).expect("positive") + 1))
+            .collect();
         tracker.on_records(&mut ledger, &records);
         tracker.update_position(&mut ledger, &partition(), Some(4), 4);
         assert_eq!(ledger.report().counts.readable, 4);

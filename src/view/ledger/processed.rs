@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn only_the_same_record_in_the_same_group_is_reprocessed() {
         let partition = TopicPartition::new("orders", 0);
-        let in_epoch = |epoch: i32, offsets: std::ops::Range<i64>| offsets.map(move |offset| (epoch, offset));
+        let in_epoch =
+            |epoch: i32, offsets: std::ops::Range<i64>| offsets.map(move |offset| (epoch, offset));
         let mut processed = ProcessedRecords::default();
 
         processed.on_processed("billing", &partition, in_epoch(0, 0..10));
@@ -88,6 +89,9 @@ mod tests {
         processed.on_topic_deleted("orders");
         processed.on_processed("billing", &partition, in_epoch(0, 0..10));
 
-        assert_eq!(**processed.reprocessed(), BTreeMap::from([("audit".to_owned(), 0), ("billing".to_owned(), 3)]));
+        assert_eq!(
+            **processed.reprocessed(),
+            BTreeMap::from([("audit".to_owned(), 0), ("billing".to_owned(), 3)])
+        );
     }
 }

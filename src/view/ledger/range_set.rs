@@ -83,7 +83,10 @@ mod tests {
                 assert_eq!(ranges.remove(number), model.remove(&number));
             }
             assert_eq!(ranges.contains(number), model.contains(&number));
-            let starts = model.iter().filter(|number| **number == 0 || !model.contains(&(**number - 1))).count();
+            let starts = model
+                .iter()
+                .filter(|number| **number == 0 || !model.contains(&(**number - 1)))
+                .count();
             assert_eq!(ranges.range_count(), starts);
         }
     }

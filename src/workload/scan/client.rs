@@ -6,7 +6,9 @@
 use super::{PartitionScan, ScanIsolation, ScanRequest, TopicScan};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest, ListOffsetsResponse};
+use kafka_protocol::messages::{
+    BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest, ListOffsetsResponse,
+};
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_client::producer::is_retriable;
 use kafkarium_client::{
@@ -85,7 +87,13 @@ impl TopicScanClient {
         let id = self.last_request_id;
         self.in_flight.insert(id, purpose);
         let timeout_ms = REQUEST_TIMEOUT_MS;
-        output.requests.push(OutgoingClientRequest { id, to, request, timeout_ms, expects_response: true });
+        output.requests.push(OutgoingClientRequest {
+            id,
+            to,
+            request,
+            timeout_ms,
+            expects_response: true,
+        });
     }
 
     fn refresh_metadata_soon(&mut self, now_ms: u64) {
@@ -117,7 +125,8 @@ impl TopicScanClient {
 
     /// The next request to the leader of some partitions, and what each of them asks in it.
     fn build_request(&mut self, numbers: &[i32]) -> Option<(Request, BTreeMap<i32, ScanRequest>)> {
-        let mut partitions = Vec::from_iter(numbers.iter().map(|number| &self.scan.partitions[number]));
+        let mut partitions =
+            Vec::from_iter(numbers.iter().map(|number| &self.scan.partitions[number]));
         // Only the first partition is sure to get a batch, whatever its size.
         partitions.sort_by_key(|partition| !partition.is_starved());
         let has_backlog = partitions.iter().any(|partition| partition.has_backlog());
@@ -126,25 +135,32 @@ impl TopicScanClient {
         let mut fetches = Vec::new();
         for partition in partitions {
             match partition.next_request() {
-                Some(ScanRequest::ListOffsets(timestamp_ms)) => lookups.push((partition, timestamp_ms)),
+                Some(ScanRequest::ListOffsets(timestamp_ms)) => {
+                    lookups.push((partition, timestamp_ms))
+                }
                 // A partition at its end is not fetched while its broker cannot hold the request.
                 Some(ScanRequest::Fetch(..)) if has_backlog && !partition.has_backlog() => {
                     self.waiting_since_ms.remove(&partition.number());
                 }
-                Some(ScanRequest::Fetch(offset, isolation)) => fetches.push((partition, offset, isolation)),
+                Some(ScanRequest::Fetch(offset, isolation)) => {
+                    fetches.push((partition, offset, isolation))
+                }
                 None => {}
             }
         }
 
         if !lookups.is_empty() {
-            let asked = lookups.iter().map(|(partition, at)| (partition.number(), ScanRequest::ListOffsets(*at)));
+            let asked = lookups
+                .iter()
+                .map(|(partition, at)| (partition.number(), ScanRequest::ListOffsets(*at)));
             return Some((self.list_offsets_request(&lookups), asked.collect()));
         }
 
         let (.., isolation) = *fetches.first()?;
         fetches.retain(|(.., own)| *own == isolation);
-        let asked =
-            fetches.iter().map(|(partition, offset, _)| (partition.number(), ScanRequest::Fetch(*offset, isolation)));
+        let asked = fetches.iter().map(|(partition, offset, _)| {
+            (partition.number(), ScanRequest::Fetch(*offset, isolation))
+        });
         Some((self.fetch_request(&fetches, isolation, has_backlog), asked.collect()))
     }
 
@@ -159,7 +175,11 @@ impl TopicScanClient {
         let topic = ListOffsetsTopic::default()
             .with_name(to_topic_name(&self.scan.request.topic))
             .with_partitions(parts.collect());
-        Request::ListOffsets(ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1)).with_topics(vec![topic]))
+        Request::ListOffsets(
+            ListOffsetsRequest::default()
+                .with_replica_id(WireBrokerId(-1))
+                .with_topics(vec![topic]),
+        )
     }
 
     fn fetch_request(
@@ -168,7 +188,8 @@ impl TopicScanClient {
         isolation: ScanIsolation,
         has_backlog: bool,
     ) -> Request {
-        let share = (FETCH_MAX_BYTES / self.scan.partitions.len()).clamp(PARTITION_BYTES_MIN, PARTITION_BYTES_MAX);
+        let share = (FETCH_MAX_BYTES / self.scan.partitions.len())
+            .clamp(PARTITION_BYTES_MIN, PARTITION_BYTES_MAX);
         let parts = fetches.iter().map(|(partition, offset, _)| {
             FetchPartition::default()
                 .with_partition(partition.number())
@@ -178,8 +199,9 @@ impl TopicScanClient {
                 .with_partition_max_bytes(share as i32)
         });
 
-        let topic =
-            FetchTopic::default().with_topic(to_topic_name(&self.scan.request.topic)).with_partitions(parts.collect());
+        let topic = FetchTopic::default()
+            .with_topic(to_topic_name(&self.scan.request.topic))
+            .with_partitions(parts.collect());
         let request = FetchRequest::default()
             .with_replica_id(WireBrokerId(-1))
             .with_max_wait_ms(if has_backlog { 0 } else { FETCH_MAX_WAIT_MS })
@@ -201,12 +223,17 @@ impl TopicScanClient {
         if error == ErrorCode::UnknownTopicOrPartition {
             self.scan.on_topic_missing();
         } else if !topic.partitions.is_empty() {
-            self.scan.on_topic(topic.topic_id.as_u128(), topic.partitions.iter().map(|part| part.partition_index));
+            self.scan.on_topic(
+                topic.topic_id.as_u128(),
+                topic.partitions.iter().map(|part| part.partition_index),
+            );
         }
 
         // While the reader pauses, no fetch shows how far the logs have grown.
         let is_forward = self.scan.request.direction == TailDirection::Forward;
-        if is_forward && self.scan.partitions.values().any(|partition| partition.next_request().is_none()) {
+        if is_forward
+            && self.scan.partitions.values().any(|partition| partition.next_request().is_none())
+        {
             self.scan.partitions_mut().for_each(|partition| partition.is_end_stale = true);
         }
     }
@@ -251,7 +278,9 @@ impl TopicScanClient {
     ) {
         for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
             let number = part.partition_index;
-            let Some(&request @ ScanRequest::ListOffsets(timestamp_ms)) = asked.get(&number) else { continue };
+            let Some(&request @ ScanRequest::ListOffsets(timestamp_ms)) = asked.get(&number) else {
+                continue;
+            };
             let error = ErrorCode::from_code(part.error_code);
             if let Some(partition) = self.accept(now_ms, broker, (number, request), error) {
                 partition.on_offset(timestamp_ms, part.offset);
@@ -267,14 +296,20 @@ impl TopicScanClient {
         response: &ClientFetchResponse,
     ) {
         let throttle_ms = u64::try_from(response.throttle_time_ms).unwrap_or(0);
-        let backoff_ms = if response.error.is_none() { throttle_ms } else { throttle_ms.max(RETRY_BACKOFF_MS) };
+        let backoff_ms =
+            if response.error.is_none() { throttle_ms } else { throttle_ms.max(RETRY_BACKOFF_MS) };
         self.not_before_ms.insert(broker, now_ms + backoff_ms);
 
         let parts = || response.topics.iter().flat_map(|topic| &topic.partitions);
         let had_room = throttle_ms == 0 && parts().all(|part| part.records.is_empty());
         for part in parts() {
-            let Some(&request @ ScanRequest::Fetch(offset, isolation)) = asked.get(&part.partition) else { continue };
-            if let Some(partition) = self.accept(now_ms, broker, (part.partition, request), part.error) {
+            let Some(&request @ ScanRequest::Fetch(offset, isolation)) = asked.get(&part.partition)
+            else {
+                continue;
+            };
+            if let Some(partition) =
+                self.accept(now_ms, broker, (part.partition, request), part.error)
+            {
                 partition.on_fetched(offset, isolation, part, had_room);
             }
         }
@@ -284,7 +319,8 @@ impl TopicScanClient {
 impl Client for TopicScanClient {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let addresses = std::mem::take(&mut self.addresses);
-        let mut output = ClientStateMachineOutput { addresses, ..ClientStateMachineOutput::default() };
+        let mut output =
+            ClientStateMachineOutput { addresses, ..ClientStateMachineOutput::default() };
 
         for (leader, numbers) in self.partitions_by_leader(now_ms) {
             let is_busy = |purpose: &InFlight| matches!(purpose, InFlight::Partitions(broker, _) if *broker == leader);
@@ -300,13 +336,16 @@ impl Client for TopicScanClient {
             }
         }
 
-        let awaits_metadata = self.in_flight.values().any(|purpose| matches!(purpose, InFlight::Metadata));
+        let awaits_metadata =
+            self.in_flight.values().any(|purpose| matches!(purpose, InFlight::Metadata));
         if now_ms < self.metadata_due_ms {
             output.wake_at(self.metadata_due_ms);
         } else if !awaits_metadata {
             self.metadata_due_ms = now_ms + METADATA_MAX_AGE_MS;
-            let request =
-                ClientMetadataCache::build_request(Some(std::slice::from_ref(&self.scan.request.topic)), false);
+            let request = ClientMetadataCache::build_request(
+                Some(std::slice::from_ref(&self.scan.request.topic)),
+                false,
+            );
             self.send(&mut output, request, InFlight::Metadata);
         }
         output

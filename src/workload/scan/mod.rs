@@ -14,7 +14,9 @@ pub use partition::{PartitionScan, ScanIsolation, ScanRequest};
 
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_command::RecordTransaction;
-use kafkarium_view::{TailDirection, TailStart, TailTopicState, TailUpdate, TopicTailRequest, TransactionMarker};
+use kafkarium_view::{
+    TailDirection, TailStart, TailTopicState, TailUpdate, TopicTailRequest, TransactionMarker,
+};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
@@ -66,12 +68,17 @@ impl TopicScan {
     /// The topic exists, with this id and these partitions.
     pub fn on_topic(&mut self, id: u128, numbers: impl IntoIterator<Item = i32>) {
         let request = &self.request;
-        let is_selected = |number: &i32| request.partitions.is_empty() || request.partitions.contains(number);
+        let is_selected =
+            |number: &i32| request.partitions.is_empty() || request.partitions.contains(number);
         // All records of a partition or topic that appears later are new.
-        let default_start = if self.topic == TailTopicState::Unknown { request.from } else { TailStart::Start };
+        let default_start =
+            if self.topic == TailTopicState::Unknown { request.from } else { TailStart::Start };
 
         for number in numbers.into_iter().filter(is_selected) {
-            let start = request.offsets.get(&number).map_or(default_start, |offset| TailStart::Offset(*offset));
+            let start = request
+                .offsets
+                .get(&number)
+                .map_or(default_start, |offset| TailStart::Offset(*offset));
             self.partitions
                 .entry(number)
                 .or_insert_with(|| PartitionScan::new(request, number, start, self.is_bounded));
@@ -117,7 +124,11 @@ impl TopicScan {
 
         TailUpdate {
             direction: self.request.direction,
-            start_offsets: self.partitions.values_mut().filter_map(PartitionScan::take_start_offset).collect(),
+            start_offsets: self
+                .partitions
+                .values_mut()
+                .filter_map(PartitionScan::take_start_offset)
+                .collect(),
             topic: self.topic,
             problem: self.problem().unwrap_or_default(),
             left: left.filter(|_| is_known),
@@ -134,17 +145,23 @@ impl TopicScan {
             TailTopicState::Exists(_) => {}
         }
 
-        if let Some(number) = self.request.partitions.iter().find(|number| !self.partitions.contains_key(number)) {
+        if let Some(number) =
+            self.request.partitions.iter().find(|number| !self.partitions.contains_key(number))
+        {
             return Some(format!("there is no partition {number}"));
         }
-        if let Some(error) = self.partitions.values().find_map(|partition| partition.error.clone()) {
+        if let Some(error) = self.partitions.values().find_map(|partition| partition.error.clone())
+        {
             return Some(error);
         }
 
-        let unavailable = Vec::from_iter(self.partitions.values().filter(|partition| partition.is_unavailable));
+        let unavailable =
+            Vec::from_iter(self.partitions.values().filter(|partition| partition.is_unavailable));
         match unavailable[..] {
             [] => None,
-            [partition] => Some(format!("partition {} has no leader that answers", partition.number())),
+            [partition] => {
+                Some(format!("partition {} has no leader that answers", partition.number()))
+            }
             _ => Some(format!("{} partitions have no leader that answers", unavailable.len())),
         }
     }

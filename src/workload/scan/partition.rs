@@ -81,7 +81,12 @@ pub struct PartitionScan {
 }
 
 impl PartitionScan {
-    pub(super) fn new(request: &TopicTailRequest, number: i32, start: TailStart, is_bounded: bool) -> PartitionScan {
+    pub(super) fn new(
+        request: &TopicTailRequest,
+        number: i32,
+        start: TailStart,
+        is_bounded: bool,
+    ) -> PartitionScan {
         PartitionScan {
             name: TopicPartition::new(&request.topic, number),
             direction: request.direction,
@@ -127,13 +132,17 @@ impl PartitionScan {
 
     /// The request that it needs next; `None` if it has fetched enough, or everything.
     pub fn next_request(&self) -> Option<ScanRequest> {
-        let Some(log_start) = self.log_start else { return Some(ScanRequest::ListOffsets(EARLIEST_TIMESTAMP)) };
+        let Some(log_start) = self.log_start else {
+            return Some(ScanRequest::ListOffsets(EARLIEST_TIMESTAMP));
+        };
         let Some(end) = self.high_watermark.filter(|_| !self.is_end_stale) else {
             return Some(ScanRequest::ListOffsets(LATEST_TIMESTAMP));
         };
         let position = match (self.position, self.start) {
             (Some(position), _) => position,
-            (None, TailStart::Time(timestamp_ms)) => return Some(ScanRequest::ListOffsets(timestamp_ms.max(0))),
+            (None, TailStart::Time(timestamp_ms)) => {
+                return Some(ScanRequest::ListOffsets(timestamp_ms.max(0)));
+            }
             (None, _) => return None,
         };
 
@@ -144,16 +153,21 @@ impl PartitionScan {
 
         let offset = match self.direction {
             TailDirection::Forward => position,
-            TailDirection::Backward => position.saturating_sub(self.span).max(self.lowest_probe).max(log_start),
+            TailDirection::Backward => {
+                position.saturating_sub(self.span).max(self.lowest_probe).max(log_start)
+            }
         };
         let is_stable = offset < self.last_stable_offset.unwrap_or(end);
-        let isolation = if is_stable { ScanIsolation::ReadCommitted } else { ScanIsolation::ReadUncommitted };
+        let isolation =
+            if is_stable { ScanIsolation::ReadCommitted } else { ScanIsolation::ReadUncommitted };
         Some(ScanRequest::Fetch(offset, isolation))
     }
 
     /// Whether offsets remain to be fetched, or that is not known yet.
     pub fn has_backlog(&self) -> bool {
-        let (Some(position), Some(start), Some(end)) = (self.position, self.log_start, self.high_watermark) else {
+        let (Some(position), Some(start), Some(end)) =
+            (self.position, self.log_start, self.high_watermark)
+        else {
             return true;
         };
         match self.direction {
@@ -175,7 +189,10 @@ impl PartitionScan {
             }
         }
 
-        let (None, Some(start), Some(end)) = (self.position, self.log_start, self.high_watermark) else { return };
+        let (None, Some(start), Some(end)) = (self.position, self.log_start, self.high_watermark)
+        else {
+            return;
+        };
         let offset = match self.start {
             TailStart::Start => start,
             TailStart::End => end,
@@ -206,12 +223,21 @@ impl PartitionScan {
     }
 
     /// Handles the response to a fetch from `offset`. `had_room`: no other partition and no quota has kept its records out.
-    pub fn on_fetched(&mut self, offset: i64, isolation: ScanIsolation, part: &FetchReplyPartition, had_room: bool) {
-        let (Some(position), Some(known_end)) = (self.position, self.high_watermark) else { return };
+    pub fn on_fetched(
+        &mut self,
+        offset: i64,
+        isolation: ScanIsolation,
+        part: &FetchReplyPartition,
+        had_room: bool,
+    ) {
+        let (Some(position), Some(known_end)) = (self.position, self.high_watermark) else {
+            return;
+        };
         self.set_high_watermark(part.high_watermark);
         self.log_start = self.log_start.max(Some(part.log_start_offset));
         // A broker without transactions reports no last stable offset.
-        let stable = if part.last_stable_offset < 0 { part.high_watermark } else { part.last_stable_offset };
+        let stable =
+            if part.last_stable_offset < 0 { part.high_watermark } else { part.last_stable_offset };
         self.last_stable_offset = Some(stable);
 
         let has_transactions = part.records.iter().any(|batch| batch.header.is_transactional());
@@ -220,8 +246,13 @@ impl PartitionScan {
             return;
         }
 
-        let readable_end = if isolation == ScanIsolation::ReadCommitted { stable } else { part.high_watermark };
-        let Some(reached) = self.reached_offset(offset, known_end.min(readable_end), part, had_room) else { return };
+        let readable_end =
+            if isolation == ScanIsolation::ReadCommitted { stable } else { part.high_watermark };
+        let Some(reached) =
+            self.reached_offset(offset, known_end.min(readable_end), part, had_room)
+        else {
+            return;
+        };
         match self.direction {
             TailDirection::Forward => {
                 let end = reached.min(self.high_watermark.unwrap_or(reached)).max(position);
@@ -234,9 +265,13 @@ impl PartitionScan {
             }
             TailDirection::Backward => {
                 // The first batch is returned whole, so that it is not fetched again.
-                let first = part.records.first().map_or(offset, |batch| batch.header.base_offset.min(offset));
+                let first = part
+                    .records
+                    .first()
+                    .map_or(offset, |batch| batch.header.base_offset.min(offset));
                 let first = first.max(self.log_start.unwrap_or(0));
-                self.batches.extend(queued_batches(part, isolation, first..position).into_iter().rev());
+                self.batches
+                    .extend(queued_batches(part, isolation, first..position).into_iter().rev());
                 self.position = Some(first.min(position));
 
                 if std::mem::take(&mut self.lowest_probe) == 0 {
@@ -247,8 +282,18 @@ impl PartitionScan {
     }
 
     /// The offset up to which a response has all records; `None` if it shows nothing.
-    fn reached_offset(&mut self, offset: i64, end: i64, part: &FetchReplyPartition, had_room: bool) -> Option<i64> {
-        let last = part.records.last().map(|batch| batch.header.next_offset()).filter(|next| *next > offset);
+    fn reached_offset(
+        &mut self,
+        offset: i64,
+        end: i64,
+        part: &FetchReplyPartition,
+        had_room: bool,
+    ) -> Option<i64> {
+        let last = part
+            .records
+            .last()
+            .map(|batch| batch.header.next_offset())
+            .filter(|next| *next > offset);
         if last.is_none() && had_room && offset < end {
             self.empty_responses += 1;
             return (self.empty_responses >= EMPTY_RESPONSES_MAX).then_some(end);
@@ -284,9 +329,18 @@ impl PartitionScan {
             let item = if header.is_control() {
                 let Some(is_commit) = is_commit_marker(&record) else { continue };
                 let producer_id = header.producer_id;
-                ScanItem::Marker(TransactionMarker { partition: self.number(), offset, producer_id, is_commit })
+                ScanItem::Marker(TransactionMarker {
+                    partition: self.number(),
+                    offset,
+                    producer_id,
+                    is_commit,
+                })
             } else {
-                let record = ConsumerRecord { partition: self.name.clone(), record, leader_epoch: header.leader_epoch };
+                let record = ConsumerRecord {
+                    partition: self.name.clone(),
+                    record,
+                    leader_epoch: header.leader_epoch,
+                };
                 ScanItem::Record(record, queued.transaction)
             };
 
@@ -309,7 +363,9 @@ impl PartitionScan {
 
     /// The offsets that were not returned yet; `None` if they will be known soon.
     pub(super) fn offsets_left(&self) -> Option<u64> {
-        let (Some(position), Some(start), Some(end)) = (self.position, self.log_start, self.high_watermark) else {
+        let (Some(position), Some(start), Some(end)) =
+            (self.position, self.log_start, self.high_watermark)
+        else {
             return self.is_unavailable.then_some(0);
         };
 
@@ -330,16 +386,25 @@ impl PartitionScan {
 }
 
 /// The batches of a response that have some of these offsets, oldest first.
-fn queued_batches(part: &FetchReplyPartition, isolation: ScanIsolation, offsets: Range<i64>) -> Vec<QueuedBatch> {
-    let committed: BTreeSet<i64> = visible_batches(part, true).map(|batch| batch.header.base_offset).collect();
+fn queued_batches(
+    part: &FetchReplyPartition,
+    isolation: ScanIsolation,
+    offsets: Range<i64>,
+) -> Vec<QueuedBatch> {
+    let committed: BTreeSet<i64> =
+        visible_batches(part, true).map(|batch| batch.header.base_offset).collect();
 
     let mut queued = Vec::new();
     for batch in &part.records {
         let header = &batch.header;
         let transaction = match isolation {
             _ if !header.is_transactional() => RecordTransaction::None,
-            ScanIsolation::ReadUncommitted => RecordTransaction::Open { producer_id: header.producer_id },
-            ScanIsolation::ReadCommitted if committed.contains(&header.base_offset) => RecordTransaction::Committed,
+            ScanIsolation::ReadUncommitted => {
+                RecordTransaction::Open { producer_id: header.producer_id }
+            }
+            ScanIsolation::ReadCommitted if committed.contains(&header.base_offset) => {
+                RecordTransaction::Committed
+            }
             ScanIsolation::ReadCommitted => RecordTransaction::Aborted,
         };
 

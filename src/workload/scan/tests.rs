@@ -18,7 +18,8 @@ fn compacted_log(size: i64, timestamp_of: impl Fn(i64) -> i64) -> Log {
     let mut batches = Vec::new();
     for base in (0..40).filter(|index| index % 3 != 1).map(|index| index * size) {
         let builder = BatchBuilder::new().with_base_offset(base);
-        let builder = (base..base + size).fold(builder, |batch, at| batch.with_keyless_record(timestamp_of(at), b"v"));
+        let builder = (base..base + size)
+            .fold(builder, |batch, at| batch.with_keyless_record(timestamp_of(at), b"v"));
         batches.push(builder.build().expect("a batch"));
     }
     Log { batches, end: 45 * size }
@@ -26,7 +27,9 @@ fn compacted_log(size: i64, timestamp_of: impl Fn(i64) -> i64) -> Log {
 
 fn respond(partition: &mut PartitionScan, log: &Log) {
     match partition.next_request() {
-        Some(ScanRequest::ListOffsets(at)) => partition.on_offset(at, if at == -1 { log.end } else { 0 }),
+        Some(ScanRequest::ListOffsets(at)) => {
+            partition.on_offset(at, if at == -1 { log.end } else { 0 })
+        }
         Some(ScanRequest::Fetch(offset, isolation)) => {
             let batches = log.batches.iter().filter(|batch| batch.header.last_offset() >= offset);
             let part = FetchReplyPartition {
@@ -42,8 +45,13 @@ fn respond(partition: &mut PartitionScan, log: &Log) {
 }
 
 /// The timestamp, partition and offset of all records that a scan returns. A partition without a log does not answer.
-fn scan_all(logs: &[Option<Log>], from: TailStart, direction: TailDirection) -> Vec<(i64, i32, i64)> {
-    let mut scan = TopicScan::new(&TopicTailRequest { from, direction, ..TopicTailRequest::default() });
+fn scan_all(
+    logs: &[Option<Log>],
+    from: TailStart,
+    direction: TailDirection,
+) -> Vec<(i64, i32, i64)> {
+    let mut scan =
+        TopicScan::new(&TopicTailRequest { from, direction, ..TopicTailRequest::default() });
     scan.on_topic(1, (0..).take(logs.len()));
 
     let mut found = Vec::new();
@@ -67,7 +75,8 @@ fn scan_all(logs: &[Option<Log>], from: TailStart, direction: TailDirection) -> 
 
 #[test]
 fn both_directions_return_every_record_once_in_the_order_of_time() {
-    let logs = [(1, 90), (7, 13), (200, 1)].map(|(size, step)| Some(compacted_log(size, |offset| offset * step)));
+    let logs = [(1, 90), (7, 13), (200, 1)]
+        .map(|(size, step)| Some(compacted_log(size, |offset| offset * step)));
 
     let forward = scan_all(&logs, TailStart::Start, TailDirection::Forward);
     assert_eq!(forward.len(), 27 * (1 + 7 + 200));
@@ -87,10 +96,14 @@ fn both_directions_return_every_record_once_in_the_order_of_time() {
 
 #[test]
 fn a_partition_keeps_its_order_if_its_timestamps_have_another() {
-    let logs = [Some(compacted_log(5, |offset| 1_000 - offset)), Some(compacted_log(5, |offset| 900 + offset))];
+    let logs = [
+        Some(compacted_log(5, |offset| 1_000 - offset)),
+        Some(compacted_log(5, |offset| 900 + offset)),
+    ];
 
     let records = scan_all(&logs, TailStart::Start, TailDirection::Forward);
-    let offsets = records.iter().filter(|(_, partition, _)| *partition == 0).map(|(.., offset)| *offset);
+    let offsets =
+        records.iter().filter(|(_, partition, _)| *partition == 0).map(|(.., offset)| *offset);
     assert!(offsets.is_sorted());
     assert_eq!(records.len(), 2 * 27 * 5);
 }

@@ -1,7 +1,9 @@
 //! The requests of a series. The client repeats no change, so that each answer is the broker's first.
 
 use crate::clusters::{BROKERS, FailoverCluster};
-use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
@@ -12,8 +14,8 @@ use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId, CreateTopicsRequest, DeleteTopicsRequest,
-    DescribeTopicPartitionsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest, MetadataRequest,
-    ProduceRequest, TopicName,
+    DescribeTopicPartitionsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
+    MetadataRequest, ProduceRequest, TopicName,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -63,20 +65,36 @@ fn format_errors<'a>(errors: impl Iterator<Item = (&'a TopicName, i32, i16)>) ->
 
 impl AdminClient<'_> {
     pub(crate) fn new(cluster: &mut dyn FailoverCluster) -> AdminClient<'_> {
-        AdminClient { cluster, topics: Vec::new(), running: BROKERS.to_vec(), reassigned: BTreeSet::new() }
+        AdminClient {
+            cluster,
+            topics: Vec::new(),
+            running: BROKERS.to_vec(),
+            reassigned: BTreeSet::new(),
+        }
     }
 
     fn send(&mut self, request: Request) -> Response {
         self.cluster.send(self.running[0], request)
     }
 
-    pub(crate) fn create_topic(&mut self, name: String, assignment: &[&[i32]], min_isr: u8, is_unclean: bool) {
-        let settings =
-            [("min.insync.replicas", min_isr.to_string()), ("unclean.leader.election.enable", is_unclean.to_string())];
-        let configs = settings
-            .map(|(key, value)| CreatableTopicConfig::default().with_name(key.into()).with_value(Some(value.into())));
+    pub(crate) fn create_topic(
+        &mut self,
+        name: String,
+        assignment: &[&[i32]],
+        min_isr: u8,
+        is_unclean: bool,
+    ) {
+        let settings = [
+            ("min.insync.replicas", min_isr.to_string()),
+            ("unclean.leader.election.enable", is_unclean.to_string()),
+        ];
+        let configs = settings.map(|(key, value)| {
+            CreatableTopicConfig::default().with_name(key.into()).with_value(Some(value.into()))
+        });
         let assignments = (0..).zip(assignment).map(|(number, replicas)| {
-            CreatableReplicaAssignment::default().with_partition_index(number).with_broker_ids(to_broker_ids(replicas))
+            CreatableReplicaAssignment::default()
+                .with_partition_index(number)
+                .with_broker_ids(to_broker_ids(replicas))
         });
         let topic = CreatableTopic::default()
             .with_name(TopicName(name.into()))
@@ -85,14 +103,18 @@ impl AdminClient<'_> {
             .with_assignments(assignments.collect())
             .with_configs(configs.to_vec());
         self.topics.push(topic.name.clone());
-        let response = self.send(Request::CreateTopics(CreateTopicsRequest::default().with_topics(vec![topic])));
+        let response = self
+            .send(Request::CreateTopics(CreateTopicsRequest::default().with_topics(vec![topic])));
         let Response::CreateTopics(response) = response else { unreachable!() };
         assert_eq!(response.topics[0].error_code, 0, "{response:?}");
     }
 
     pub(crate) fn delete_topics(&mut self) {
-        let topics = self.topics.drain(..).map(|name| DeleteTopicState::default().with_name(Some(name)));
-        let request = DeleteTopicsRequest::default().with_topics(topics.collect()).with_timeout_ms(TIMEOUT_MS);
+        let topics =
+            self.topics.drain(..).map(|name| DeleteTopicState::default().with_name(Some(name)));
+        let request = DeleteTopicsRequest::default()
+            .with_topics(topics.collect())
+            .with_timeout_ms(TIMEOUT_MS);
         self.send(Request::DeleteTopics(request));
     }
 
@@ -108,22 +130,32 @@ impl AdminClient<'_> {
         self.cluster.control_node("kill", id);
         self.cluster.control_node("start", id);
         // Only a controller answers this.
-        self.send(Request::ListPartitionReassignments(ListPartitionReassignmentsRequest::default()));
+        self.send(
+            Request::ListPartitionReassignments(ListPartitionReassignmentsRequest::default()),
+        );
         "restart controller".to_owned()
     }
 
-    pub(crate) fn elect_leaders(&mut self, election: ElectionType, partition_count: usize) -> String {
+    pub(crate) fn elect_leaders(
+        &mut self,
+        election: ElectionType,
+        partition_count: usize,
+    ) -> String {
         let partitions: Vec<i32> = (0..).take(partition_count).collect();
-        let topics = self
-            .topics
-            .iter()
-            .map(|name| TopicPartitions::default().with_topic(name.clone()).with_partitions(partitions.clone()));
+        let topics = self.topics.iter().map(|name| {
+            TopicPartitions::default().with_topic(name.clone()).with_partitions(partitions.clone())
+        });
         let request = ElectLeadersRequest::default()
             .with_election_type(election as i8)
             .with_topic_partitions(Some(topics.collect()));
-        let Response::ElectLeaders(response) = self.send(Request::ElectLeaders(request)) else { unreachable!() };
+        let Response::ElectLeaders(response) = self.send(Request::ElectLeaders(request)) else {
+            unreachable!()
+        };
         let errors = response.replica_election_results.iter().flat_map(|topic| {
-            topic.partition_result.iter().map(|result| (&topic.topic, result.partition_id, result.error_code))
+            topic
+                .partition_result
+                .iter()
+                .map(|result| (&topic.topic, result.partition_id, result.error_code))
         });
         format!("elect {election:?}: {}", format_errors(errors))
     }
@@ -133,15 +165,21 @@ impl AdminClient<'_> {
         let cancels = self.reassigned.remove(&partition);
         self.reassigned.extend((!cancels).then_some(partition));
         let replicas = (!cancels).then(|| to_broker_ids(replicas));
-        let target = ReassignablePartition::default().with_partition_index(partition).with_replicas(replicas.clone());
-        let topics = self
-            .topics
-            .iter()
-            .map(|name| ReassignableTopic::default().with_name(name.clone()).with_partitions(vec![target.clone()]));
+        let target = ReassignablePartition::default()
+            .with_partition_index(partition)
+            .with_replicas(replicas.clone());
+        let topics = self.topics.iter().map(|name| {
+            ReassignableTopic::default()
+                .with_name(name.clone())
+                .with_partitions(vec![target.clone()])
+        });
         let request = AlterPartitionReassignmentsRequest::default().with_topics(topics.collect());
         let response = self.send(Request::AlterPartitionReassignments(request));
         let Response::AlterPartitionReassignments(response) = response else { unreachable!() };
-        let errors = response.responses.iter().map(|topic| (&topic.name, partition, topic.partitions[0].error_code));
+        let errors = response
+            .responses
+            .iter()
+            .map(|topic| (&topic.name, partition, topic.partitions[0].error_code));
         let target = replicas.as_deref().map_or("cancel".to_owned(), format_ids);
         format!("reassign {partition} {target}: {}", format_errors(errors))
     }
@@ -172,13 +210,22 @@ impl AdminClient<'_> {
 
     /// The offset of a new record, which shows how many have survived, or the error.
     fn write(&mut self, topic: &TopicName, state: &Partition) -> String {
-        let batch = BatchBuilder::new().with_keyless_record(-1, b"record").build().expect("a batch");
-        let data =
-            PartitionProduceData::default().with_index(state.partition_index).with_records(Some(batch.to_bytes()));
-        let topic = TopicProduceData::default().with_name(topic.clone()).with_partition_data(vec![data]);
-        let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(TIMEOUT_MS).with_topic_data(vec![topic]);
+        let batch =
+            BatchBuilder::new().with_keyless_record(-1, b"record").build().expect("a batch");
+        let data = PartitionProduceData::default()
+            .with_index(state.partition_index)
+            .with_records(Some(batch.to_bytes()));
+        let topic =
+            TopicProduceData::default().with_name(topic.clone()).with_partition_data(vec![data]);
+        let request = ProduceRequest::default()
+            .with_acks(-1)
+            .with_timeout_ms(TIMEOUT_MS)
+            .with_topic_data(vec![topic]);
         let broker = if state.leader_id.0 < 0 { self.running[0] } else { state.leader_id.0 };
-        let Response::Produce(response) = self.cluster.send(broker, Request::Produce(request)) else { unreachable!() };
+        let Response::Produce(response) = self.cluster.send(broker, Request::Produce(request))
+        else {
+            unreachable!()
+        };
         let result = &response.responses[0].partition_responses[0];
         match ErrorCode::from_code(result.error_code) {
             ErrorCode::None => result.base_offset.to_string(),
@@ -191,7 +238,8 @@ impl AdminClient<'_> {
         let mut previous = None;
         for _ in 0..POLLS_MAX {
             self.cluster.wait_for_next_poll();
-            let mut views: Vec<_> = self.running.clone().into_iter().map(|id| self.describe_if_in_sync(id)).collect();
+            let mut views: Vec<_> =
+                self.running.clone().into_iter().map(|id| self.describe_if_in_sync(id)).collect();
             if views.iter().all(|view| *view == previous)
                 && let Some(stable) = previous
             {
@@ -219,7 +267,10 @@ impl AdminClient<'_> {
         }
         let is_in_sync = |(_, state): &(TopicName, Partition)| {
             state.leader_id.0 < 0
-                || state.replica_nodes.iter().all(|id| self.running.contains(&id.0) == state.isr_nodes.contains(id))
+                || state
+                    .replica_nodes
+                    .iter()
+                    .all(|id| self.running.contains(&id.0) == state.isr_nodes.contains(id))
         };
         partitions.iter().all(is_in_sync).then_some(partitions)
     }

@@ -37,7 +37,8 @@ impl Layout {
 /// Three brokers and their controllers.
 pub(crate) trait FailoverCluster {
     /// `None`: the broker has not responded in time.
-    fn send_within(&mut self, broker: i32, request: Request, timeout: Duration) -> Option<Response>;
+    fn send_within(&mut self, broker: i32, request: Request, timeout: Duration)
+    -> Option<Response>;
     /// Panics if the broker does not respond.
     fn send(&mut self, broker: i32, request: Request) -> Response {
         self.send_within(broker, request, RESPONSE_TIMEOUT).expect("a response")
@@ -66,7 +67,10 @@ impl ApacheKafka {
     /// Starts a new cluster with the script `nodes`, which removes the one before.
     pub(crate) fn start_in_namespaces(layout: Layout) -> ApacheKafka {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/failover/nodes");
-        let kafka = ApacheKafka { addresses: BROKERS.map(|id| format!("10.77.0.{id}:9092")).to_vec(), script };
+        let kafka = ApacheKafka {
+            addresses: BROKERS.map(|id| format!("10.77.0.{id}:9092")).to_vec(),
+            script,
+        };
         kafka.run_script(&["up", layout.name()]);
         kafka
     }
@@ -78,15 +82,25 @@ impl ApacheKafka {
 }
 
 impl FailoverCluster for ApacheKafka {
-    fn send_within(&mut self, broker: i32, request: Request, timeout: Duration) -> Option<Response> {
+    fn send_within(
+        &mut self,
+        broker: i32,
+        request: Request,
+        timeout: Duration,
+    ) -> Option<Response> {
         let api = request.api();
         let version = max_request_version(api);
-        let header = RequestHeader { api, version, correlation_id: 0, client_id: None, client_host: None };
+        let header =
+            RequestHeader { api, version, correlation_id: 0, client_id: None, client_host: None };
 
         let index = BROKERS.iter().position(|id| *id == broker).expect("a broker");
         let mut socket = TcpStream::connect(&self.addresses[index]).ok()?;
         socket.set_read_timeout(Some(timeout)).expect("a valid timeout");
-        socket.write_all(&codec::encode_request(&header, &request).expect("a valid request").to_bytes()).ok()?;
+        socket
+            .write_all(
+                &codec::encode_request(&header, &request).expect("a valid request").to_bytes(),
+            )
+            .ok()?;
 
         let mut length = [0; 4];
         socket.read_exact(&mut length).ok()?;
@@ -129,7 +143,12 @@ impl SimulatedCluster {
 }
 
 impl FailoverCluster for SimulatedCluster {
-    fn send_within(&mut self, broker: i32, request: Request, timeout: Duration) -> Option<Response> {
+    fn send_within(
+        &mut self,
+        broker: i32,
+        request: Request,
+        timeout: Duration,
+    ) -> Option<Response> {
         let id = self.0.run_mut().world.send_admin_request(BrokerId(broker), request);
         let response = (0..timeout.as_millis()).find_map(|_| {
             self.advance(1);

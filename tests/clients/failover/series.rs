@@ -8,7 +8,8 @@ const RANDOM_STEPS: usize = 9;
 /// The replicas of each topic's partitions. Their orders differ, so that each has another failover.
 const ASSIGNMENT: [&[i32]; 3] = [&[1, 2, 3], &[3, 2, 1], &[2, 3, 1]];
 /// The name, `min.insync.replicas` and `unclean.leader.election.enable` of each topic.
-const TOPICS: [(&str, u8, bool); 3] = [("min1", 1, false), ("min2", 2, false), ("unclean", 2, true)];
+const TOPICS: [(&str, u8, bool); 3] =
+    [("min1", 1, false), ("min2", 2, false), ("unclean", 2, true)];
 
 /// Runs a series on a healthy cluster, and leaves it healthy. Returns a line for each step, and an indented line for each partition after it.
 pub(crate) fn run(seed: u64, cluster: &mut dyn FailoverCluster) -> String {
@@ -22,9 +23,12 @@ pub(crate) fn run(seed: u64, cluster: &mut dyn FailoverCluster) -> String {
     let mut lines = vec!["create".to_owned()];
     lines.extend(client.describe_and_write());
     for number in 0.. {
-        let down: Vec<i32> = BROKERS.into_iter().filter(|id| !client.running.contains(id)).collect();
+        let down: Vec<i32> =
+            BROKERS.into_iter().filter(|id| !client.running.contains(id)).collect();
         let step = match rng.choose(&down) {
-            start if number < RANDOM_STEPS => run_random_step(&mut client, &mut rng, start.copied()),
+            start if number < RANDOM_STEPS => {
+                run_random_step(&mut client, &mut rng, start.copied())
+            }
             Some(id) => client.control_broker("start", *id),
             None => break,
         };

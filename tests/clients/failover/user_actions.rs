@@ -2,7 +2,9 @@
 //!
 //! Each series has a new cluster, so that its first round of actions creates the cluster's first group and transaction.
 
-use crate::clusters::{ApacheKafka, BROKERS, CONTROLLER, FailoverCluster, Layout, SimulatedCluster};
+use crate::clusters::{
+    ApacheKafka, BROKERS, CONTROLLER, FailoverCluster, Layout, SimulatedCluster,
+};
 use crate::first_difference;
 use kafka_protocol::messages::MetadataRequest;
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
@@ -57,9 +59,13 @@ impl Series<'_> {
         let mut rounds = Vec::new();
         for round in 0..steps.matches('!').count() {
             let existing = UserResources::with_prefix(&format!("before{round}"));
-            self.user(&existing).run(UserAction::CreateTopic).expect("a healthy cluster creates a topic");
-            rounds
-                .push(UserResources { topic: existing.topic, ..UserResources::with_prefix(&format!("round{round}")) });
+            self.user(&existing)
+                .run(UserAction::CreateTopic)
+                .expect("a healthy cluster creates a topic");
+            rounds.push(UserResources {
+                topic: existing.topic,
+                ..UserResources::with_prefix(&format!("round{round}"))
+            });
         }
         self.wait_until_stable();
 
@@ -72,7 +78,9 @@ impl Series<'_> {
             lines.push(command.to_owned());
             if step.ends_with('!') {
                 let mut resources = rounds.next().expect("a round for each mark");
-                if let Some(known) = last_transactional_id.filter(|_| self.unavailable.contains(&CONTROLLER)) {
+                if let Some(known) =
+                    last_transactional_id.filter(|_| self.unavailable.contains(&CONTROLLER))
+                {
                     // A new id needs a producer id, and it is chance whether its coordinator still has a block of them.
                     resources.transactional_id = known;
                 }
@@ -114,14 +122,22 @@ impl Series<'_> {
     fn user<'a>(&'a mut self, resources: &'a UserResources) -> User<'a> {
         // Kafka may wait 30 s for a node that does not answer. Where actions fail anyway, fewer attempts save time.
         let attempts = if self.has_controller() && self.unavailable.len() < 2 { 80 } else { 8 };
-        User { bootstrap: BrokerId(self.available_brokers()[0]), transport: self, resources, attempts }
+        User {
+            bootstrap: BrokerId(self.available_brokers()[0]),
+            transport: self,
+            resources,
+            attempts,
+        }
     }
 
     /// Waits until each available broker lists exactly these brokers, as brokers and in every ISR.
     fn wait_until_stable(&mut self) {
         let available = self.available_brokers();
         let is_in_sync = |partition: &MetadataResponsePartition| {
-            partition.replica_nodes.iter().all(|id| available.contains(&id.0) == partition.isr_nodes.contains(id))
+            partition
+                .replica_nodes
+                .iter()
+                .all(|id| available.contains(&id.0) == partition.isr_nodes.contains(id))
         };
         let is_stable = |response: Option<Response>| {
             let Some(Response::Metadata(metadata)) = response else { return false };
@@ -152,7 +168,8 @@ impl UserTransport for Series<'_> {
 }
 
 fn answers_path(layout: Layout, name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/clients/failover/answers/{}-{name}.txt", layout.name()))
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join(format!("tests/clients/failover/answers/{}-{name}.txt", layout.name()))
 }
 
 fn run_series(cluster: &mut dyn FailoverCluster, layout: Layout, steps: &str) -> String {
@@ -171,7 +188,10 @@ fn compare_with_kafka(layout: Layout, series: &[(&str, &str)]) {
 
         let kafka = fs::read_to_string(path).expect("the series is recorded");
         let ours = run_series(&mut SimulatedCluster::new(seed, layout), layout, steps);
-        differences.extend(first_difference(&kafka, &ours).map(|difference| format!("series {name}: {difference}")));
+        differences.extend(
+            first_difference(&kafka, &ours)
+                .map(|difference| format!("series {name}: {difference}")),
+        );
     }
     assert!(differences.is_empty(), "{}", differences.join("\n\n"));
 }

@@ -2,7 +2,9 @@
 
 use crate::support::child_process::ChildProcess;
 use crate::support::cli::{home, kafkarium, run};
-use crate::support::{ServerProcess, eventually, free_ports, isolated_command, program_path, tolerant_flags};
+use crate::support::{
+    ServerProcess, eventually, free_ports, isolated_command, program_path, tolerant_flags,
+};
 use kafkarium::cli::exit::ExitStatus;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -35,7 +37,8 @@ fn an_unread_pipe_does_not_block_shutdown() {
     command.args(SERVE_ARGS).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut served = start_serve(command, home.path());
     // Several facts a partition: more than a pipe holds.
-    let (exit, _, stderr) = run(home.path(), &["ctl", "--socket", "s", "topic", "create", "t", "--partitions", "400"]);
+    let (exit, _, stderr) =
+        run(home.path(), &["ctl", "--socket", "s", "topic", "create", "t", "--partitions", "400"]);
     assert_eq!(exit, ExitStatus::Done, "{stderr}");
     served.signal(Signal::TERM);
     assert_eq!(served.wait_exit().code(), Some(0));
@@ -45,11 +48,18 @@ fn an_unread_pipe_does_not_block_shutdown() {
 fn under_nohup_it_outlives_its_terminal() {
     let home = home();
     let mut command = isolated_command(Path::new("/bin/sh"), home.path());
-    command.args(["-c", "trap '' HUP; exec \"$@\"", "sh"]).arg(program_path()).args(SERVE_ARGS).arg("--port=0");
+    command
+        .args(["-c", "trap '' HUP; exec \"$@\"", "sh"])
+        .arg(program_path())
+        .args(SERVE_ARGS)
+        .arg("--port=0");
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut served = start_serve(command, home.path());
     served.signal(Signal::HUP);
-    assert_eq!(run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0, ExitStatus::Done);
+    assert_eq!(
+        run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0,
+        ExitStatus::Done
+    );
     served.signal(Signal::INT);
     assert_eq!(served.wait_exit().code(), Some(0));
 }
@@ -58,11 +68,18 @@ fn under_nohup_it_outlives_its_terminal() {
 fn end_with_stdin_exits_when_stdin_closes() {
     let home = home();
     let mut command = kafkarium(home.path());
-    command.args(SERVE_ARGS).args(["--port=0", "--end-with-stdin"]).stdin(Stdio::piped()).stdout(Stdio::null());
+    command
+        .args(SERVE_ARGS)
+        .args(["--port=0", "--end-with-stdin"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null());
     let mut served = start_serve(command, home.path());
     let mut input = served.stdin.take().expect("a pipe");
     input.write_all(b"quit\n").expect("it is read");
-    assert_eq!(run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0, ExitStatus::Done);
+    assert_eq!(
+        run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0,
+        ExitStatus::Done
+    );
     drop(input);
     assert_eq!(served.wait_exit().code(), Some(0));
     assert!(!home.path().join("ready").exists());
@@ -73,7 +90,10 @@ fn a_cluster_on_ipv6_is_found_with_brackets_and_without() {
     let home = home();
     let first = free_ports(3);
     let mut command = kafkarium(home.path());
-    command.args(SERVE_ARGS).args([port_arg(first).as_str(), "--listen=[::1]"]).stdout(Stdio::null());
+    command
+        .args(SERVE_ARGS)
+        .args([port_arg(first).as_str(), "--listen=[::1]"])
+        .stdout(Stdio::null());
 
     // Many containers have no IPv6. There the start has to fail, and name the address.
     if TcpListener::bind("[::1]:0").is_err() {
@@ -101,7 +121,9 @@ fn a_secret_appears_in_no_output_and_no_file() {
         Some(server.ctl("config describe broker 1")).filter(|output| output.contains("77777"))
     });
     assert!(output.contains(&format!("{name} = (hidden)")), "{output}");
-    let refused = server.try_ctl(&format!("config alter broker 9 --set {name}=hunter2")).expect_err("there is none");
+    let refused = server
+        .try_ctl(&format!("config alter broker 9 --set {name}=hunter2"))
+        .expect_err("there is none");
     assert!(!refused.contains("hunter2"), "{refused}");
     assert!(!server.events().contains("hunter2") && !server.stderr().contains("hunter2"));
     for file in server.files() {
@@ -115,10 +137,14 @@ fn host_events_have_structured_fields() {
     let server = ServerProcess::start(&[]);
     server.ctl("kill 2");
     let killed = eventually("the fact", || {
-        let lines: Vec<Value> = server.events().lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+        let lines: Vec<Value> =
+            server.events().lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
         lines.into_iter().find(|line| line["fact"] == "broker_ended")
     });
-    assert_eq!((&killed["event"], &killed["subject"], &killed["how"]), (&"host".into(), &2.into(), &"killed".into()));
+    assert_eq!(
+        (&killed["event"], &killed["subject"], &killed["how"]),
+        (&"host".into(), &2.into(), &"killed".into())
+    );
     assert_eq!(killed["what"], "BrokerEnded { broker: BrokerId(2), how: Killed }");
 }
 

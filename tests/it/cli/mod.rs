@@ -75,7 +75,11 @@ fn completions_and_manual_are_written_to_standard_output() {
     assert!(exit == ExitStatus::Done && out.contains(".SH \"COMMAND LANGUAGE\""));
     let pages = home.path().join("pages");
     let (exit, ..) = run(home.path(), &["man", "--dir", &pages.to_string_lossy()]);
-    assert!(exit == ExitStatus::Done && pages.join("kafkarium.1").is_file() && pages.join("kafkarium-ctl.1").is_file());
+    assert!(
+        exit == ExitStatus::Done
+            && pages.join("kafkarium.1").is_file()
+            && pages.join("kafkarium-ctl.1").is_file()
+    );
 }
 
 #[test]
@@ -83,7 +87,8 @@ fn the_command_reference_is_up_to_date() {
     let home = home();
     let (exit, page, _) = run(home.path(), &["man", "--markdown"]);
     let committed =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/commands.md")).expect("the page");
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/commands.md"))
+            .expect("the page");
     assert!(
         exit == ExitStatus::Done && page == committed,
         "`cargo run -- man --markdown > docs/commands.md` writes it anew"
@@ -93,21 +98,31 @@ fn the_command_reference_is_up_to_date() {
 #[test]
 fn the_manual_is_dated_by_source_date_epoch() {
     let home = home();
-    let dated = |args: &[&str]| kafkarium(home.path()).args(args).env("SOURCE_DATE_EPOCH", "1604188800").output();
+    let dated = |args: &[&str]| {
+        kafkarium(home.path()).args(args).env("SOURCE_DATE_EPOCH", "1604188800").output()
+    };
     let page = dated(&["man"]).expect("it starts").stdout;
     assert!(String::from_utf8_lossy(&page).contains(".TH kafkarium 1 2020-11-01 \"kafkarium "));
     assert!(dated(&["man", "--dir", "pages"]).expect("it starts").status.success());
-    let page = std::fs::read_to_string(home.path().join("pages/kafkarium-ctl-kill.1")).expect("a page");
+    let page =
+        std::fs::read_to_string(home.path().join("pages/kafkarium-ctl-kill.1")).expect("a page");
     assert!(page.contains("1 2020-11-01 "), "{page}");
 }
 
 #[test]
 fn invalid_settings_are_rejected() {
     let home = home();
-    let given =
-        ["--set=broker.session.timeout.ms=50", "--set=broker.heartbeat.interval.ms=50", "--set", "no.such.setting=1"];
-    for (args, reason) in [(&given[..2], "broker.heartbeat.interval.ms"), (&given[2..], "no.such.setting")] {
-        let (exit, _, output) = run(home.path(), &[&["serve", "--port", "0", "--ephemeral"], args].concat());
+    let given = [
+        "--set=broker.session.timeout.ms=50",
+        "--set=broker.heartbeat.interval.ms=50",
+        "--set",
+        "no.such.setting=1",
+    ];
+    for (args, reason) in
+        [(&given[..2], "broker.heartbeat.interval.ms"), (&given[2..], "no.such.setting")]
+    {
+        let (exit, _, output) =
+            run(home.path(), &[&["serve", "--port", "0", "--ephemeral"], args].concat());
         assert_eq!(exit, ExitStatus::Usage, "{output}");
         assert!(output.contains(reason), "{output}");
     }
@@ -116,12 +131,16 @@ fn invalid_settings_are_rejected() {
 #[test]
 fn ctl_exits_with_the_result_of_the_command() {
     let home = home();
-    let server = ControlSocketServer::bind(&home.path().join("s"), Arc::new(OneBroker)).expect("bound");
+    let server =
+        ControlSocketServer::bind(&home.path().join("s"), Arc::new(OneBroker)).expect("bound");
     let socket = server.path().to_string_lossy().into_owned();
     let ctl = |args: &[&str]| run(home.path(), &[&["ctl", "--socket", &socket], args].concat());
     let output = |exit, out: &str, err: &str| (exit, out.to_owned(), err.to_owned());
     assert_eq!(ctl(&["kill", "2"]), output(ExitStatus::Done, "Broker 2 is dead.\n", ""));
-    assert_eq!(ctl(&["kill", "3"]), output(ExitStatus::Failed, "", "kafkarium: `kill 3`: there is only broker 2\n"));
+    assert_eq!(
+        ctl(&["kill", "3"]),
+        output(ExitStatus::Failed, "", "kafkarium: `kill 3`: there is only broker 2\n")
+    );
     assert_eq!(
         ctl(&["wait", "lost = 1", "--within", "1s"]),
         output(ExitStatus::TimedOut, "", "kafkarium: lost is 0\n")
@@ -135,9 +154,15 @@ fn ctl_exits_with_the_result_of_the_command() {
     let (exit, out, err) = ctl(&["kill", "2", "--output", "json"]);
     let response: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
-    assert_eq!(response, json!({"ok": true, "text": "Broker 2 is dead.", "data": {"brokers": [2]}, "exit_code": 0}));
+    assert_eq!(
+        response,
+        json!({"ok": true, "text": "Broker 2 is dead.", "data": {"brokers": [2]}, "exit_code": 0})
+    );
     let (exit, out, err) = ctl(&["--output", "json", "kill", "3"]);
-    assert!(exit == ExitStatus::Failed && err.is_empty() && out.contains("\"ok\":false"), "{out} {err}");
+    assert!(
+        exit == ExitStatus::Failed && err.is_empty() && out.contains("\"ok\":false"),
+        "{out} {err}"
+    );
 }
 
 #[test]
@@ -147,17 +172,23 @@ fn ctl_finds_the_only_running_cluster() {
     assert!(exit == ExitStatus::Unreachable && err.contains("no kafkarium runs"), "{err}");
     let default = home.path().join(".local/share/kafkarium");
     let mut held = DataDir::open(&DataDirLocation::Folder(default)).expect("free");
-    let server = ControlSocketServer::bind(&held.default_socket_path(), Arc::new(OneBroker)).expect("bound");
+    let server =
+        ControlSocketServer::bind(&held.default_socket_path(), Arc::new(OneBroker)).expect("bound");
     held.record_lock_owner(Some(server.path().to_owned())).expect("told");
     assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, ExitStatus::Done);
-    let other = DataDir::open(&DataDirLocation::Folder(home.path().join("run/kafkarium/1-a"))).expect("free");
+    let other = DataDir::open(&DataDirLocation::Folder(home.path().join("run/kafkarium/1-a")))
+        .expect("free");
     let (exit, _, err) = run(home.path(), &["ctl", "kill", "2"]);
     assert!(exit == ExitStatus::Usage && err.contains("several kafkariums run"), "{err}");
     let folder = held.folder().to_string_lossy().into_owned();
     assert_eq!(run(home.path(), &["ctl", "--data", &folder, "kill", "2"]).0, ExitStatus::Done);
     // Only root can change a file's owner, and see other users' processes.
     if std::os::unix::fs::chown(other.folder().join("lock"), Some(4_711), None).is_ok() {
-        assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, ExitStatus::Done, "another user's is not in question");
+        assert_eq!(
+            run(home.path(), &["ctl", "kill", "2"]).0,
+            ExitStatus::Done,
+            "another user's is not in question"
+        );
     }
     drop(other);
 }
@@ -172,7 +203,10 @@ fn data_in_use_are_left_alone() {
     let held = DataDir::open(&DataDirLocation::Folder(folder.clone())).expect("free");
     std::fs::write(folder.join("log"), "records").expect("written");
     let (exit, _, err) = run(home.path(), &args("reset"));
-    assert!(exit == ExitStatus::DataInUse && err.contains("in use by another kafkarium (process"), "{err}");
+    assert!(
+        exit == ExitStatus::DataInUse && err.contains("in use by another kafkarium (process"),
+        "{err}"
+    );
     drop(held);
     let (exit, _, err) = run(home.path(), &["data", "reset", "--data", "d"]);
     assert!(exit == ExitStatus::Usage && folder.join("log").exists(), "{err}");
@@ -183,10 +217,13 @@ fn data_in_use_are_left_alone() {
 #[test]
 fn a_closed_pipe_is_no_error() {
     let home = home();
-    for args in [&["completions", "bash"][..], &["sim", "--mutants"], &["sim", "--seed", "1", "--log"]] {
+    for args in
+        [&["completions", "bash"][..], &["sim", "--mutants"], &["sim", "--seed", "1", "--log"]]
+    {
         let out = Stdio::piped();
         let err = Stdio::piped();
-        let mut child = ChildProcess::spawn(kafkarium(home.path()).args(args).stdout(out).stderr(err));
+        let mut child =
+            ChildProcess::spawn(kafkarium(home.path()).args(args).stdout(out).stderr(err));
         let mut first = [0_u8; 16];
         child.stdout.take().expect("piped").read_exact(&mut first).expect("some output");
         let ended = child.wait_output();
@@ -208,21 +245,29 @@ fn piped_commands_set_the_exit_code() {
 fn commands_that_sim_prints_reproduce_the_violation() {
     let home = home();
     let world = ["--brokers", "3", "--seconds", "2", "--transfers", "--mutant", "ack-before-isr"];
-    let (exit, out, err) =
-        run(home.path(), &[&["sim", "--emit-plan", "plan", "--emit-demo", "seed.md"], &world[..]].concat());
+    let (exit, out, err) = run(
+        home.path(),
+        &[&["sim", "--emit-plan", "plan", "--emit-demo", "seed.md"], &world[..]].concat(),
+    );
     assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
-    let again: Vec<&str> =
-        out.lines().filter_map(|line| line.split_once(" kafkarium ")).map(|(_, again)| again).collect();
+    let again: Vec<&str> = out
+        .lines()
+        .filter_map(|line| line.split_once(" kafkarium "))
+        .map(|(_, again)| again)
+        .collect();
     assert_eq!(again.len(), 2, "{out}");
     let broken = "NoCommittedRecordLost: ";
-    for line in
-        again.into_iter().chain(["sim --plan plan", "replay --plan plan --at violation", "play --check seed.md"])
-    {
+    for line in again.into_iter().chain([
+        "sim --plan plan",
+        "replay --plan plan --at violation",
+        "play --check seed.md",
+    ]) {
         let (_, out, err) = run(home.path(), &line.split_whitespace().collect::<Vec<_>>());
         assert!(out.contains(broken), "{line}: {out}{err}");
     }
     // A plan comes first, and its cluster can be changed.
-    let (_, out, _) = run(home.path(), &["sim", "--plan", "plan", "--mutant", "no-pre-vote", "--seconds", "1"]);
+    let (_, out, _) =
+        run(home.path(), &["sim", "--plan", "plan", "--mutant", "no-pre-vote", "--seconds", "1"]);
     assert!(out.starts_with("seed 1 hash"), "{out}");
     for wrong in [&["sim", "--brokers", "2"][..], &["replay", "7", "--brokers", "1"]] {
         let (exit, _, err) = run(home.path(), wrong);

@@ -5,7 +5,13 @@ use crate::support::cli::run_with_stdin;
 #[test]
 fn an_incident_is_solved_with_lines_of_text() {
     let home = tempfile::tempdir().expect("a folder");
-    let play = |input| run_with_stdin(home.path(), &["play", "nothing-can-change", "--plain", "--seed", "3"], input);
+    let play = |input| {
+        run_with_stdin(
+            home.path(),
+            &["play", "nothing-can-change", "--plain", "--seed", "3"],
+            input,
+        )
+    };
     let (code, text) = play("hint\ncheck\na\nb\nc\nd\ncheck\nstart killed\ncheck\n");
     assert_eq!(code, Some(0), "{text}");
     let expected = [
@@ -16,26 +22,41 @@ fn an_incident_is_solved_with_lines_of_text() {
         "Remember:",
         "Why can no controller be elected?",
     ];
-    assert!(expected.map(|part| text.find(part).unwrap_or_else(|| panic!("{part}:\n{text}"))).is_sorted(), "{text}");
+    assert!(
+        expected
+            .map(|part| text.find(part).unwrap_or_else(|| panic!("{part}:\n{text}")))
+            .is_sorted(),
+        "{text}"
+    );
     let (_, text) = play("broker 3\nbroker 3\ncontroller 101\ncontroller 102\n");
-    let (before, after) = text.split_once("You have found it:").expect("two of the three voters are down");
+    let (before, after) =
+        text.split_once("You have found it:").expect("two of the three voters are down");
     assert!(before.matches("not at broker 3").count() == 2 && !before.contains("  a: "), "{text}");
     assert!(after.contains("  a: "), "{text}");
     let (code, text) = play("heal\n");
     assert!(
-        code == Some(1) && text.contains("an operator has no such command") && text.contains("not solved"),
+        code == Some(1)
+            && text.contains("an operator has no such command")
+            && text.contains("not solved"),
         "{text}"
     );
-    assert_eq!(run_with_stdin(home.path(), &["play", "leader-failover", "--seed", "3"], "").0, Some(2));
+    assert_eq!(
+        run_with_stdin(home.path(), &["play", "leader-failover", "--seed", "3"], "").0,
+        Some(2)
+    );
 }
 
 #[test]
 fn a_handout_has_pictures_keeps_text_as_text_and_has_the_answers_last() {
     let home = tempfile::tempdir().expect("a folder");
-    let own = "---\ntitle: a <script> & b\n---\n```kafkarium\nproduce t --value <img>\nconsume t\n```\n";
+    let own =
+        "---\ntitle: a <script> & b\n---\n```kafkarium\nproduce t --value <img>\nconsume t\n```\n";
     std::fs::write(home.path().join("own.md"), own).expect("a file");
-    let (code, page) =
-        run_with_stdin(home.path(), &["handout", "what-kafka-is-for", "own.md", "a-long-night", "--seed", "2"], "");
+    let (code, page) = run_with_stdin(
+        home.path(),
+        &["handout", "what-kafka-is-for", "own.md", "a-long-night", "--seed", "2"],
+        "",
+    );
     assert_eq!(code, Some(0), "{page}");
     let (body, answers) = page.split_once("<h1>Answers</h1>").expect("the answers");
     assert!(
@@ -43,7 +64,11 @@ fn a_handout_has_pictures_keeps_text_as_text_and_has_the_answers_last() {
             && body.contains("Question 2.")
             && body.contains("a-long-night --seed 2")
     );
-    assert!(body.contains("a &lt;script&gt; &amp; b") && !page.contains("<script") && !page.contains("<img"));
+    assert!(
+        body.contains("a &lt;script&gt; &amp; b")
+            && !page.contains("<script")
+            && !page.contains("<img")
+    );
     for secret in ["Right: Another broker has it", "disk heal", "What happened"] {
         assert!(answers.contains(secret) && !body.contains(secret), "{secret}");
     }

@@ -26,7 +26,8 @@ fn piped(server: &ServerProcess, words: &[&str]) -> (String, String) {
 /// Both streams, as a terminal gets them.
 fn on_terminal(server: &ServerProcess, words: &[&str]) -> String {
     let (mut pty, inside) = pty_process::blocking::open().expect("a pseudo-terminal");
-    let stream = || std::os::fd::AsFd::as_fd(&inside).try_clone_to_owned().expect("a second descriptor");
+    let stream =
+        || std::os::fd::AsFd::as_fd(&inside).try_clone_to_owned().expect("a second descriptor");
     let mut child = ChildProcess::spawn(command(server, words).stdout(stream()).stderr(stream()));
     drop(inside);
     let mut output = Vec::new();
@@ -54,7 +55,10 @@ fn control_characters_are_escaped_on_a_terminal_only() {
         assert!(output.contains(ESCAPED) && !output.contains("\x1b]"), "{words:?}: {output:?}");
     }
     let usage = on_terminal(&server, &["consume", "t", "--max", HOSTILE]);
-    assert!(usage.contains("--max") && !usage.contains(['\x1b', '\u{9b}', '\u{202e}']), "{usage:?}");
+    assert!(
+        usage.contains("--max") && !usage.contains(['\x1b', '\u{9b}', '\u{202e}']),
+        "{usage:?}"
+    );
 }
 
 #[test]

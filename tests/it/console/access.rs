@@ -9,7 +9,13 @@ use kafkarium_tui::msg::Msg;
 use kafkarium_view::AttachedClusterStatus;
 use serde_json::{Value, json};
 
-fn acl(principal: &str, permission: &str, operation: &str, on: (&str, &str, &str), host: &str) -> Value {
+fn acl(
+    principal: &str,
+    permission: &str,
+    operation: &str,
+    on: (&str, &str, &str),
+    host: &str,
+) -> Value {
     let (kind, name, pattern) = on;
     json!({
         "principal": principal, "host": host, "operation": operation, "permission": permission,
@@ -28,7 +34,9 @@ fn acls() -> Value {
 
 /// Answers what the screen asks, one list after the other.
 fn respond(console: &mut FakeConsole, replies: [Reply; 3]) {
-    for (at, (line, reply)) in ["acl list", "user list", "quota list"].into_iter().zip(replies).enumerate() {
+    for (at, (line, reply)) in
+        ["acl list", "user list", "quota list"].into_iter().zip(replies).enumerate()
+    {
         assert_eq!(console.cluster.tapped.get(at).map(String::as_str), Some(line));
         console.send(Msg::QueryReply(line.to_owned(), reply));
     }
@@ -59,11 +67,17 @@ fn a_filter_applies_to_its_list_and_removal_needs_confirmation() {
     console.keys("/guest");
     console.press(KeyCode::Enter);
     let text = console.text();
-    assert!(text.contains("User:guest") && !text.contains("User:app") && text.contains("SCRAM"), "{text}");
+    assert!(
+        text.contains("User:guest") && !text.contains("User:app") && text.contains("SCRAM"),
+        "{text}"
+    );
     console.keys("D");
     assert!(console.cluster.submitted.is_empty(), "it is asked first");
     console.keys("D");
-    assert_eq!(console.cluster.submitted, ["acl remove User:guest All topic orders- --prefixed --deny"]);
+    assert_eq!(
+        console.cluster.submitted,
+        ["acl remove User:guest All topic orders- --prefixed --deny"]
+    );
     console.press(KeyCode::Esc);
     console.press(KeyCode::Esc);
     assert!(console.text().contains("User:app"), "{}", console.text());
@@ -78,7 +92,10 @@ fn forms_send_lines_of_the_command_language() {
     console.press(KeyCode::Enter);
     console.keys("n");
     console.keys("new");
-    assert_shows(&console.text(), &["--allow-principal User:new", "--operation Write --topic orders"]);
+    assert_shows(
+        &console.text(),
+        &["--allow-principal User:new", "--operation Write --topic orders"],
+    );
     console.press(KeyCode::Enter);
     console.press(KeyCode::Tab);
     console.press(KeyCode::Tab);
@@ -111,14 +128,19 @@ fn a_password_is_neither_shown_nor_in_a_line() {
     console.press(KeyCode::Enter);
     let set = &console.cluster.passwords;
     assert_eq!((set.len(), set[0].user.as_str(), set[0].password.reveal()), (1, "ada", "hunter2"));
-    assert!(console.cluster.submitted.is_empty() && !format!("{:?}", console.model.history).contains("hunter2"));
+    assert!(
+        console.cluster.submitted.is_empty()
+            && !format!("{:?}", console.model.history).contains("hunter2")
+    );
 }
 
 #[test]
 fn a_missing_right_is_shown_with_the_command_that_grants_it() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
-    console.cluster.attached =
-        Some(AttachedClusterStatus { last_response_age_ms: Some(1_200), ..AttachedClusterStatus::default() });
+    console.cluster.attached = Some(AttachedClusterStatus {
+        last_response_age_ms: Some(1_200),
+        ..AttachedClusterStatus::default()
+    });
     console.refresh();
     console.keys("0");
     console.send(Msg::Tick(100));

@@ -17,8 +17,11 @@ fn enter_alone_never_changes_the_cluster() {
         // In a menu of changes, the first `↵` shows the effect and the second one acts.
         let presses = if keys.is_empty() || keys == "5" { 12 } else { 2 };
         (0..presses).for_each(|_| console.press(KeyCode::Enter));
-        let changes =
-            console.cluster.submitted.iter().filter(|line| !parse_line(line).is_ok_and(|it| it.is_read_only()));
+        let changes = console
+            .cluster
+            .submitted
+            .iter()
+            .filter(|line| !parse_line(line).is_ok_and(|it| it.is_read_only()));
         assert_eq!(changes.count(), 0, "{keys}: {:?}", console.cluster.submitted);
     }
 }
@@ -86,7 +89,11 @@ fn an_irreversible_command_needs_confirmation_and_shows_its_effect() {
     ] {
         let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
         run_in_palette(&mut console, line);
-        assert!(console.cluster.submitted.is_empty() && console.text().contains(takes), "{line}: {}", console.text());
+        assert!(
+            console.cluster.submitted.is_empty() && console.text().contains(takes),
+            "{line}: {}",
+            console.text()
+        );
         console.keys("D");
         assert_eq!(console.cluster.submitted, [line]);
     }

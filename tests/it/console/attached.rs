@@ -23,7 +23,10 @@ pub fn attached_console(scene: Scenario, may_change: bool, columns: u16, rows: u
 
 #[test]
 fn a_failover_seen_from_outside() {
-    insta::assert_snapshot!("attached_120x36", attached_console(Scenario::Failover, false, 120, 36).snapshot());
+    insta::assert_snapshot!(
+        "attached_120x36",
+        attached_console(Scenario::Failover, false, 120, 36).snapshot()
+    );
 }
 
 #[test]
@@ -35,7 +38,10 @@ fn the_access_mode_is_shown_at_every_size() {
                 .lines()
                 .next()
                 .map(str::to_owned);
-            assert!(first.as_ref().is_some_and(|first| first.contains(word)), "{columns}x{rows}: {first:?}");
+            assert!(
+                first.as_ref().is_some_and(|first| first.contains(word)),
+                "{columns}x{rows}: {first:?}"
+            );
         }
     }
 }
@@ -44,12 +50,17 @@ fn the_access_mode_is_shown_at_every_size() {
 fn the_insecure_warning_is_shown_at_every_size() {
     for (columns, rows) in [(60, 16), (80, 24), (100, 30), (120, 36), (200, 60)] {
         let mut console = attached_console(Scenario::Failover, false, columns, rows);
-        let first = |console: &FakeConsole| console.text().lines().next().map(str::to_owned).unwrap_or_default();
+        let first = |console: &FakeConsole| {
+            console.text().lines().next().map(str::to_owned).unwrap_or_default()
+        };
         assert!(!first(&console).contains("INSECURE"));
         console.cluster.attached.as_mut().expect("it is attached").is_insecure = true;
         console.refresh();
         let first = first(&console);
-        assert!(first.contains("INSECURE") && first.contains("READ-ONLY"), "{columns}x{rows}: {first}");
+        assert!(
+            first.contains("INSECURE") && first.contains("READ-ONLY"),
+            "{columns}x{rows}: {first}"
+        );
     }
 }
 
@@ -59,7 +70,12 @@ fn a_pending_value_looks_different_from_an_unknown_one() {
     console.keys("4");
     let row = |console: &mut FakeConsole| {
         console.refresh();
-        console.text().lines().find(|line| line.contains("email")).map(str::to_owned).expect("the group is there")
+        console
+            .text()
+            .lines()
+            .find(|line| line.contains("email"))
+            .map(str::to_owned)
+            .expect("the group is there")
     };
     assert!(row(&mut console).contains(" 12  "), "{}", console.text());
     console.cluster.attached.as_mut().expect("it is attached").is_loading = true;
@@ -71,16 +87,27 @@ fn nothing_is_destroyed_before_its_name_is_typed() {
     let mut console = attached_console(Scenario::Healthy, true, 120, 36);
     console.keys("D");
     let text = console.text();
-    for expected in
-        ["You are changing a real cluster: prod-eu", "billing reads it: 2 members", "DeleteTopics", "kafka-topics.sh"]
-    {
+    for expected in [
+        "You are changing a real cluster: prod-eu",
+        "billing reads it: 2 members",
+        "DeleteTopics",
+        "kafka-topics.sh",
+    ] {
         assert!(text.contains(expected), "{expected} is not in\n{text}");
     }
     console.keys("D");
     console.press(KeyCode::Enter);
     assert!(console.cluster.submitted.is_empty(), "a key alone does nothing");
     console.press(KeyCode::Backspace);
-    let topic = console.model.cluster.list.selected.as_ref().expect("a partition is selected").topic.to_string();
+    let topic = console
+        .model
+        .cluster
+        .list
+        .selected
+        .as_ref()
+        .expect("a partition is selected")
+        .topic
+        .to_string();
     console.keys(&topic[..topic.len() - 1]);
     console.press(KeyCode::Enter);
     assert!(console.cluster.submitted.is_empty(), "nor does a part of the name");
@@ -92,7 +119,11 @@ fn nothing_is_destroyed_before_its_name_is_typed() {
 #[test]
 fn a_read_only_cluster_refuses_with_what_would_allow_it() {
     let mut console = attached_console(Scenario::Healthy, false, 120, 36);
-    assert!(!console.text().contains("new topic"), "no key is offered that is refused: {}", console.text());
+    assert!(
+        !console.text().contains("new topic"),
+        "no key is offered that is refused: {}",
+        console.text()
+    );
     for key in ["D", "n", "p"] {
         console.keys(key);
         assert!(console.model.overlays.is_empty(), "{key} opens nothing");
@@ -108,7 +139,11 @@ fn a_read_only_cluster_refuses_with_what_would_allow_it() {
 fn screens_without_remote_data_show_the_reason() {
     let mut console = attached_console(Scenario::Healthy, false, 120, 36);
     console.keys("3");
-    assert!(console.text().contains("Requests and responses are shown only for a cluster that kafkarium hosts."));
+    assert!(
+        console
+            .text()
+            .contains("Requests and responses are shown only for a cluster that kafkarium hosts.")
+    );
     console.keys("7");
     assert!(console.text().contains("No faults here"));
 }
@@ -124,12 +159,17 @@ fn an_unreachable_cluster_shows_the_age_of_its_data() {
     });
     console.refresh();
     let text = console.text();
-    assert!(text.contains("Nothing heard from prod-eu for 14.0 s. What you see is from 12:04:17"), "{text}");
-    console.cluster.attached = Some(AttachedClusterStatus { connection_errors, ..AttachedClusterStatus::default() });
+    assert!(
+        text.contains("Nothing heard from prod-eu for 14.0 s. What you see is from 12:04:17"),
+        "{text}"
+    );
+    console.cluster.attached =
+        Some(AttachedClusterStatus { connection_errors, ..AttachedClusterStatus::default() });
     console.refresh();
     let text = console.text();
     assert!(
-        text.contains("No broker has answered at prod-eu yet.") && text.contains("kafka-1:9092: connection refused"),
+        text.contains("No broker has answered at prod-eu yet.")
+            && text.contains("kafka-1:9092: connection refused"),
         "{text}"
     );
 }

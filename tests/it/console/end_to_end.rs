@@ -2,7 +2,9 @@
 //!
 //! Every step waits for text on the screen; nothing sleeps.
 
-use crate::support::console::demo::{isr_of, leader_of, up_command, wait_for_leader, wait_until_healthy};
+use crate::support::console::demo::{
+    isr_of, leader_of, up_command, wait_for_leader, wait_until_healthy,
+};
 use crate::support::terminal::PtyTerminal;
 
 #[test]
@@ -52,7 +54,11 @@ fn a_leader_dies_by_key_and_another_takes_over() {
 #[test]
 fn the_console_shows_a_warning_of_the_start() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut terminal =
-        PtyTerminal::start(up_command(home.path(), &["--ephemeral", "--empty", "--set=num.io.threads=8"]), 80, 24);
-    terminal.wait_until("the warning", |terminal| terminal.text().contains("The start has a warning"));
+    let mut terminal = PtyTerminal::start(
+        up_command(home.path(), &["--ephemeral", "--empty", "--set=num.io.threads=8"]),
+        80,
+        24,
+    );
+    terminal
+        .wait_until("the warning", |terminal| terminal.text().contains("The start has a warning"));
 }

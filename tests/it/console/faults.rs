@@ -15,7 +15,10 @@ fn faults_on_a_small_and_a_large_terminal() {
 fn a_one_way_cut_is_shown_in_that_direction_only() {
     let text = faults_console(dark(), 160, 45, "").text();
     let row = |name: &str| {
-        let row = text.lines().find(|line| line.starts_with(&format!(" {name} "))).expect("every sender has a row");
+        let row = text
+            .lines()
+            .find(|line| line.starts_with(&format!(" {name} ")))
+            .expect("every sender has a row");
         row.chars().take(100).collect::<String>()
     };
     assert!(row("broker 1").contains("cut"), "{text}");
@@ -34,10 +37,17 @@ fn keys_of_links_run_lines_of_the_language() {
     assert!(submitted_after("").contains(&"link cut 1 to 2".to_owned()));
     assert!(submitted_after("Gk").contains(&"link cut 5 to 2".to_owned()));
     assert!(submitted_after("G").contains(&"link cut clients to 2".to_owned()));
-    assert!(!submitted_after("h").iter().any(|line| line.starts_with("link cut")), "nobody has a link to itself");
+    assert!(
+        !submitted_after("h").iter().any(|line| line.starts_with("link cut")),
+        "nobody has a link to itself"
+    );
     let mut console = faults_console(dark(), 120, 36, "");
     console.keys("X");
-    assert!(console.cluster.submitted.contains(&"link cut 1 2".to_owned()), "{:?}", console.cluster.submitted);
+    assert!(
+        console.cluster.submitted.contains(&"link cut 1 2".to_owned()),
+        "{:?}",
+        console.cluster.submitted
+    );
     console.keys("x");
     assert!(console.text().contains("kept until released"), "{}", console.text());
     console.press(KeyCode::Esc);
@@ -63,13 +73,18 @@ fn a_link_is_set_by_a_form_that_sends_what_was_changed_only() {
         (std::mem::take(&mut console.cluster.submitted), shown)
     };
     let (lines, shown) = typed("l", &[(2, "120ms"), (3, "40ms"), (4, "5"), (5, "2"), (6, "64KiB")]);
-    let set = ["link delay 1 to 3 120ms --jitter 40ms", "link lose 1 to 3 5%", "link reorder 1 to 3 2%"];
+    let set =
+        ["link delay 1 to 3 120ms --jitter 40ms", "link lose 1 to 3 5%", "link reorder 1 to 3 2%"];
     assert_eq!(lines[..3], set);
     assert_eq!(lines[3..], ["link throttle 1 to 3 64KiB/s"]);
     assert!(shown.contains("one of 20") && shown.contains(":link delay 1 to 3 120ms"), "{shown}");
     assert_eq!(typed("l", &[]).0, Vec::<String>::new(), "nothing was changed");
     assert_eq!(typed("l", &[(1, "h")]).0, ["link hold 1 to 3"]);
-    assert_eq!(typed("lll", &[(1, "d")]).0, ["link heal 1 to 5"], "a cut ends with the link's healing");
+    assert_eq!(
+        typed("lll", &[(1, "d")]).0,
+        ["link heal 1 to 5"],
+        "a cut ends with the link's healing"
+    );
     let (lines, shown) = typed("l", &[(2, "12 parsecs")]);
     assert!(lines.is_empty() && shown.contains("12 parsecs") && shown.contains('✕'), "{shown}");
     let (_, shown) = typed("l", &[(2, "31s")]);
@@ -96,7 +111,8 @@ fn disks_and_clocks_are_set_by_forms_and_a_full_disk_is_previewed() {
 /// A key has the same meaning in the list of actions and outside it.
 #[test]
 fn one_letter_has_one_meaning() {
-    for (key, line) in [('W', "disk slow 1 200ms"), ('T', "clock skew 1 +5s"), ('F', "disk full 1")] {
+    for (key, line) in [('W', "disk slow 1 200ms"), ('T', "clock skew 1 +5s"), ('F', "disk full 1")]
+    {
         let mut console = faults_console(dark(), 160, 45, "");
         console.press(KeyCode::Tab);
         console.keys("x");
@@ -117,7 +133,8 @@ fn one_fault_of_the_list_is_undone_alone() {
     console.press(KeyCode::Enter);
     console.press(KeyCode::Enter);
     assert!(
-        console.cluster.submitted.is_empty() && console.text().contains("again to run: link heal 3 4"),
+        console.cluster.submitted.is_empty()
+            && console.text().contains("again to run: link heal 3 4"),
         "{}",
         console.text()
     );

@@ -10,7 +10,13 @@ use kafkarium_tui::screens::groups::GroupsPane;
 use kafkarium_tui::theme::Theme;
 use kafkarium_view::{BrokerId, ExplanationSubject};
 
-fn groups_console(scene: Scenario, theme: Theme, columns: u16, rows: u16, keys: &str) -> FakeConsole {
+fn groups_console(
+    scene: Scenario,
+    theme: Theme,
+    columns: u16,
+    rows: u16,
+    keys: &str,
+) -> FakeConsole {
     let mut console = FakeConsole::new(scene, theme, columns, rows);
     console.keys("4");
     console.refresh();
@@ -21,9 +27,18 @@ fn groups_console(scene: Scenario, theme: Theme, columns: u16, rows: u16, keys: 
 
 #[test]
 fn groups_on_a_small_and_a_large_terminal() {
-    insta::assert_snapshot!("groups_80x24", groups_console(Scenario::Failover, dark(), 80, 24, "").snapshot());
-    insta::assert_snapshot!("groups_160x45", groups_console(Scenario::Failover, dark(), 160, 45, "").snapshot());
-    assert_shows(&groups_console(Scenario::Starting, dark(), 80, 24, "").text(), &["No consumer group yet."]);
+    insta::assert_snapshot!(
+        "groups_80x24",
+        groups_console(Scenario::Failover, dark(), 80, 24, "").snapshot()
+    );
+    insta::assert_snapshot!(
+        "groups_160x45",
+        groups_console(Scenario::Failover, dark(), 160, 45, "").snapshot()
+    );
+    assert_shows(
+        &groups_console(Scenario::Starting, dark(), 80, 24, "").text(),
+        &["No consumer group yet."],
+    );
 }
 
 #[test]
@@ -36,7 +51,8 @@ fn each_kind_of_group_shows_its_own_state() {
 
 #[test]
 fn no_size_is_too_odd_for_groups() {
-    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
+    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)]
+    {
         for keys in ["", "j", "jj", "jjj"] {
             let text = groups_console(Scenario::Failover, dark(), columns, rows, keys).text();
             assert!(text.contains("GROUP"), "{columns}x{rows}\n{text}");
@@ -62,13 +78,21 @@ fn keys_of_the_screen_submit_commands() {
     let mut console = groups_console(Scenario::Failover, dark(), 120, 36, "j");
     console.keys("x");
     console.press(KeyCode::Enter);
-    assert!(console.cluster.submitted.contains(&"group describe email".to_owned()), "{:?}", console.cluster.submitted);
+    assert!(
+        console.cluster.submitted.contains(&"group describe email".to_owned()),
+        "{:?}",
+        console.cluster.submitted
+    );
     let mut console = groups_console(Scenario::Failover, dark(), 120, 36, "j");
     console.keys("R");
     assert!(console.text().contains("group reset email"), "{}", console.text());
     console.press(KeyCode::Esc);
     console.press(KeyCode::Esc);
-    assert!(console.text().contains("IN SYNC"), "Esc leads back to the Cluster screen\n{}", console.text());
+    assert!(
+        console.text().contains("IN SYNC"),
+        "Esc leads back to the Cluster screen\n{}",
+        console.text()
+    );
     assert!(!console.terminal_cmds.contains(&Cmd::Quit));
 }
 
@@ -81,7 +105,10 @@ fn w_explains_the_selected_group_unless_that_hides_an_alarm() {
     };
     assert_eq!(explained(Scenario::Healthy, ""), Some(ExplanationSubject::Group("billing".into())));
     assert_eq!(explained(Scenario::Failover, ""), Some(ExplanationSubject::Broker(BrokerId(2))));
-    assert_eq!(explained(Scenario::Failover, "jj"), Some(ExplanationSubject::Group("fraud-check".into())));
+    assert_eq!(
+        explained(Scenario::Failover, "jj"),
+        Some(ExplanationSubject::Group("fraud-check".into()))
+    );
 }
 
 #[test]
@@ -102,13 +129,26 @@ fn tab_goes_round_and_esc_goes_back_step_by_step() {
         console.press(KeyCode::Tab);
         panes.push(console.model.groups.pane);
     }
-    assert_eq!(panes, [GroupsPane::Members, GroupsPane::Partitions, GroupsPane::Transactions, GroupsPane::List]);
+    assert_eq!(
+        panes,
+        [GroupsPane::Members, GroupsPane::Partitions, GroupsPane::Transactions, GroupsPane::List]
+    );
     console.press(KeyCode::Enter);
-    assert!(console.model.groups.is_member_open && console.text().contains("/10.0.0.17"), "{}", console.text());
+    assert!(
+        console.model.groups.is_member_open && console.text().contains("/10.0.0.17"),
+        "{}",
+        console.text()
+    );
     console.press(KeyCode::Esc);
-    assert_eq!((console.model.groups.is_member_open, console.model.groups.pane), (false, GroupsPane::Members));
+    assert_eq!(
+        (console.model.groups.is_member_open, console.model.groups.pane),
+        (false, GroupsPane::Members)
+    );
     console.press(KeyCode::Esc);
-    assert_eq!((console.model.groups.pane, console.model.screen), (GroupsPane::List, Screen::Groups));
+    assert_eq!(
+        (console.model.groups.pane, console.model.screen),
+        (GroupsPane::List, Screen::Groups)
+    );
     console.press(KeyCode::Esc);
     assert_eq!(console.model.screen, Screen::Cluster);
 }
@@ -120,9 +160,16 @@ fn a_partition_that_a_group_reads_opens_where_the_group_is() {
     console.press(KeyCode::Tab);
     console.keys("j");
     let chosen = console.model.groups.partitions.selected.clone();
-    assert_eq!(chosen.as_ref().map(ToString::to_string).as_deref(), Some("orders-4"), "the second furthest behind");
+    assert_eq!(
+        chosen.as_ref().map(ToString::to_string).as_deref(),
+        Some("orders-4"),
+        "the second furthest behind"
+    );
     console.press(KeyCode::Enter);
-    assert_eq!((console.model.screen, console.model.cluster.list.selected.clone()), (Screen::Partition, chosen));
+    assert_eq!(
+        (console.model.screen, console.model.cluster.list.selected.clone()),
+        (Screen::Partition, chosen)
+    );
 }
 
 #[test]
@@ -136,14 +183,21 @@ fn filter_and_order_are_asked_of_the_cluster_and_only_what_is_in_view_is_told() 
     console.refresh();
     let view = console.model.view.groups.clone().expect("groups are shown");
     assert_eq!(&*view.rows[0].name, "team-499", "furthest behind");
-    assert!(console.text().contains("/team-49") && console.text().contains(" of 10"), "{}", console.text());
+    assert!(
+        console.text().contains("/team-49") && console.text().contains(" of 10"),
+        "{}",
+        console.text()
+    );
     console.press(KeyCode::Esc);
     console.keys("/nobody-has-this-name");
     console.refresh();
     assert!(console.text().contains("Nothing matches: Esc shows all."), "{}", console.text());
     console.press(KeyCode::Esc);
     console.refresh();
-    assert_eq!(console.model.view.groups.as_ref().map(|groups_console| groups_console.total), Some(504));
+    assert_eq!(
+        console.model.view.groups.as_ref().map(|groups_console| groups_console.total),
+        Some(504)
+    );
 }
 
 #[test]
@@ -153,12 +207,17 @@ fn a_click_selects_what_it_hits() {
         let text = console.text();
         let mut lines = text.lines().enumerate().filter_map(|(y, line)| {
             let x = line.find(word)?;
-            Some((u16::try_from(line[..x].chars().count()).expect("a column"), u16::try_from(y).expect("a row")))
+            Some((
+                u16::try_from(line[..x].chars().count()).expect("a column"),
+                u16::try_from(y).expect("a row"),
+            ))
         });
         lines.nth(after).expect("it is on the screen")
     };
     let press = MouseEventKind::Down(MouseButton::Left);
-    let mouse = |kind, (column, row)| Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE });
+    let mouse = |kind, (column, row)| {
+        Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE })
+    };
     let cell = at(&console, "email", 0);
     console.send(mouse(press, cell));
     console.refresh();
@@ -170,6 +229,9 @@ fn a_click_selects_what_it_hits() {
     assert_eq!(console.model.groups.members.selected.as_deref(), Some("billing-9-0f3a9b7c"));
     let cell = at(&console, "11,402", 0);
     console.send(mouse(press, cell));
-    assert_eq!(console.model.groups.partitions.selected.as_ref().map(ToString::to_string).as_deref(), Some("orders-4"));
+    assert_eq!(
+        console.model.groups.partitions.selected.as_ref().map(ToString::to_string).as_deref(),
+        Some("orders-4")
+    );
     assert_eq!(console.model.groups.pane, GroupsPane::Partitions);
 }

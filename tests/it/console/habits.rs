@@ -22,7 +22,12 @@ fn a_click_on_a_tab_opens_it() {
             let before = tabs.split(&format!(" {key}")).next().expect("the tab");
             let column = before.chars().count() as u16 + 1;
             let kind = MouseEventKind::Down(MouseButton::Left);
-            console.send(Msg::Mouse(MouseEvent { kind, column, row: 1, modifiers: KeyModifiers::NONE }));
+            console.send(Msg::Mouse(MouseEvent {
+                kind,
+                column,
+                row: 1,
+                modifiers: KeyModifiers::NONE,
+            }));
             console.refresh();
             assert_eq!(console.model.screen, screen, "{columns}x{rows}");
         }
@@ -36,7 +41,10 @@ fn typed_and_pasted_text_has_a_limit_that_is_reported() {
         let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
         console.keys(keys);
         console.send(Msg::Paste(long.clone()));
-        assert!(console.model.toasts.iter().any(|toast| toast.title.contains("8,192 characters")), "{keys}");
+        assert!(
+            console.model.toasts.iter().any(|toast| toast.title.contains("8,192 characters")),
+            "{keys}"
+        );
         console.send(Msg::Paste(long.clone()));
         console.keys("yz");
         let typed = match (console.model.overlays.last(), &console.model.filter_input) {
@@ -73,21 +81,31 @@ fn a_message_has_rows_of_its_own_and_replaces_the_one_before() {
         let after = console.text();
         assert!(after.contains("did not work out") && !after.contains("17 were"), "{after}");
         assert!(before.lines().take(body_end).eq(after.lines().take(body_end)), "{after}");
-        assert!(after.contains("┃ now") && (rows == 24 || after.contains("orders-0 led by 3")), "{after}");
+        assert!(
+            after.contains("┃ now") && (rows == 24 || after.contains("orders-0 led by 3")),
+            "{after}"
+        );
         assert_eq!(before.lines().last(), after.lines().last());
 
         // A form's keys are in its last row.
         console.keys("p");
         let with_form = console.text();
-        assert!(with_form.contains("did not work out") && with_form.contains("Esc cancel"), "{with_form}");
+        assert!(
+            with_form.contains("did not work out") && with_form.contains("Esc cancel"),
+            "{with_form}"
+        );
     }
 }
 
 #[test]
 fn w_explains_the_headline_on_every_screen() {
-    for scene in
-        [Scenario::Failover, Scenario::BeforeFencing, Scenario::NoController, Scenario::CatchingUp, Scenario::Healthy]
-    {
+    for scene in [
+        Scenario::Failover,
+        Scenario::BeforeFencing,
+        Scenario::NoController,
+        Scenario::CatchingUp,
+        Scenario::Healthy,
+    ] {
         for screen in Screen::ALL {
             let mut console = FakeConsole::dark(scene, 120, 36);
             console.keys(screen.tab_key());
@@ -101,8 +119,12 @@ fn w_explains_the_headline_on_every_screen() {
 
 #[test]
 fn a_theme_applies_in_sixteen_colours_and_reports_if_it_is_active_already() {
-    let mut console =
-        FakeConsole::new(Scenario::Healthy, theme(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16), 80, 24);
+    let mut console = FakeConsole::new(
+        Scenario::Healthy,
+        theme(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16),
+        80,
+        24,
+    );
     let before = console.buffer();
     super::run_in_palette(&mut console, "theme light");
     assert_ne!(before.content[0].bg, console.buffer().content[0].bg);
@@ -115,9 +137,11 @@ fn where_there_is_no_address_the_clipboard_is_left_alone() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
     patch_view(&mut console, |view| {
         let world = Some(SimulationInfo { seed: 1, branch: 1, steps: 0, is_past: false });
-        view.host = ClusterHostView { bootstrap_servers: String::new(), world, ..view.host.clone() };
+        view.host =
+            ClusterHostView { bootstrap_servers: String::new(), world, ..view.host.clone() };
     });
-    let action = kafkarium_tui::update::update(&mut console.model, Msg::Key(KeyCode::Char('y').into()));
+    let action =
+        kafkarium_tui::update::update(&mut console.model, Msg::Key(KeyCode::Char('y').into()));
     assert!(!action.iter().any(|cmd| matches!(cmd, Cmd::Copy(_))), "{action:?}");
     assert!(console.text().contains("nothing to copy"), "{}", console.text());
 }
@@ -146,5 +170,8 @@ fn a_password_is_masked_while_it_is_typed() {
         Some(Dialog::Palette(palette)) => palette.line(),
         other => panic!("{other:?}"),
     };
-    assert_eq!(line, "config alter broker 1 --set ssl.key.password=hunter2", "the line itself stays as it is");
+    assert_eq!(
+        line, "config alter broker 1 --set ssl.key.password=hunter2",
+        "the line itself stays as it is"
+    );
 }

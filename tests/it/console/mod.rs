@@ -24,7 +24,9 @@ mod wire;
 use crate::support::console::fake::Scenario;
 use crate::support::console::{FakeConsole, assert_shows, theme};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
-use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::input::{
+    KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Dialog;
@@ -45,16 +47,22 @@ fn run_in_palette(console: &mut FakeConsole, line: &str) {
 
 /// The events of a recording: code and data. Every line is checked by the format's definition (asciicast v3).
 fn parse_asciicast(text: &str) -> Vec<(String, String)> {
-    let mut lines = text.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).expect("a line of JSON"));
+    let mut lines = text
+        .lines()
+        .map(|line| serde_json::from_str::<serde_json::Value>(line).expect("a line of JSON"));
     let header = lines.next().expect("a header");
     assert_eq!(header["version"], 3);
-    assert!(header["term"]["cols"].as_u64() > Some(0) && header["term"]["rows"].as_u64() > Some(0), "{header}");
+    assert!(
+        header["term"]["cols"].as_u64() > Some(0) && header["term"]["rows"].as_u64() > Some(0),
+        "{header}"
+    );
     let event = |line: serde_json::Value| {
         let interval = line[0].as_f64();
         let code = line[1].as_str();
         let data = line[2].as_str();
         assert!(line.as_array().map(Vec::len) == Some(3) && interval >= Some(0.0), "{line}");
-        let code = code.filter(|code| ["o", "i", "m", "r", "x"].contains(code)).expect("a kind of event");
+        let code =
+            code.filter(|code| ["o", "i", "m", "r", "x"].contains(code)).expect("a kind of event");
         (code.to_owned(), data.expect("data").to_owned())
     };
     lines.map(event).collect()
@@ -62,14 +70,21 @@ fn parse_asciicast(text: &str) -> Vec<(String, String)> {
 
 #[test]
 fn the_first_screen_in_a_failover() {
-    insta::assert_snapshot!("failover_80x24", FakeConsole::dark(Scenario::Failover, 80, 24).snapshot());
-    insta::assert_snapshot!("failover_160x45", FakeConsole::dark(Scenario::Failover, 160, 45).snapshot());
+    insta::assert_snapshot!(
+        "failover_80x24",
+        FakeConsole::dark(Scenario::Failover, 80, 24).snapshot()
+    );
+    insta::assert_snapshot!(
+        "failover_160x45",
+        FakeConsole::dark(Scenario::Failover, 160, 45).snapshot()
+    );
 }
 
 #[test]
 fn every_theme_shows_the_same_text_readably_with_the_colours_that_the_terminal_has() {
     let dark = theme(ThemeName::Dark);
-    let limited = [ColorDepth::Ansi16, ColorDepth::Ansi256].map(|depth| dark.with_color_depth(depth));
+    let limited =
+        [ColorDepth::Ansi16, ColorDepth::Ansi256].map(|depth| dark.with_color_depth(depth));
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
 
     for keys in ["1", "2", "3", "4", "5", "6", "7", "8", "9", "0", "n", "x", "?", ":ki", "D"] {
@@ -77,21 +92,30 @@ fn every_theme_shows_the_same_text_readably_with_the_colours_that_the_terminal_h
         console.keys(keys);
         let expected = console.text();
 
-        for theme in [theme(ThemeName::Light), theme(ThemeName::HighContrast)].into_iter().chain(limited) {
+        for theme in
+            [theme(ThemeName::Light), theme(ThemeName::HighContrast)].into_iter().chain(limited)
+        {
             console.model.theme = theme;
             assert_eq!(console.text(), expected, "{keys}");
             for cell in console.buffer().content {
                 let is_readable = cell.fg != cell.bg || cell.fg == Color::Reset;
-                assert!(is_readable || !cell.symbol().contains(char::is_alphanumeric), "{keys} {theme:?} {cell:?}");
+                assert!(
+                    is_readable || !cell.symbol().contains(char::is_alphanumeric),
+                    "{keys} {theme:?} {cell:?}"
+                );
 
-                let has_rgb = [cell.fg, cell.bg].iter().any(|color| matches!(color, Color::Rgb(..)));
+                let has_rgb =
+                    [cell.fg, cell.bg].iter().any(|color| matches!(color, Color::Rgb(..)));
                 assert!(!has_rgb || !limited.contains(&theme), "{keys} {cell:?}");
             }
         }
 
         console.model.theme = ascii;
         assert!(console.text().is_ascii(), "{}", console.text());
-        assert!(console.buffer().content.iter().all(|cell| [cell.fg, cell.bg] == [Color::Reset; 2]), "{keys}");
+        assert!(
+            console.buffer().content.iter().all(|cell| [cell.fg, cell.bg] == [Color::Reset; 2]),
+            "{keys}"
+        );
     }
 }
 
@@ -108,7 +132,10 @@ fn each_state_of_the_cluster_is_named() {
     ] {
         assert_shows(&FakeConsole::dark(scenario, 120, 36).text(), texts);
     }
-    assert_shows(&FakeConsole::dark(Scenario::Healthy, 52, 14).text(), &["Too small", "needs 60 × 16", "q quit"]);
+    assert_shows(
+        &FakeConsole::dark(Scenario::Healthy, 52, 14).text(),
+        &["Too small", "needs 60 × 16", "q quit"],
+    );
 }
 
 #[test]
@@ -154,8 +181,10 @@ fn a_topic_is_created_with_the_mouse_but_for_its_name() {
     let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
     let click = |console: &mut FakeConsole, text: &str| {
         let screen = console.text();
-        let (row, before) =
-            (0..).zip(screen.lines()).find_map(|(row, line)| Some((row, line.split_once(text)?.0))).expect(text);
+        let (row, before) = (0..)
+            .zip(screen.lines())
+            .find_map(|(row, line)| Some((row, line.split_once(text)?.0)))
+            .expect(text);
         let kind = MouseEventKind::Down(MouseButton::Left);
         console.send(Msg::Mouse(MouseEvent {
             kind,
@@ -190,7 +219,9 @@ fn a_port_that_is_taken() {
     let theme = theme(ThemeName::Dark);
     draw_port_in_use(&mut Pen::new(&mut buffer, &theme), area, &page);
     let text = screenshot::to_text(&buffer);
-    for part in ["Port 9092 is taken", "java (pid 4121)", "use 19092 to 19094", "kafkarium --port 19092"] {
+    for part in
+        ["Port 9092 is taken", "java (pid 4121)", "use 19092 to 19094", "kafkarium --port 19092"]
+    {
         assert!(text.contains(part), "{part} is missing in\n{text}");
     }
     for columns in 1..40 {
@@ -212,7 +243,11 @@ fn a_kill_takes_one_press_because_its_effect_is_always_shown() {
     console.keys("l");
     assert!(console.text().contains("4 partitions get new leaders."), "{}", console.text());
     console.keys("KK");
-    assert_eq!(console.cluster.submitted, ["kill 1", "kill 2"], "a second press from habit does nothing");
+    assert_eq!(
+        console.cluster.submitted,
+        ["kill 1", "kill 2"],
+        "a second press from habit does nothing"
+    );
 
     console.send(Msg::Tick(60_000));
     console.keys("K");
@@ -339,7 +374,11 @@ fn enter_takes_the_highlighted_value_and_then_runs_the_line() {
     for key in [KeyCode::Enter, KeyCode::Down, KeyCode::Down, KeyCode::Enter] {
         console.press(key);
     }
-    assert!(console.cluster.submitted.is_empty() && console.text().contains("kill 3"), "{}", console.text());
+    assert!(
+        console.cluster.submitted.is_empty() && console.text().contains("kill 3"),
+        "{}",
+        console.text()
+    );
     console.press(KeyCode::Enter);
     assert_eq!(console.cluster.submitted, ["kill 3"]);
 }
@@ -367,7 +406,11 @@ fn console_commands_change_only_the_console() {
     run_in_palette(&mut console, "screenshot here.svg");
     run_in_palette(&mut console, "record here.cast");
     run_in_palette(&mut console, "record off");
-    let expected = [Cmd::Screenshot("here.svg".into()), Cmd::Record(Some("here.cast".into())), Cmd::Record(None)];
+    let expected = [
+        Cmd::Screenshot("here.svg".into()),
+        Cmd::Record(Some("here.cast".into())),
+        Cmd::Record(None),
+    ];
     assert_eq!(console.terminal_cmds, expected);
     console.terminal_cmds.clear();
     console.send(Msg::Key(KeyEvent::new(KeyCode::Char('s'), KeyModifiers::CONTROL)));
@@ -424,7 +467,10 @@ fn a_message_leads_to_its_partition_from_every_screen() {
             shown_at_ms: 0,
         });
         console.keys("'");
-        assert_eq!((console.model.screen, &console.model.cluster.list.selected), (Screen::Cluster, &Some(partition)));
+        assert_eq!(
+            (console.model.screen, &console.model.cluster.list.selected),
+            (Screen::Cluster, &Some(partition))
+        );
     }
 }
 
@@ -451,7 +497,11 @@ fn ten_thousand_partitions_cost_what_is_in_view() {
     console.keys("kkkg");
     assert!(console.text().contains("big-0 "), "{}", console.text());
     let frames = 5 * 3;
-    assert!(console.cluster.rows_built <= frames * 45, "{} rows for {frames} pictures", console.cluster.rows_built);
+    assert!(
+        console.cluster.rows_built <= frames * 45,
+        "{} rows for {frames} pictures",
+        console.cluster.rows_built
+    );
 }
 
 #[test]
@@ -497,7 +547,10 @@ fn quitting_needs_confirmation_only_if_data_would_be_lost() {
 fn y_copies_the_bootstrap_servers() {
     let mut console = FakeConsole::dark(Scenario::Empty, 120, 36);
     console.keys("y");
-    assert_eq!(console.terminal_cmds, [Cmd::Copy("localhost:9092,localhost:9093,localhost:9094".into())]);
+    assert_eq!(
+        console.terminal_cmds,
+        [Cmd::Copy("localhost:9092,localhost:9093,localhost:9094".into())]
+    );
 }
 
 #[test]
@@ -515,7 +568,10 @@ fn a_record_is_produced_by_hand() {
         ("orders", Some("eu-1".into()), Some("hello: world?".into()))
     );
     assert!(console.text().contains("Sent 1 record to orders-3"));
-    assert!(matches!(console.model.overlays.last(), Some(Dialog::Form(_))), "the form stays for the next record");
+    assert!(
+        matches!(console.model.overlays.last(), Some(Dialog::Form(_))),
+        "the form stays for the next record"
+    );
 }
 
 #[test]
@@ -523,25 +579,40 @@ fn the_mouse_selects_opens_and_scrolls() {
     let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     let lines: Vec<String> = console.text().lines().map(str::to_string).collect();
     let row = lines.iter().position(|line| line.contains("payments-0")).unwrap() as u16;
-    let mouse = |kind, column, row| Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE });
+    let mouse = |kind, column, row| {
+        Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE })
+    };
     let press = MouseEventKind::Down(MouseButton::Left);
     console.send(mouse(press, 70, row));
-    assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("payments-0"));
+    assert_eq!(
+        console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(),
+        Some("payments-0")
+    );
     assert_eq!(console.model.cluster.broker.map(|id| id.0), Some(3));
     console.send(mouse(press, 70, row));
     assert_eq!(console.model.screen, Screen::Partition, "a double click opens");
     console.press(KeyCode::Esc);
     console.send(mouse(MouseEventKind::ScrollDown, 5, row));
-    assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("payments-1"));
+    assert_eq!(
+        console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(),
+        Some("payments-1")
+    );
     console.send(mouse(press, 100, 2));
-    assert!(matches!(console.model.overlays.last(), Some(Dialog::Explain(..))), "the headline tells why");
+    assert!(
+        matches!(console.model.overlays.last(), Some(Dialog::Explain(..))),
+        "the headline tells why"
+    );
 }
 
 #[test]
 fn the_events_of_the_timeline_can_be_walked() {
     let mut console = FakeConsole::dark(Scenario::Failover, 160, 45);
     console.keys("{{");
-    assert!(console.text().contains("the controller fenced broker 2  1.2 s ago"), "{}", console.text());
+    assert!(
+        console.text().contains("the controller fenced broker 2  1.2 s ago"),
+        "{}",
+        console.text()
+    );
     console.press(KeyCode::End);
     assert!(!console.text().contains("1.2 s ago"));
 }
@@ -552,7 +623,9 @@ fn an_event_is_explained_only_while_it_is_selected() {
     let explained = |console: &mut FakeConsole| {
         console.keys("w");
         match console.model.overlays.pop() {
-            Some(Dialog::Explain(ExplanationSubject::Partition(partition), _)) => partition.to_string(),
+            Some(Dialog::Explain(ExplanationSubject::Partition(partition), _)) => {
+                partition.to_string()
+            }
             other => panic!("{other:?}"),
         }
     };
@@ -572,9 +645,16 @@ fn an_event_is_explained_only_while_it_is_selected() {
     console.keys("kj");
     assert_eq!(explained(&mut console), "payments-2", "another row is selected");
     let mut console = select_event();
-    let row = console.text().lines().position(|line| line.contains("▲ payments-2")).expect("it is shown") as u16;
+    let row =
+        console.text().lines().position(|line| line.contains("▲ payments-2")).expect("it is shown")
+            as u16;
     let press = MouseEventKind::Down(MouseButton::Left);
-    console.send(Msg::Mouse(MouseEvent { kind: press, column: 5, row, modifiers: KeyModifiers::NONE }));
+    console.send(Msg::Mouse(MouseEvent {
+        kind: press,
+        column: 5,
+        row,
+        modifiers: KeyModifiers::NONE,
+    }));
     assert_eq!(explained(&mut console), "payments-2", "a row is clicked");
     let mut console = select_event();
     console.press(KeyCode::Enter);

@@ -8,8 +8,14 @@ use kafkarium_tui::msg::Msg;
 
 #[test]
 fn a_partition_on_a_small_and_a_large_terminal() {
-    insta::assert_snapshot!("partition_80x24", partition_console(Scenario::CatchingUp, dark(), 80, 24).snapshot());
-    insta::assert_snapshot!("partition_160x45", partition_console(Scenario::CatchingUp, dark(), 160, 45).snapshot());
+    insta::assert_snapshot!(
+        "partition_80x24",
+        partition_console(Scenario::CatchingUp, dark(), 80, 24).snapshot()
+    );
+    insta::assert_snapshot!(
+        "partition_160x45",
+        partition_console(Scenario::CatchingUp, dark(), 160, 45).snapshot()
+    );
 }
 
 #[test]
@@ -61,12 +67,14 @@ fn a_truncation_is_shown_again_frame_by_frame() {
 fn the_mouse_selects_replicas_scrolls_and_zooms() {
     let mut console = partition_console(Scenario::Failover, dark(), 160, 45);
     let from = console.model.partition.from;
-    let mouse = |kind, x, y, modifiers| Msg::Mouse(MouseEvent { kind, column: x, row: y, modifiers });
+    let mouse =
+        |kind, x, y, modifiers| Msg::Mouse(MouseEvent { kind, column: x, row: y, modifiers });
     console.send(mouse(MouseEventKind::ScrollUp, 60, 12, KeyModifiers::NONE));
     assert!(console.model.partition.from < from);
     console.send(mouse(MouseEventKind::ScrollDown, 60, 12, KeyModifiers::CONTROL));
     assert_eq!(console.model.partition.per_cell, 2);
-    let row = console.text().lines().position(|line| line.contains("● broker 1")).expect("a row") as u16;
+    let row =
+        console.text().lines().position(|line| line.contains("● broker 1")).expect("a row") as u16;
     console.send(mouse(MouseEventKind::Down(MouseButton::Left), 60, row, KeyModifiers::NONE));
     assert_eq!(console.model.cluster.broker.map(|broker| broker.0), Some(1));
 }

@@ -75,14 +75,20 @@ fn every_screen_shows_the_same_moment_and_the_end_of_the_axis_stays() {
     for screen in ['1', '2', '3', '4', '5', '6', '7'] {
         console.keys(&screen.to_string());
         let text = console.text();
-        assert!(text.contains("◂ REWOUND T−3.0 s") && text.contains("the past is read-only"), "{text}");
+        assert!(
+            text.contains("◂ REWOUND T−3.0 s") && text.contains("the past is read-only"),
+            "{text}"
+        );
     }
     assert_eq!(console.model.view.timeline.end_ms, NOW_MS);
     console.model.cluster.window_ms = 5_000;
     (0..4).for_each(|_| console.keys("["));
     let at_ms = console.model.view.at_ms;
     let end_ms = console.model.view.timeline.end_ms;
-    assert!((end_ms - 5_000..end_ms).contains(&at_ms), "the moment is on the axis: {at_ms} {end_ms}");
+    assert!(
+        (end_ms - 5_000..end_ms).contains(&at_ms),
+        "the moment is on the axis: {at_ms} {end_ms}"
+    );
 }
 
 #[test]
@@ -116,8 +122,15 @@ fn changes_in_the_past_are_rejected_with_a_message() {
         for key in keys.chars() {
             if key == '\n' { console.press(KeyCode::Enter) } else { console.keys(&key.to_string()) }
         }
-        assert!(console.text().contains("Nothing can be changed in the past."), "{keys}: {}", console.text());
-        assert!(console.cluster.submitted.is_empty() && console.model.pending_confirm.is_none(), "{keys}");
+        assert!(
+            console.text().contains("Nothing can be changed in the past."),
+            "{keys}: {}",
+            console.text()
+        );
+        assert!(
+            console.cluster.submitted.is_empty() && console.model.pending_confirm.is_none(),
+            "{keys}"
+        );
     }
     let mut console = console(160, 45);
     console.keys("[");
@@ -132,7 +145,9 @@ fn space_plays_what_was_recorded_up_to_the_present() {
     console.send(Msg::Tick(1_000));
     console.keys("[[ ");
     assert!(console.text().contains("Space stop"));
-    for (now_ms, behind) in [(1_050, Some(2_000)), (1_300, Some(1_750)), (1_800, Some(1_200)), (2_700, Some(500))] {
+    for (now_ms, behind) in
+        [(1_050, Some(2_000)), (1_300, Some(1_750)), (1_800, Some(1_200)), (2_700, Some(500))]
+    {
         console.send(Msg::Tick(now_ms));
         console.refresh();
         assert_eq!(behind_ms(&console), behind, "{now_ms}");
@@ -167,7 +182,9 @@ fn marks_are_gone_to_from_the_newest_to_the_oldest() {
 
 #[test]
 fn the_mouse_seeks_on_every_screen() {
-    let mouse = |kind, column, row| Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE });
+    let mouse = |kind, column, row| {
+        Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE })
+    };
     for screen in ['1', '2', '4', '5', '6', '7'] {
         let mut console = console(160, 45);
         console.keys(&screen.to_string());
@@ -200,7 +217,9 @@ fn the_past_shows_only_records_that_existed_and_were_read() {
     };
     let records = vec![record(1, 3_500), record(2, 1_500), record(3, 100)];
     console.send(Msg::Tail(TailUpdate { records, read: 3, ..TailUpdate::default() }));
-    let shown = |console: &FakeConsole| [1, 2, 3].map(|offset| console.text().contains(&format!("value-{offset}")));
+    let shown = |console: &FakeConsole| {
+        [1, 2, 3].map(|offset| console.text().contains(&format!("value-{offset}")))
+    };
     assert_eq!(shown(&console), [true; 3], "{}", console.text());
     console.keys("[");
     assert_eq!(shown(&console), [true, true, false]);
@@ -228,13 +247,22 @@ fn no_records_are_requested_in_the_past() {
         console.keys(&format!("[{key}"));
         let messages = console.model.records.as_ref().expect("it is open");
         assert!(messages.prompt.is_none() && console.terminal_cmds.is_empty(), "{key}");
-        assert!(console.text().contains("Records can only be read in the present."), "{key}: {}", console.text());
+        assert!(
+            console.text().contains("Records can only be read in the present."),
+            "{key}: {}",
+            console.text()
+        );
     }
     let mut console = open();
     console.keys("/apple");
     let row = console.model.layout().expect("there is room").timeline.bottom() - 1;
     let press = MouseEventKind::Down(MouseButton::Left);
-    console.send(Msg::Mouse(MouseEvent { kind: press, column: 60, row, modifiers: KeyModifiers::NONE }));
+    console.send(Msg::Mouse(MouseEvent {
+        kind: press,
+        column: 60,
+        row,
+        modifiers: KeyModifiers::NONE,
+    }));
     console.refresh();
     assert!(behind_ms(&console).is_some());
     console.press(KeyCode::Enter);
@@ -253,12 +281,17 @@ fn presenter_mode_shows_each_key_for_three_seconds() {
     assert!(console.model.pressed_key.is_none());
     console.send(Msg::Tick(1_000));
     console.keys("P[");
-    let last_row = |console: &FakeConsole| console.text().lines().last().unwrap_or_default().to_owned();
+    let last_row =
+        |console: &FakeConsole| console.text().lines().last().unwrap_or_default().to_owned();
     assert_shows(&console.text(), &["   [     a second back", "End live"]);
     console.send(Msg::Tick(4_000));
     assert!(!console.text().contains("a second back"), "{}", console.text());
     assert!(last_row(&console).contains("the past is read-only"), "{}", last_row(&console));
     console.keys("P");
     console.press(KeyCode::End);
-    assert!(last_row(&console).contains("R start") && console.model.pressed_key.is_none(), "{}", last_row(&console));
+    assert!(
+        last_row(&console).contains("R start") && console.model.pressed_key.is_none(),
+        "{}",
+        last_row(&console)
+    );
 }

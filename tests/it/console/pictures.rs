@@ -46,8 +46,12 @@ fn the_screenshots_in_the_pages_are_not_stale() {
         if std::fs::read_to_string(&file).ok() != Some(drawn) {
             stale.push(name);
         }
-        let is_shown = readme.contains(&format!("(docs/{name})")) || pages.contains(&format!("({name})"));
+        let is_shown =
+            readme.contains(&format!("(docs/{name})")) || pages.contains(&format!("({name})"));
         assert!(is_shown, "no page shows {name}");
     }
-    assert!(stale.is_empty(), "{stale:?} in docs/ are stale: CONTRIBUTING.md says how they are written");
+    assert!(
+        stale.is_empty(),
+        "{stale:?} in docs/ are stale: CONTRIBUTING.md says how they are written"
+    );
 }

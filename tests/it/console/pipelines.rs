@@ -7,7 +7,9 @@ use kafkarium_command::Reply;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
-use kafkarium_view::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
+use kafkarium_view::record_pairs::{
+    PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord,
+};
 
 /// The screen on a cluster of which nothing else is worth a headline.
 fn pipelines_console(columns: u16, rows: u16) -> FakeConsole {
@@ -37,7 +39,11 @@ fn keys_follow_the_lines() {
     console.keys("l");
     assert_eq!(selected_name(&console), "dashboard");
     console.keys("hhh");
-    assert!(["orders", "customers"].contains(&selected_name(&console).as_str()), "{}", selected_name(&console));
+    assert!(
+        ["orders", "customers"].contains(&selected_name(&console).as_str()),
+        "{}",
+        selected_name(&console)
+    );
     console.press(KeyCode::Enter);
     assert_eq!(console.model.screen, Screen::Topics);
     console.keys("8");
@@ -57,8 +63,11 @@ fn tap_reply() -> Reply {
     };
     let passage = |offset: i64| {
         let total = 170 + offset % 7 * 31;
-        let after =
-            format!(r#"{{"total":{total},"country":"{}","tier":{}}}"#, ["NL", "DE"][offset as usize % 2], offset % 3);
+        let after = format!(
+            r#"{{"total":{total},"country":"{}","tier":{}}}"#,
+            ["NL", "DE"][offset as usize % 2],
+            offset % 3
+        );
         PipelineRecordPair {
             before: Some(record("orders", offset, format!(r#"{{"total":{total}}}"#))),
             after: (offset != 897).then(|| record("big-orders", offset / 2, after)),
@@ -97,7 +106,11 @@ fn records_before_and_after_an_application() {
     console.keys("l");
     console.send(Msg::Tick(100));
     assert_eq!(console.cluster.tapped.len(), 2);
-    assert!(console.cluster.tapped[1].starts_with("pipelines dashboard "), "{:?}", console.cluster.tapped);
+    assert!(
+        console.cluster.tapped[1].starts_with("pipelines dashboard "),
+        "{:?}",
+        console.cluster.tapped
+    );
     console.send(Msg::QueryReply("pipelines dashboard".into(), Reply::failed("no leader answers")));
     assert!(console.text().contains("no leader answers"), "{}", console.text());
     console.keys("t");
@@ -110,7 +123,11 @@ fn a_small_terminal_shows_the_flow_from_top_to_bottom() {
     console.keys("j");
     assert_eq!(selected_name(&console), "big-orders");
     console.keys("kk");
-    assert!(["orders", "customers"].contains(&selected_name(&console).as_str()), "{}", selected_name(&console));
+    assert!(
+        ["orders", "customers"].contains(&selected_name(&console).as_str()),
+        "{}",
+        selected_name(&console)
+    );
     let text = console.text();
     assert!(text.contains("enrich") && text.contains("LAG"), "{text}");
 }

@@ -41,7 +41,12 @@ impl PlainSession {
 #[test]
 fn a_failover_in_lines() {
     let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
-    let mut session = PlainSession { stage, narrator: PlainModeReporter::default(), now_ms: 0, lines: Vec::new() };
+    let mut session = PlainSession {
+        stage,
+        narrator: PlainModeReporter::default(),
+        now_ms: 0,
+        lines: Vec::new(),
+    };
     let view = session.stage.view(&ViewRequest::default());
     session.lines = session.narrator.report_summary(&view);
     session.execute("topic create orders --partitions 3 --replicas 3");
@@ -99,7 +104,9 @@ fn piped_commands_run_in_order_and_print_lines() {
         "There is no such partition.\n",
         "\nLeft.\n",
     ] {
-        let at = rest.find(part).unwrap_or_else(|| panic!("`{part}` does not come in its place in\n{out}"));
+        let at = rest
+            .find(part)
+            .unwrap_or_else(|| panic!("`{part}` does not come in its place in\n{out}"));
         rest = &rest[at + part.len()..];
     }
     for part in ["did you mean", "orders-0: leader ", "Kill -9 broker 2.", "There is no group."] {
@@ -111,10 +118,16 @@ fn piped_commands_run_in_order_and_print_lines() {
 
 #[test]
 fn without_a_terminal_the_console_is_plain_and_ends_with_its_input() {
-    let Output { status, stdout, stderr } = run_binary(&["--port", "0", "--ephemeral", "--empty"], "brokers\n");
+    let Output { status, stdout, stderr } =
+        run_binary(&["--port", "0", "--ephemeral", "--empty"], "brokers\n");
     let out = text(&stdout);
     assert_eq!((status.code(), text(&stderr)), (Some(0), String::new()), "{out}");
-    for part in ["Kafkarium: a cluster of 3 brokers.", "Clients connect to 127.0.0.1:", "Broker 3: ", "\nLeft.\n"] {
+    for part in [
+        "Kafkarium: a cluster of 3 brokers.",
+        "Clients connect to 127.0.0.1:",
+        "Broker 3: ",
+        "\nLeft.\n",
+    ] {
         assert!(out.contains(part), "{part} is missing in\n{out}");
     }
 }
@@ -128,8 +141,13 @@ fn a_session_can_be_recorded() {
     let output = run_binary(&args, "pause\nstatus\nquit\n");
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     let events = super::parse_asciicast(&std::fs::read_to_string(&file).expect("a recording"));
-    let shown: String = events.iter().filter(|(code, _)| code == "o").map(|(_, data)| &data[..]).collect();
-    assert_eq!(shown.replace("\r\n", "\n"), text(&output.stdout), "what was recorded is what was said");
+    let shown: String =
+        events.iter().filter(|(code, _)| code == "o").map(|(_, data)| &data[..]).collect();
+    assert_eq!(
+        shown.replace("\r\n", "\n"),
+        text(&output.stdout),
+        "what was recorded is what was said"
+    );
     assert!(events.contains(&("m".into(), "pause".into())), "{events:?}");
     assert_eq!(events.last(), Some(&("x".into(), "0".into())));
 }
@@ -152,10 +170,14 @@ fn a_session_is_saved_as_a_lesson_that_passes_its_check() {
     ] {
         assert!(out.contains(part), "{part} is missing in\n{out}");
     }
-    let Output { status, stdout, stderr } = run_binary_in(folder.path(), &["play", "done.md", "--check"], "");
+    let Output { status, stdout, stderr } =
+        run_binary_in(folder.path(), &["play", "done.md", "--check"], "");
     assert_eq!(status.code(), Some(0), "{}{}", text(&stdout), text(&stderr));
     let saved = std::fs::read_to_string(folder.path().join("done.md")).expect("a file");
-    assert!(saved.contains("link cut 1 to 2\n----\n") && saved.contains("\nkill 3\n----\n"), "{saved}");
+    assert!(
+        saved.contains("link cut 1 to 2\n----\n") && saved.contains("\nkill 3\n----\n"),
+        "{saved}"
+    );
 }
 
 #[test]
@@ -166,6 +188,11 @@ fn a_session_on_a_live_cluster_is_saved_as_well() {
     let Output { status, stdout, stderr } = run_binary_in(folder.path(), &args, script);
     assert_eq!((status.code(), text(&stderr)), (Some(0), String::new()), "{}", text(&stdout));
     let saved = std::fs::read_to_string(folder.path().join("live-kill.md")).expect("a file");
-    assert!(saved.contains("live: true") && saved.contains("topic create orders") && saved.contains("\nkill 2\n"));
-    kafkarium_lessons::parse_lesson("live-kill.md", &saved).unwrap_or_else(|error| panic!("{error}\n{saved}"));
+    assert!(
+        saved.contains("live: true")
+            && saved.contains("topic create orders")
+            && saved.contains("\nkill 2\n")
+    );
+    kafkarium_lessons::parse_lesson("live-kill.md", &saved)
+        .unwrap_or_else(|error| panic!("{error}\n{saved}"));
 }

@@ -14,19 +14,34 @@ fn cell(text: &str) -> SqlCell {
 
 fn sql_result(rows: &[[&str; 2]]) -> SqlResult {
     let rows = rows.iter().map(|row| row.map(cell).to_vec()).collect();
-    SqlResult { columns: vec!["city".to_owned(), "count(*)".to_owned()], rows, ..SqlResult::default() }
+    SqlResult {
+        columns: vec!["city".to_owned(), "count(*)".to_owned()],
+        rows,
+        ..SqlResult::default()
+    }
 }
 
 /// A console with a question that was answered.
 fn console_with_result(columns: u16, rows: u16, result: SqlResult) -> FakeConsole {
-    let mut console =
-        FakeConsole::new(crate::support::console::fake::Scenario::Healthy, theme(ThemeName::Dark), columns, rows);
-    super::run_in_palette(&mut console, "sql select value->>'city' city, count(*) from orders group by 1");
+    let mut console = FakeConsole::new(
+        crate::support::console::fake::Scenario::Healthy,
+        theme(ThemeName::Dark),
+        columns,
+        rows,
+    );
+    super::run_in_palette(
+        &mut console,
+        "sql select value->>'city' city, count(*) from orders group by 1",
+    );
     assert_eq!(
         console.cluster.sql_query.as_deref(),
         Some("select value->>'city' city, count(*) from orders group by 1")
     );
-    console.send(Msg::Sql(SqlQueryState { result: Some(Arc::new(result)), result_count: 1, percent: None }));
+    console.send(Msg::Sql(SqlQueryState {
+        result: Some(Arc::new(result)),
+        result_count: 1,
+        percent: None,
+    }));
     console
 }
 

@@ -6,15 +6,17 @@ use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
-use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::input::{
+    KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorRole, Theme};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
 use kafkarium_view::{
-    BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, QuorumReachability, QuorumState, ViewRequest,
-    VoterAnswer,
+    BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, QuorumReachability, QuorumState,
+    ViewRequest, VoterAnswer,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -29,7 +31,8 @@ struct QuorumFixture {
 
 impl QuorumFixture {
     fn new(seed: u64, brokers: i32) -> QuorumFixture {
-        let mut fixture = QuorumFixture { stage: InteractiveSim::new(SimRun::interactive(seed, brokers), seed) };
+        let mut fixture =
+            QuorumFixture { stage: InteractiveSim::new(SimRun::interactive(seed, brokers), seed) };
         fixture.advance(1_500);
         fixture.execute("topic create orders --partitions 2 --replicas 3");
         fixture.advance(2_500);
@@ -89,9 +92,15 @@ impl QuorumFixture {
         let model = self.model(theme, columns, rows, keys);
         let buffer = buffer(&model);
         // The number of events does not belong to the picture.
-        let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+        let steps = kafkarium_tui::numbers::format_count(
+            model.view.host.world.map_or(0, |world| world.steps),
+        );
         let step = format!("step {} ", "n".repeat(steps.chars().count()));
-        format!("{}\n{}", screenshot::to_text(&buffer).replace(&format!("step {steps} "), &step), style_grid(&buffer))
+        format!(
+            "{}\n{}",
+            screenshot::to_text(&buffer).replace(&format!("step {steps} "), &step),
+            style_grid(&buffer)
+        )
     }
 
     fn text(&mut self, columns: u16, rows: u16, keys: &str) -> String {
@@ -102,7 +111,13 @@ impl QuorumFixture {
         let view = self.view();
         let quorum = view.quorum.as_ref().expect("it was asked for");
         let leads = |standing| standing == QuorumState::Leader;
-        quorum.replicas.iter().find(|one| leads(one.state)).expect("somebody leads").broker.to_string()
+        quorum
+            .replicas
+            .iter()
+            .find(|one| leads(one.state))
+            .expect("somebody leads")
+            .broker
+            .to_string()
     }
 }
 
@@ -176,7 +191,10 @@ fn a_healthy_quorum_has_no_colour_of_a_warning() {
 fn a_split_vote() {
     let mut fixture = split_vote();
     insta::assert_snapshot!("quorum_split_160x45", fixture.snapshot(dark(), 160, 45, ""));
-    assert_shows(&fixture.text(120, 36, "w"), &["Why did no candidate win epoch 2?", "1 for 2, 1 for 3"]);
+    assert_shows(
+        &fixture.text(120, 36, "w"),
+        &["Why did no candidate win epoch 2?", "1 for 2, 1 for 3"],
+    );
     assert_shows(&fixture.text(120, 36, "v"), &["Votes asked for", "2 asks 3 for epoch 2"]);
 }
 
@@ -190,8 +208,14 @@ fn a_controller_that_is_cut_off_a_lost_quorum_and_no_broker() {
     );
 
     let mut fixture = lost_quorum();
-    assert_shows(&fixture.text(80, 24, ""), &["Pre-votes for epoch 2", "1 of 2 needed", "Only 1 of 3 voters is up"]);
-    assert_shows(&fixture.text(120, 36, "w"), &["Why can no controller be elected?", "1 of 3 voters runs"]);
+    assert_shows(
+        &fixture.text(80, 24, ""),
+        &["Pre-votes for epoch 2", "1 of 2 needed", "Only 1 of 3 voters is up"],
+    );
+    assert_shows(
+        &fixture.text(120, 36, "w"),
+        &["Why can no controller be elected?", "1 of 3 voters runs"],
+    );
 
     fixture.execute("kill 3");
     fixture.advance(500);
@@ -201,9 +225,14 @@ fn a_controller_that_is_cut_off_a_lost_quorum_and_no_broker() {
 #[test]
 fn no_size_is_too_odd_for_the_quorum() {
     for mut fixture in [QuorumFixture::new(3, 5), split_vote(), lost_quorum()] {
-        for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
+        for (columns, rows) in
+            [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)]
+        {
             let text = fixture.text(columns, rows, "");
-            assert!(text.contains("Metadata log") && text.contains("majority"), "{columns}x{rows}\n{text}");
+            assert!(
+                text.contains("Metadata log") && text.contains("majority"),
+                "{columns}x{rows}\n{text}"
+            );
         }
     }
 }
@@ -222,7 +251,8 @@ fn the_tail_of_a_deposed_controller_is_to_be_cut_and_is_no_record() {
     });
     let view = fixture.view();
     let quorum = view.quorum.as_ref().expect("it was asked for");
-    let old = quorum.replicas.iter().find(|one| one.broker.to_string() == leader).expect("it is a voter");
+    let old =
+        quorum.replicas.iter().find(|one| one.broker.to_string() == leader).expect("it is a voter");
     let cut_at = old.cut_at.expect("its log parts from the new leader's");
     assert!(old.high_watermark <= cut_at, "nothing that is committed is cut: {old:?}");
     assert_eq!(old.reach, QuorumReachability::Minority);
@@ -233,7 +263,11 @@ fn the_tail_of_a_deposed_controller_is_to_be_cut_and_is_no_record() {
     fixture.execute("heal");
     fixture.advance_until("the tail to be cut", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
-        quorum.replicas.iter().filter(|one| one.is_voter).all(|one| one.cut_at.is_none() && one.behind == Some(0))
+        quorum
+            .replicas
+            .iter()
+            .filter(|one| one.is_voter)
+            .all(|one| one.cut_at.is_none() && one.behind == Some(0))
     });
     assert_eq!(fixture.view().quorum.as_ref().expect("it was asked for").terms.len(), 2);
 }
@@ -244,7 +278,12 @@ fn a_log_that_ends_before_the_axis_shows_its_end_offset() {
     fixture.execute("kill 3");
     fixture.advance(1_000);
     let quorum = fixture.view().quorum.clone().expect("it was asked for");
-    let end = quorum.replicas.iter().find(|one| one.broker == BrokerId(3)).expect("it is a voter").log_end;
+    let end = quorum
+        .replicas
+        .iter()
+        .find(|one| one.broker == BrokerId(3))
+        .expect("it is a voter")
+        .log_end;
     fixture.execute("topic create clicks --partitions 40 --replicas 2");
     fixture.advance(500);
     for (columns, rows) in [(80, 24), (160, 45)] {
@@ -258,10 +297,13 @@ fn rejected_votes_are_shown_with_their_reason() {
     let mut fixture = split_vote();
     let view = fixture.view();
     let quorum = view.quorum.as_ref().expect("it was asked for");
-    let refused: Vec<&str> = quorum.votes.iter().filter_map(|note| note.rejection.as_deref()).collect();
+    let refused: Vec<&str> =
+        quorum.votes.iter().filter_map(|note| note.rejection.as_deref()).collect();
     assert!(refused.contains(&"it chose itself"), "{refused:?}");
     assert!(quorum.ballots.iter().all(|ballot| ballot.granted_count() == 1 && !ballot.is_won));
-    let why = fixture.stage.view(&ViewRequest { explain: Some(ExplanationSubject::Quorum), ..ViewRequest::default() });
+    let why = fixture
+        .stage
+        .view(&ViewRequest { explain: Some(ExplanationSubject::Quorum), ..ViewRequest::default() });
     let why = why.explanation.as_ref().expect("there is something to ask");
     assert!(why.question.starts_with("Why did no candidate win epoch"), "{why:?}");
     assert!(why.steps.iter().any(|step| step.text.contains("was killed")), "{why:?}");
@@ -279,7 +321,11 @@ fn the_past_has_the_quorum_of_the_past() {
     fixture.execute("rewind 5s");
     let before = fixture.view().quorum.clone().expect("it was asked for");
     assert_eq!((before.terms.len(), before.terms[0].until_ms), (1, None), "{:?}", before.terms);
-    assert!(before.replicas.iter().all(|one| one.reach == QuorumReachability::Majority), "{:?}", before.replicas);
+    assert!(
+        before.replicas.iter().all(|one| one.reach == QuorumReachability::Majority),
+        "{:?}",
+        before.replicas
+    );
     assert!(fixture.text(120, 36, "").contains("REWOUND"));
 }
 
@@ -297,7 +343,10 @@ fn a_click_chooses_the_voter_whose_card_it_hits_and_nothing_of_other_screens() {
         for row in row + 8..rows - 8 {
             click(&mut model, columns - 5, row);
         }
-        assert_eq!((model.cluster.list.selected.clone(), model.cluster.broker), (selected, Some(BrokerId(1))));
+        assert_eq!(
+            (model.cluster.list.selected.clone(), model.cluster.broker),
+            (selected, Some(BrokerId(1)))
+        );
     }
 }
 
@@ -332,7 +381,10 @@ fn keys_choose_a_voter_and_run_lines_of_the_language() {
     press(&mut model, KeyCode::Char('v'));
     assert!(screenshot::to_text(&buffer(&model)).contains("Votes asked for"));
     press(&mut model, KeyCode::Esc);
-    assert!(screenshot::to_text(&buffer(&model)).contains("IN SYNC"), "Esc leads back to the Cluster screen");
+    assert!(
+        screenshot::to_text(&buffer(&model)).contains("IN SYNC"),
+        "Esc leads back to the Cluster screen"
+    );
 }
 
 #[test]
@@ -344,7 +396,8 @@ fn an_observer_needs_to_reach_the_controller_alone() {
     let reach_of_4 = |fixture: &mut QuorumFixture| {
         let view = fixture.view();
         let quorum = view.quorum.as_ref().expect("the quorum");
-        let observer = quorum.replicas.iter().find(|replica| replica.broker == BrokerId(4)).expect("broker 4");
+        let observer =
+            quorum.replicas.iter().find(|replica| replica.broker == BrokerId(4)).expect("broker 4");
         (observer.state, observer.reach)
     };
     assert_eq!(reach_of_4(&mut fixture), (QuorumState::Observer, QuorumReachability::Majority));

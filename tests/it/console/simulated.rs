@@ -30,7 +30,8 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
     sim.execute(&line);
     assert!(sim.at_ms() < now_ms, "the clock goes back");
     assert_eq!(press(&mut sim.consoles[1], '}'), Some(format!("rewind --to {now_ms}ms")));
-    let forecast = CommandEffectPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
+    let forecast =
+        CommandEffectPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
     press(&mut sim.consoles[1], 'K');
     update(&mut sim.consoles[1], Msg::Forecast(forecast));
     assert!(sim.screens().contains("starts a new history"), "{}", sim.screens());
@@ -57,13 +58,18 @@ fn a_console_is_recorded() {
     for file in [&first, &second] {
         let events = super::parse_asciicast(&std::fs::read_to_string(file).expect("a recording"));
         assert_eq!(events.last(), Some(&("x".into(), "0".into())));
-        let mut screen = vt100::Parser::new(30.try_into().expect("rows"), 100.try_into().expect("columns"), 0);
+        let mut screen =
+            vt100::Parser::new(30.try_into().expect("rows"), 100.try_into().expect("columns"), 0);
         for (_, data) in events.iter().filter(|(code, _)| code == "o") {
             screen.process(data.as_bytes());
         }
         assert!(!screen.screen().hide_cursor(), "whoever plays it gets the cursor back");
         let shown = screen.screen().contents();
-        assert!(shown.contains("PAUSED") && shown.contains("orders-0"), "{}:\n{shown}", file.display());
+        assert!(
+            shown.contains("PAUSED") && shown.contains("orders-0"),
+            "{}:\n{shown}",
+            file.display()
+        );
         let is_marked = events.contains(&("m".into(), "pause".into()));
         assert_eq!(is_marked, *file == first, "{}: {events:?}", file.display());
     }

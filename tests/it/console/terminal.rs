@@ -42,7 +42,12 @@ fn run_child_console(what: &str) {
 /// A terminal in which this test binary is the console of a scripted cluster.
 fn open_fake_console(what: &str, environment: &[(&str, &str)]) -> PtyTerminal {
     let mut command = Command::new(std::env::current_exe().expect("this binary"));
-    command.args(["--exact", "console::terminal::the_terminal_is_given_back", "--nocapture", "--quiet"]);
+    command.args([
+        "--exact",
+        "console::terminal::the_terminal_is_given_back",
+        "--nocapture",
+        "--quiet",
+    ]);
     command.env_clear().env(CHILD_MODE_ENV, what);
     for (name, value) in environment {
         command.env(name, value);
@@ -68,14 +73,19 @@ fn the_terminal_is_given_back() {
     quits.wait_restored();
     assert!(quits.screen.screen().contents().contains("LEFT: Ok(Quit)"));
 
-    for (signal, reason) in
-        [(rustix::process::Signal::TERM, "Ok(Terminated)"), (rustix::process::Signal::HUP, "Ok(TerminalGone)")]
-    {
+    for (signal, reason) in [
+        (rustix::process::Signal::TERM, "Ok(Terminated)"),
+        (rustix::process::Signal::HUP, "Ok(TerminalGone)"),
+    ] {
         let mut signalled = open_fake_console("failover", &[]);
         signalled.wait_for_text("Broker 2 died 2.4 s ago");
         signalled.signal(signal);
         signalled.wait_restored();
-        assert!(signalled.screen.screen().contents().contains(reason), "{}", signalled.screen.screen().contents());
+        assert!(
+            signalled.screen.screen().contents().contains(reason),
+            "{}",
+            signalled.screen.screen().contents()
+        );
     }
 
     let mut panics = open_fake_console("panic", &[]);
@@ -89,9 +99,13 @@ fn the_terminal_is_given_back() {
 fn no_color_keeps_the_selection() {
     let mut terminal = open_fake_console("failover", &[("NO_COLOR", "1")]);
     terminal.wait_for_text("▍ ✕ clicks-1");
-    terminal.wait_until("a whole frame", |terminal| terminal.screen.screen().contents().contains("? help"));
+    terminal.wait_until("a whole frame", |terminal| {
+        terminal.screen.screen().contents().contains("? help")
+    });
     let screen = terminal.screen.screen();
-    let row = (0..36).find(|row| screen.contents_between(*row, 0, *row, 20).contains("clicks-1")).expect("the row");
+    let row = (0..36)
+        .find(|row| screen.contents_between(*row, 0, *row, 20).contains("clicks-1"))
+        .expect("the row");
     let cell = screen.cell(row, 5).expect("a cell");
     assert!(cell.inverse(), "the selected row is not reversed");
     assert_eq!(cell.fgcolor(), vt100::Color::Default);

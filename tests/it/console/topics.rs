@@ -18,7 +18,13 @@ fn a_topic_is_altered_by_the_form_and_the_screen_shows_it() {
     assert!(world.text().contains("partitions cannot be removed"), "{}", world.text());
     world.keys("D");
     world.advance(1_000);
-    let detail = world.model.view.topics.as_ref().and_then(|topics| topics.detail.as_ref()).expect("a topic");
+    let detail = world
+        .model
+        .view
+        .topics
+        .as_ref()
+        .and_then(|topics| topics.detail.as_ref())
+        .expect("a topic");
     assert_eq!((&detail.row.name, detail.row.partitions), (&name, 5));
     // A setting, from its row.
     world.press(KeyCode::Tab);

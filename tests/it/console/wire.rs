@@ -6,15 +6,17 @@ use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
-use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::input::{
+    KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
 use kafkarium_view::{
-    ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, ViewRequest,
-    ViewTimeMode,
+    ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest,
+    NetworkMessagesView, ViewRequest, ViewTimeMode,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -28,7 +30,8 @@ struct WireFixture {
 
 impl WireFixture {
     fn new(seed: u64) -> WireFixture {
-        let mut fixture = WireFixture { stage: InteractiveSim::new(SimRun::interactive(seed, 3), seed) };
+        let mut fixture =
+            WireFixture { stage: InteractiveSim::new(SimRun::interactive(seed, 3), seed) };
         fixture.advance(1_500);
         fixture.execute("topic create orders --partitions 1 --replicas 3");
         fixture.execute("produce orders --rate 20/s");
@@ -47,7 +50,10 @@ impl WireFixture {
     }
 
     fn wire(&mut self, filter: &str) -> NetworkMessagesView {
-        let wire_request = NetworkMessagesRequest { filter: filter.to_owned(), ..NetworkMessagesRequest::default() };
+        let wire_request = NetworkMessagesRequest {
+            filter: filter.to_owned(),
+            ..NetworkMessagesRequest::default()
+        };
         let request = ViewRequest { wire: Some(wire_request), ..ViewRequest::default() };
         self.stage.view(&request).wire.clone().expect("a watched world records")
     }
@@ -64,9 +70,15 @@ impl WireFixture {
         let mut buffer = Buffer::empty(model.area);
         draw_console(&model, &model.view, &model.theme, model.area, &mut buffer);
         // How many happenings it took is none of the picture's business.
-        let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+        let steps = kafkarium_tui::numbers::format_count(
+            model.view.host.world.map_or(0, |world| world.steps),
+        );
         let step = format!("step {} ", "n".repeat(steps.chars().count()));
-        format!("{}\n{}", screenshot::to_text(&buffer).replace(&format!("step {steps} "), &step), style_grid(&buffer))
+        format!(
+            "{}\n{}",
+            screenshot::to_text(&buffer).replace(&format!("step {steps} "), &step),
+            style_grid(&buffer)
+        )
     }
 
     /// Pauses the cluster while the next request of a producer is in transit.
@@ -77,7 +89,11 @@ impl WireFixture {
         for _ in 0..5_000 {
             self.execute("step");
             let wire = self.wire("produce");
-            if wire.messages.last().is_some_and(|message| message.state.is_in_flight() && !message.is_response) {
+            if wire
+                .messages
+                .last()
+                .is_some_and(|message| message.state.is_in_flight() && !message.is_response)
+            {
                 return;
             }
         }
@@ -101,7 +117,8 @@ fn the_fields_of_a_message_lie_in_its_bytes() {
     fixture.pause_on_produce();
     let wire = fixture.wire("produce !answer");
     let detail = wire.detail.expect("the newest message");
-    let api = detail.fields.iter().find(|field| field.name == "RequestApiVersion").expect("a header");
+    let api =
+        detail.fields.iter().find(|field| field.name == "RequestApiVersion").expect("a header");
     let range = api.range.clone().expect("it is bytes");
     let version = wire.messages.last().and_then(|message| message.version).expect("a client's");
     assert_eq!(detail.bytes[range], version.to_be_bytes());
@@ -115,15 +132,22 @@ fn dropped_and_held_messages_are_shown() {
     fixture.execute("drop next response of Produce");
     fixture.advance(400);
     let dropped = |wire: &NetworkMessagesView| {
-        wire.messages.iter().filter(|message| matches!(message.state, NetworkMessageState::Dropped(..))).count()
+        wire.messages
+            .iter()
+            .filter(|message| matches!(message.state, NetworkMessageState::Dropped(..)))
+            .count()
     };
     assert_eq!(dropped(&fixture.wire("produce")), 1);
     fixture.execute("link hold 1 to 2");
     fixture.advance(400);
-    assert!(fixture.wire("").messages.iter().any(|message| message.state == NetworkMessageState::Held));
+    assert!(
+        fixture.wire("").messages.iter().any(|message| message.state == NetworkMessageState::Held)
+    );
     fixture.execute("link release 1 to 2");
     fixture.advance(400);
-    assert!(fixture.wire("").messages.iter().all(|message| message.state != NetworkMessageState::Held));
+    assert!(
+        fixture.wire("").messages.iter().all(|message| message.state != NetworkMessageState::Held)
+    );
 }
 
 #[test]
@@ -159,24 +183,29 @@ fn a_message_is_delivered_dropped_and_delayed_by_itself() {
     assert!(state_of(&fixture.wire(""), id).is_in_flight());
     // Nothing that the producer sent after it has overtaken it.
     let later = |wire: &NetworkMessagesView| {
-        let own = |message: &&NetworkMessageRow| message.id > id && !message.is_response && message.api == "Produce";
+        let own = |message: &&NetworkMessageRow| {
+            message.id > id && !message.is_response && message.api == "Produce"
+        };
         wire.messages.iter().filter(own).map(|message| message.state).collect::<Vec<_>>()
     };
     assert!(later(&fixture.wire("")).iter().all(|state| state.is_in_flight()));
     fixture.execute(&format!("message deliver {id}"));
     fixture.execute("run 1ms");
     assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_)));
-    let refused = fixture.stage.execute(parse_line(&format!("message drop {id}")).expect("a command"));
+    let refused =
+        fixture.stage.execute(parse_line(&format!("message drop {id}")).expect("a command"));
     assert!(!refused.is_success(), "it has arrived");
     fixture.pause_on_produce();
     let id = next_message_id(&fixture.wire("produce"));
     fixture.execute(&format!("message drop {id}"));
     assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Dropped(_, "dropped")));
     // History is repeated with what was done to messages.
-    let before: Vec<_> = fixture.wire("").messages.iter().map(|message| (message.id, message.state)).collect();
+    let before: Vec<_> =
+        fixture.wire("").messages.iter().map(|message| (message.id, message.state)).collect();
     fixture.execute("rewind 50ms");
     fixture.execute("rewind --end");
-    let after: Vec<_> = fixture.wire("").messages.iter().map(|message| (message.id, message.state)).collect();
+    let after: Vec<_> =
+        fixture.wire("").messages.iter().map(|message| (message.id, message.state)).collect();
     assert_eq!(before, after);
 }
 
@@ -221,8 +250,14 @@ fn keys_and_the_mouse_act_on_the_selected_message() {
         let is_meant = |cmd: &Cmd| matches!(cmd, Cmd::Submit(given) if given.starts_with(&format!("{line} {id}")));
         assert!(cmds.iter().any(is_meant), "{key}: {cmds:?}");
     }
-    assert_eq!(press(&mut model, &mut fixture.stage, '.'), [Cmd::Submit("step --message".to_owned())]);
-    assert_eq!(press(&mut model, &mut fixture.stage, 'b'), [Cmd::Submit("break Produce".to_owned())]);
+    assert_eq!(
+        press(&mut model, &mut fixture.stage, '.'),
+        [Cmd::Submit("step --message".to_owned())]
+    );
+    assert_eq!(
+        press(&mut model, &mut fixture.stage, 'b'),
+        [Cmd::Submit("break Produce".to_owned())]
+    );
     // The first row of the ladder, and the field that has the first byte.
     let click = |column, row| {
         let kind = MouseEventKind::Down(MouseButton::Left);

@@ -11,5 +11,7 @@ fn serve_reports_a_broker_that_crashes() {
     // The next segment of the journal finds no folder.
     drop(server.try_ctl("topic create orders"));
     drop(server.try_ctl("produce orders --rate 100/s"));
-    eventually("the notice", || server.stderr().contains("kafkarium: broker 1 crashed: ").then_some(()));
+    eventually("the notice", || {
+        server.stderr().contains("kafkarium: broker 1 crashed: ").then_some(())
+    });
 }

@@ -1,7 +1,8 @@
 //! What a client does every day: topics, configurations, records of every kind, reading from anywhere.
 
 use crate::support::kafka_clients::{
-    ConsumedRecord, admin, admin_options, block_on, client_config, create_topic, plain_consumer, read_partition,
+    ConsumedRecord, admin, admin_options, block_on, client_config, create_topic, plain_consumer,
+    read_partition,
 };
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::admin::{AlterConfig, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication};
@@ -23,7 +24,9 @@ fn record(index: i64, epoch_ms: i64) -> ConsumedRecord {
     ConsumedRecord {
         offset: index,
         key: (index % 3 != 0).then(|| format!("key-{}", index % 10).into_bytes()),
-        value: format!("record {index} ").repeat(usize::try_from(index % 40).expect("small")).into_bytes(),
+        value: format!("record {index} ")
+            .repeat(usize::try_from(index % 40).expect("small"))
+            .into_bytes(),
         timestamp_ms: epoch_ms + 10 * index,
     }
 }
@@ -38,7 +41,10 @@ fn produce(server: &ServerProcess, topic: &str, epoch_ms: i64, settings: &[(&str
     let producer: BaseProducer = config.create().expect("a producer");
     for index in 0..RECORDS {
         let record = record(index, epoch_ms);
-        let mut sent = BaseRecord::to(topic).partition(0).payload(&record.value).timestamp(record.timestamp_ms);
+        let mut sent = BaseRecord::to(topic)
+            .partition(0)
+            .payload(&record.value)
+            .timestamp(record.timestamp_ms);
         sent.key = record.key.as_ref();
         producer.send(sent).map_err(|(error, _)| error).expect("room in the queue");
     }
@@ -75,8 +81,16 @@ fn records_of_every_kind_are_read_back_unchanged_from_any_offset() {
             Offset::Offset(123),
             "{topic} at record 123's time"
         );
-        assert_eq!(offset_at(&server, &topic, epoch_ms + 10 * 123 + 1), Offset::Offset(124), "{topic} just after it");
-        assert_eq!(offset_at(&server, &topic, epoch_ms + 10 * RECORDS), Offset::End, "{topic} after every record");
+        assert_eq!(
+            offset_at(&server, &topic, epoch_ms + 10 * 123 + 1),
+            Offset::Offset(124),
+            "{topic} just after it"
+        );
+        assert_eq!(
+            offset_at(&server, &topic, epoch_ms + 10 * RECORDS),
+            Offset::End,
+            "{topic} after every record"
+        );
     }
 }
 
@@ -96,7 +110,12 @@ fn topics_are_created_described_altered_and_deleted() {
     let described = |name: &str| {
         let metadata = admin.inner().fetch_metadata(Some(name), TIMEOUT).expect("an answer");
         let topic = &metadata.topics()[0];
-        assert!(topic.partitions().iter().all(|partition| partition.replicas().len() == partition.isr().len()));
+        assert!(
+            topic
+                .partitions()
+                .iter()
+                .all(|partition| partition.replicas().len() == partition.isr().len())
+        );
         (topic.error().map(RDKafkaErrorCode::from), topic.partitions().len())
     };
     // Another broker may not have the topic yet.
@@ -109,7 +128,8 @@ fn topics_are_created_described_altered_and_deleted() {
     let refused = block_on(admin.create_topics([&too_many], &options)).expect("an answer");
     assert_eq!(refused, [Err(("copies".to_owned(), RDKafkaErrorCode::InvalidReplicationFactor))]);
 
-    let grown = block_on(admin.create_partitions([&NewPartitions::new("orders", 5)], &options)).expect("an answer");
+    let grown = block_on(admin.create_partitions([&NewPartitions::new("orders", 5)], &options))
+        .expect("an answer");
     assert_eq!(grown, [Ok("orders".to_owned())]);
     eventually("five partitions", || (described("orders") == (None, 5)).then_some(()));
 

@@ -9,14 +9,19 @@ use std::time::Duration;
 
 fn send(producer: &BaseProducer, values: &[&str]) {
     for value in values {
-        producer.send(BaseRecord::<(), str>::to("orders").payload(value)).expect("room in the queue");
+        producer
+            .send(BaseRecord::<(), str>::to("orders").payload(value))
+            .expect("room in the queue");
     }
     producer.flush(TIMEOUT).expect("acknowledged");
 }
 
 /// A member of the group `billing`, which reads `orders` and commits only on request.
 fn join_group(mut config: ClientConfig) -> BaseConsumer {
-    config.set("group.id", "billing").set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
+    config
+        .set("group.id", "billing")
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "earliest");
     let member: BaseConsumer = config.create().expect("a consumer");
     member.subscribe(&["orders"]).expect("subscribed");
     member
@@ -49,7 +54,8 @@ fn a_new_member_resumes_at_the_committed_offset() {
 fn a_consumer_of_committed_records_skips_an_aborted_transaction() {
     let server = ServerProcess::start(&["--set=group.initial.rebalance.delay.ms=0"]);
     create_topic(&server, "orders", 1);
-    let producer: BaseProducer = client_config(&server).set("transactional.id", "shop").create().expect("a producer");
+    let producer: BaseProducer =
+        client_config(&server).set("transactional.id", "shop").create().expect("a producer");
     producer.init_transactions(TIMEOUT).expect("a producer id");
 
     producer.begin_transaction().expect("begun");

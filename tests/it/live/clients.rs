@@ -30,8 +30,12 @@ fn read_throttle_time_ms(stream: &mut TcpStream) -> u32 {
 
 /// Starts a cluster, and returns a connection to it that has just been throttled for one window of the quota.
 fn start_with_throttled_connection(folder: &Path, window_s: u32) -> (LiveCluster, TcpStream) {
-    let settings = vec![format!("quota.window.size.seconds={window_s}").parse().expect("KEY=VALUE")];
-    let cluster = start_live_cluster(folder, ClusterOptions { brokers: 1, settings, ..ClusterOptions::default() });
+    let settings =
+        vec![format!("quota.window.size.seconds={window_s}").parse().expect("KEY=VALUE")];
+    let cluster = start_live_cluster(
+        folder,
+        ClusterOptions { brokers: 1, settings, ..ClusterOptions::default() },
+    );
     // Any request exceeds this quota by far, and a throttle for request time lasts at most one window.
     execute_ok(&cluster, "quota set request_percentage=0.000000001 --client greedy");
 

@@ -16,12 +16,14 @@ fn the_console_shows_a_kill() {
     let cluster = start(folder.path(), Durability::Memory);
     let mut backend = LiveBackend::open(&cluster).expect("opens");
     let id = backend.submit_command("kill 2");
-    let reply = eventually("the reply", || backend.take_replies().into_iter().find(|reply| reply.id == id));
+    let reply =
+        eventually("the reply", || backend.take_replies().into_iter().find(|reply| reply.id == id));
     assert!(matches!(reply.outcome, ConsoleCommandOutcome::Done { .. }), "{reply:?}");
     let view = eventually("the kill in the view", || {
         let view = backend.view(&ViewRequest::default());
         let has_controller = view.health.no_controller_since_ms.is_none();
-        (view.brokers[1].state == BrokerState::Killed && has_controller && !view.faults.is_empty()).then_some(view)
+        (view.brokers[1].state == BrokerState::Killed && has_controller && !view.faults.is_empty())
+            .then_some(view)
     });
     assert_eq!((view.brokers.len(), view.faults.len()), (3, 1));
     assert_eq!(view.faults[0].undo, "start 2");
@@ -36,24 +38,38 @@ fn messages_are_recorded_only_while_the_wire_screen_is_open() {
     execute_ok(&cluster, "topic create wired --partitions 1 --replicas 3");
     let mut backend = LiveBackend::open(&cluster).expect("opens");
     let view_request = |filter: &str| {
-        let wire = NetworkMessagesRequest { filter: filter.to_owned(), ..NetworkMessagesRequest::default() };
+        let wire = NetworkMessagesRequest {
+            filter: filter.to_owned(),
+            ..NetworkMessagesRequest::default()
+        };
         ViewRequest { wire: Some(wire), ..ViewRequest::default() }
     };
-    assert!(backend.view(&view_request("")).wire.as_ref().is_some_and(|wire| wire.messages.is_empty()));
+    assert!(
+        backend.view(&view_request("")).wire.as_ref().is_some_and(|wire| wire.messages.is_empty())
+    );
     produce(&cluster, "wired", 10);
-    let wait_for = |backend: &mut LiveBackend, filter: &str, what: &dyn Fn(&NetworkMessageRow) -> bool| {
-        eventually(filter, || {
-            let wire = backend.view(&view_request(filter)).wire.clone().expect("messages");
-            wire.messages.iter().find(|message| what(message)).cloned()
-        })
-    };
-    let arrived = |message: &NetworkMessageRow| matches!(message.state, NetworkMessageState::Delivered(_));
+    let wait_for =
+        |backend: &mut LiveBackend, filter: &str, what: &dyn Fn(&NetworkMessageRow) -> bool| {
+            eventually(filter, || {
+                let wire = backend.view(&view_request(filter)).wire.clone().expect("messages");
+                wire.messages.iter().find(|message| what(message)).cloned()
+            })
+        };
+    let arrived =
+        |message: &NetworkMessageRow| matches!(message.state, NetworkMessageState::Delivered(_));
     let produces = |message: &NetworkMessageRow| message.api == "Produce" && arrived(message);
-    let request = wait_for(&mut backend, "produce", &|message| !message.is_response && produces(message));
-    assert!(matches!(&request.from, CapturedMessageEndpoint::Client(_)) && request.size > 0, "{request:?}");
-    let response = wait_for(&mut backend, "produce", &|message| message.is_response && produces(message));
+    let request =
+        wait_for(&mut backend, "produce", &|message| !message.is_response && produces(message));
+    assert!(
+        matches!(&request.from, CapturedMessageEndpoint::Client(_)) && request.size > 0,
+        "{request:?}"
+    );
+    let response =
+        wait_for(&mut backend, "produce", &|message| message.is_response && produces(message));
     assert_eq!(response.correlation_id, request.correlation_id);
-    let records = wait_for(&mut backend, "fetch", &|message| message.summary.contains("record") && arrived(message));
+    let records = wait_for(&mut backend, "fetch", &|message| {
+        message.summary.contains("record") && arrived(message)
+    });
     assert!(
         matches!(
             (&records.from, &records.to),
@@ -63,9 +79,17 @@ fn messages_are_recorded_only_while_the_wire_screen_is_open() {
     );
     // What is sent to a broker that has died never arrives.
     execute_ok(&cluster, "kill 2");
-    wait_for(&mut backend, "2 error routine", &|message| matches!(message.state, NetworkMessageState::Dropped(..)));
+    wait_for(&mut backend, "2 error routine", &|message| {
+        matches!(message.state, NetworkMessageState::Dropped(..))
+    });
     // Who looks away and looks again sees nothing of what was sent meanwhile.
     backend.view(&ViewRequest::default());
     produce(&cluster, "wired", 10);
-    assert!(backend.view(&view_request("produce")).wire.as_ref().is_some_and(|wire| wire.messages.is_empty()));
+    assert!(
+        backend
+            .view(&view_request("produce"))
+            .wire
+            .as_ref()
+            .is_some_and(|wire| wire.messages.is_empty())
+    );
 }

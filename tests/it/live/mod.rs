@@ -23,7 +23,10 @@ fn a_real_client_produces_and_consumes_and_the_data_outlive_a_stop() {
     let cluster = start(folder.path(), Durability::Process);
     produce(&cluster, "orders", 1_000);
     let before = consume(&cluster, "orders", 1, 1_000);
-    assert_eq!(before.iter().map(|read| read.2).collect::<Vec<_>>(), (0..1_000).collect::<Vec<_>>());
+    assert_eq!(
+        before.iter().map(|read| read.2).collect::<Vec<_>>(),
+        (0..1_000).collect::<Vec<_>>()
+    );
     cluster.shut_down();
     assert_no_controlled_shutdown(&cluster);
     drop(cluster);
@@ -55,17 +58,17 @@ fn a_cluster_stops_without_waiting_for_a_timeout() {
 /// The last brokers have no controller, so their controlled shutdown would last until the host's timeout.
 fn assert_no_controlled_shutdown(cluster: &LiveCluster) {
     let events = cluster.events_after(0).0;
-    let stopping = events
-        .iter()
-        .find(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerStopping { .. })));
+    let stopping = events.iter().find(|event| {
+        matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerStopping { .. }))
+    });
     assert!(stopping.is_none(), "{stopping:?}");
 }
 
 fn count_clean_starts(cluster: &LiveCluster) -> usize {
     let events = cluster.events_after(0).0;
-    let clean = events
-        .iter()
-        .filter(|event| matches!(event.kind, BrokerOrHostEvent::Broker(EventKind::Started { was_clean: true })));
+    let clean = events.iter().filter(|event| {
+        matches!(event.kind, BrokerOrHostEvent::Broker(EventKind::Started { was_clean: true }))
+    });
     clean.count()
 }
 
@@ -85,17 +88,31 @@ fn reading_missing_partitions_or_offsets_ends_with_a_result() {
     execute_ok(&cluster, "produce orders --count 10");
     let reason = execute_err(&cluster, "consume orders --partition 7");
     assert!(reason.contains("orders has 2 partitions: there is no 7"), "{reason}");
-    assert_eq!(execute_ok(&cluster, "consume orders --from 1000").lines().filter(|line| line.contains('@')).count(), 0);
+    assert_eq!(
+        execute_ok(&cluster, "consume orders --from 1000")
+            .lines()
+            .filter(|line| line.contains('@'))
+            .count(),
+        0
+    );
     execute_ok(&cluster, "topic delete-records orders-0 --before 2");
     let read = execute_ok(&cluster, "consume orders --partition 0 --from 1 --max 1");
-    assert!(read.starts_with("orders-0@2 "), "what is older than the first record begins with it: {read}");
+    assert!(
+        read.starts_with("orders-0@2 "),
+        "what is older than the first record begins with it: {read}"
+    );
 }
 
 /// Nobody has asked for the port that it had.
 #[test]
 fn a_cluster_that_takes_free_ports_takes_others_when_its_own_are_taken() {
     let folder = tempfile::tempdir().expect("a folder");
-    let start = || start_live_cluster(folder.path(), ClusterOptions { first_port: 0, ..ClusterOptions::default() });
+    let start = || {
+        start_live_cluster(
+            folder.path(),
+            ClusterOptions { first_port: 0, ..ClusterOptions::default() },
+        )
+    };
     let cluster = start();
     let before = cluster.bootstrap_servers();
     cluster.shut_down();
@@ -116,15 +133,18 @@ fn a_deleted_topic_takes_its_load_with_it_and_loses_nothing() {
     execute_ok(&cluster, "topic create short --partitions 2 --replicas 3");
     execute_ok(&cluster, "produce short --rate 200/s");
     let backend = &mut LiveBackend::open(&cluster).expect("a port");
-    let acked =
-        |backend: &mut LiveBackend| backend.view(&ViewRequest::default()).ledger.map_or(0, |ledger| ledger.acked);
+    let acked = |backend: &mut LiveBackend| {
+        backend.view(&ViewRequest::default()).ledger.map_or(0, |ledger| ledger.acked)
+    };
     eventually("acknowledgements", || (acked(backend) >= 100).then_some(()));
     execute_ok(&cluster, "topic delete short");
     // Whatever was under way has ended when another load has been read.
     execute_ok(&cluster, "topic create other --partitions 1 --replicas 3");
     let before = acked(backend);
     execute_ok(&cluster, "produce other --rate 200/s");
-    eventually("acknowledgements of the other load", || (acked(backend) >= before + 200).then_some(()));
+    eventually("acknowledgements of the other load", || {
+        (acked(backend) >= before + 200).then_some(())
+    });
     assert_eq!(execute_ok(&cluster, "expect lost = 0"), "lost is 0.");
     assert!(!execute_ok(&cluster, "topic list").contains("short"));
 }
@@ -142,7 +162,10 @@ fn commands_report_their_effect_or_their_error() {
     execute_ok(&cluster, "link cut 1 2");
     execute_ok(&cluster, "kill 3");
     execute_ok(&cluster, "start killed");
-    assert!(execute_ok(&cluster, "undo").starts_with("`link heal 1 2`"), "the other was taken back by hand");
+    assert!(
+        execute_ok(&cluster, "undo").starts_with("`link heal 1 2`"),
+        "the other was taken back by hand"
+    );
     execute_ok(&cluster, "link cut 1 2");
     execute_ok(&cluster, "disk slow 3 5ms");
     execute_ok(&cluster, "clock skew 1 +5s");
@@ -162,7 +185,10 @@ fn commands_report_their_effect_or_their_error() {
     assert!(execute_ok(&cluster, "consume mine").contains("mine-1@0 hello"));
     assert_eq!(execute_ok(&cluster, "broker add"), "Broker 4 is up.");
     assert!(execute_err(&cluster, "broker remove 1").contains("votes"));
-    assert_eq!(execute_ok(&cluster, "broker remove 4"), "Broker 4 is no longer part of the cluster.");
+    assert_eq!(
+        execute_ok(&cluster, "broker remove 4"),
+        "Broker 4 is no longer part of the cluster."
+    );
     assert_eq!(cluster.bootstrap_servers().split(',').count(), 3);
 }
 
@@ -170,14 +196,20 @@ fn commands_report_their_effect_or_their_error() {
 fn a_memory_limit_lets_the_oldest_records_go_and_the_newest_in() {
     let folder = tempfile::tempdir().expect("a folder");
     let memory_limit = Some(ByteSize(6 << 20));
-    let options = ClusterOptions { durability: Durability::Memory, memory_limit, ..ClusterOptions::default() };
+    let options = ClusterOptions {
+        durability: Durability::Memory,
+        memory_limit,
+        ..ClusterOptions::default()
+    };
     let cluster = start_live_cluster(folder.path(), options);
     execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     // Four times what each broker may hold.
     execute_ok(&cluster, "produce orders --count 800 --size 10KiB");
     let first = execute_ok(&cluster, "consume orders --max 1");
     assert!(!first.starts_with("orders-0@0 "), "the oldest are gone: {}", &first[..20]);
-    assert!(execute_ok(&cluster, "consume orders --from -1 --partition 0").starts_with("orders-0@799 "));
+    assert!(
+        execute_ok(&cluster, "consume orders --from -1 --partition 0").starts_with("orders-0@799 ")
+    );
 }
 
 /// Asks for the versions of the APIs, under a number.
@@ -190,7 +222,14 @@ fn read_correlation_id(stream: &mut TcpStream, limit: Duration) -> Option<u8> {
     stream.set_read_timeout(Some(limit)).expect("set");
     let mut head = [0; 4];
     match stream.read_exact(&mut head) {
-        Err(error) if matches!(error.kind(), std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut) => None,
+        Err(error)
+            if matches!(
+                error.kind(),
+                std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut
+            ) =>
+        {
+            None
+        }
         outcome => {
             outcome.expect("neither closed nor reset");
             let mut rest = vec![0; u32::from_be_bytes(head) as usize];
@@ -212,7 +251,9 @@ fn a_link_to_clients_has_its_faults() {
     let [first, second, ..] = &mut connections[..] else { panic!("three brokers") };
     send_api_versions(first, 1);
     assert_eq!(read_correlation_id(first, TIMEOUT), Some(1));
-    for (number, line) in [(2, "link cut 1 clients"), (3, "link cut 1>clients"), (4, "link hold clients to 1")] {
+    for (number, line) in
+        [(2, "link cut 1 clients"), (3, "link cut 1>clients"), (4, "link hold clients to 1")]
+    {
         execute_ok(&cluster, line);
         send_api_versions(first, number);
         assert_eq!(read_correlation_id(first, SILENCE), None, "{line}");
@@ -225,7 +266,10 @@ fn a_link_to_clients_has_its_faults() {
     execute_ok(&cluster, "link delay 1 clients 120ms --jitter 30ms");
     let started = Instant::now();
     (5..9).for_each(|number| send_api_versions(first, number));
-    assert_eq!((5..9).map(|_| read_correlation_id(first, TIMEOUT)).collect::<Vec<_>>(), [5, 6, 7, 8].map(Some));
+    assert_eq!(
+        (5..9).map(|_| read_correlation_id(first, TIMEOUT)).collect::<Vec<_>>(),
+        [5, 6, 7, 8].map(Some)
+    );
     let late = started.elapsed();
     assert!(late >= Duration::from_millis(240), "there and back: {late:?}");
     execute_ok(&cluster, "link heal 1 clients");
@@ -236,7 +280,10 @@ fn a_link_to_clients_has_its_faults() {
     assert_eq!(read_correlation_id(first, TIMEOUT), Some(9));
     execute_ok(&cluster, "heal");
     send_api_versions(first, 12);
-    assert_eq!((10..13).map(|_| read_correlation_id(first, TIMEOUT)).collect::<Vec<_>>(), [10, 11, 12].map(Some));
+    assert_eq!(
+        (10..13).map(|_| read_correlation_id(first, TIMEOUT)).collect::<Vec<_>>(),
+        [10, 11, 12].map(Some)
+    );
     assert!(started.elapsed() >= Duration::from_millis(250), "thrice ten bytes at 100 a second");
     assert_eq!(execute_ok(&cluster, "expect faults = 0"), "faults is 0.");
 }
@@ -245,7 +292,10 @@ fn a_link_to_clients_has_its_faults() {
 fn a_broker_may_be_restarted_by_two_at_once_and_two_be_added() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
-    let steps = || ["restart 1", "restart 1", "restart 1", "broker add"].map(|line| drop(execute(&cluster, line)));
+    let steps = || {
+        ["restart 1", "restart 1", "restart 1", "broker add"]
+            .map(|line| drop(execute(&cluster, line)))
+    };
     std::thread::scope(|scope| (0..2).for_each(|_| drop(scope.spawn(steps))));
     execute_ok(&cluster, "wait alive = 5 --within 60s");
     assert!(execute_err(&cluster, "disk full 1").contains("no disk"), "nothing would come of it");
@@ -271,12 +321,17 @@ fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     let folder = tempfile::tempdir().expect("a folder");
     start(folder.path(), Durability::Process).shut_down();
     let database = folder.path().join("broker-2/store.redb");
-    std::fs::remove_file(&database).and_then(|()| std::fs::create_dir(&database)).expect("a folder in its place");
+    std::fs::remove_file(&database)
+        .and_then(|()| std::fs::create_dir(&database))
+        .expect("a folder in its place");
     let cluster = spawn_live_cluster(folder.path(), ClusterOptions::default()).expect("starts");
     let error = cluster.wait_ready(TIMEOUT).expect_err("broker 2 has no store");
     assert!(error.is_final && error.reason.contains("broker 2 crashed: "), "{error}");
     let ended = |kind: &BrokerOrHostEvent| {
-        matches!(kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded { broker: BrokerId(2), .. }))
+        matches!(
+            kind,
+            BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded { broker: BrokerId(2), .. })
+        )
     };
     assert!(cluster.events_after(0).0.iter().any(|event| ended(&event.kind)));
     // A manual start reports the same, until the broker has a new disk.
@@ -348,9 +403,9 @@ fn hostile_frames_cost_their_own_connection() {
     stream.read_exact(&mut head).expect("an answer");
     assert_eq!(head[4..], [0, 0, 0, 9, 0, 35], "UNSUPPORTED_VERSION");
     let events = cluster.events_after(0).0;
-    let refused = events
-        .iter()
-        .filter(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::ClientRefused { .. })));
+    let refused = events.iter().filter(|event| {
+        matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::ClientRefused { .. }))
+    });
     assert_eq!(refused.count(), hostile.len());
     produce(&cluster, "orders", 10);
 }
@@ -368,10 +423,15 @@ fn xray_reads_the_batches_of_running_brokers_and_of_one_that_is_down() {
 
         let replicas = reply_data(&cluster, "xray dump-0")["replicas"].clone();
         let epochs = |index: usize| {
-            let batches = replicas[index]["batches"].as_array().unwrap_or_else(|| panic!("{replicas}"));
+            let batches =
+                replicas[index]["batches"].as_array().unwrap_or_else(|| panic!("{replicas}"));
             Vec::from_iter(batches.iter().filter_map(|batch| batch["leader_epoch"].as_i64()))
         };
-        assert_eq!([epochs(0), epochs(1), epochs(2)], [vec![0], vec![0, 1], vec![0, 1]], "{durability:?}");
+        assert_eq!(
+            [epochs(0), epochs(1), epochs(2)],
+            [vec![0], vec![0, 1], vec![0, 1]],
+            "{durability:?}"
+        );
 
         execute_ok(&cluster, "start 1 3");
         execute_ok(&cluster, "wait log-end dump-0 on 1 = 2 --within 60s");

@@ -15,7 +15,8 @@ fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
     let plain = free_ports(3);
     let tls = free_ports(3);
     let listeners = format!("listeners=PLAINTEXT://:{plain},SSL://:{tls}");
-    let server = ServerProcess::start_at(plain, &["--set", &listeners, "--set", "ssl.client.auth=required"]);
+    let server =
+        ServerProcess::start_at(plain, &["--set", &listeners, "--set", "ssl.client.auth=required"]);
     let folder = settings_folder(&server);
     let with = |own: &str| {
         let ca = folder.join("ca.pem");
@@ -28,12 +29,18 @@ fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
         run_with_config(server.folder(), &path, &["topics", "list"], "")
     };
     let of_app = |file: &str| folder.join("app").join(file).display().to_string();
-    let own =
-        format!("ssl.certificate.location={}\nssl.key.location={}\n", of_app("certificate.pem"), of_app("key.pem"));
+    let own = format!(
+        "ssl.certificate.location={}\nssl.key.location={}\n",
+        of_app("certificate.pem"),
+        of_app("key.pem")
+    );
     let (code, output) = with(&own);
     assert_eq!(code, Some(0), "{output}");
     let (code, output) = with("");
-    assert!(code == Some(68) && output.contains("it requires a client certificate"), "{code:?} {output}");
+    assert!(
+        code == Some(68) && output.contains("it requires a client certificate"),
+        "{code:?} {output}"
+    );
 }
 
 #[test]
@@ -42,7 +49,10 @@ fn https_needs_a_secured_cluster() {
     let args = ["serve", "--port=0", "--ephemeral", "--http=https://127.0.0.1:0"];
     let Output { status, stderr, .. } = run(home.path(), &args, "");
     let output = String::from_utf8(stderr).expect("UTF-8");
-    assert!(status.code() == Some(2) && output.contains("a cluster with --secure has"), "{status} {output}");
+    assert!(
+        status.code() == Some(2) && output.contains("a cluster with --secure has"),
+        "{status} {output}"
+    );
 }
 
 #[test]
@@ -59,7 +69,9 @@ fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
     std::fs::write(&jwks_path, keys.to_string()).expect("written");
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
     let claims = json!({"sub": "app", "iat": now_s, "exp": now_s + 600});
-    let text = [json!({"alg": "ES256"}), claims].map(|part| encoded(part.to_string().as_bytes())).join(".");
+    let text = [json!({"alg": "ES256"}), claims]
+        .map(|part| encoded(part.to_string().as_bytes()))
+        .join(".");
     let signature = key.sign(&random, text.as_bytes()).expect("a signature");
 
     let plain = free_ports(3);

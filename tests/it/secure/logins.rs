@@ -16,9 +16,11 @@ const METADATA: &[u8] = b"\0\x03\0\x01\0\0\0\x02\xff\xff\0\0\0\0";
 fn start(settings: &[&str]) -> (ServerProcess, u16) {
     let plain = free_ports(3);
     let sasl = free_ports(6);
-    let listeners = format!("listeners=PLAINTEXT://:{plain},SASL_PLAINTEXT://:{sasl},SSL://:{}", sasl + 3);
+    let listeners =
+        format!("listeners=PLAINTEXT://:{plain},SASL_PLAINTEXT://:{sasl},SSL://:{}", sasl + 3);
     let own = [listeners.as_str(), "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER"];
-    let flags: Vec<&str> = own.iter().chain(settings).flat_map(|setting| ["--set", setting]).collect();
+    let flags: Vec<&str> =
+        own.iter().chain(settings).flat_map(|setting| ["--set", setting]).collect();
     (ServerProcess::start_at(plain, &flags), sasl)
 }
 
@@ -58,7 +60,11 @@ fn event_with(server: &ServerProcess, field: &str, text: &str) -> Value {
 #[test]
 fn a_login_with_raw_frames_works_and_a_refusal_is_reported_without_the_password() {
     let (server, sasl) = start(&[]);
-    assert!(run(server.folder(), &["users", "add", "ann", "-b", &server.bootstrap()], "pencil\n").status.success());
+    assert!(
+        run(server.folder(), &["users", "add", "ann", "-b", &server.bootstrap()], "pencil\n")
+            .status
+            .success()
+    );
     let mut stream = eventually("the login", || log_in(sasl, "PLAIN", "\0ann\0pencil"));
     assert_eq!(exchange(&mut stream, METADATA).expect("a response")[..4], [0, 0, 0, 2]);
     assert!(log_in(sasl, "PLAIN", "\0ann\0hunter2").is_none());
@@ -72,11 +78,14 @@ fn a_login_with_raw_frames_works_and_a_refusal_is_reported_without_the_password(
 fn handshake_and_login_have_a_timeout_and_a_size_limit() {
     let (server, sasl) = start(&[]);
     let [header, claims] = [r#"{"alg":"none"}"#, r#"{"sub":"app","exp":99999999999}"#].map(encoded);
-    let mut logged_in = log_in(sasl, "OAUTHBEARER", &bearer(&format!("{header}.{claims}."))).expect("a login");
+    let mut logged_in =
+        log_in(sasl, "OAUTHBEARER", &bearer(&format!("{header}.{claims}."))).expect("a login");
     let mut large = connect(sasl);
     large.write_all(&524_289_u32.to_be_bytes()).expect("written");
     event_with(&server, "reason", "where 524288 are allowed");
-    for (mut silent, step) in [(connect(sasl), "the login within"), (connect(sasl + 3), "the TLS handshake within")] {
+    for (mut silent, step) in
+        [(connect(sasl), "the login within"), (connect(sasl + 3), "the TLS handshake within")]
+    {
         silent.read_to_end(&mut Vec::new()).expect("the broker closes it");
         assert_eq!(event_with(&server, "reason", step)["fact"], "client_refused");
     }
@@ -91,11 +100,16 @@ fn commands_log_in_with_an_unsecured_token() {
          unsecuredLoginStringClaim_sub=\"billing\";",
         "enable.sasl.oauthbearer.unsecure.jwt=true\nsasl.oauthbearer.config=principal=billing",
     ] {
-        let common =
-            format!("bootstrap.servers=127.0.0.1:{sasl}\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER");
+        let common = format!(
+            "bootstrap.servers=127.0.0.1:{sasl}\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER"
+        );
         let path = server.folder().join("client.conf");
         std::fs::write(&path, format!("{common}\n{login}\n")).expect("written");
-        let output = run(server.folder(), &["topics", "list", "--command-config", path.to_str().expect("UTF-8")], "");
+        let output = run(
+            server.folder(),
+            &["topics", "list", "--command-config", path.to_str().expect("UTF-8")],
+            "",
+        );
         assert!(output.status.success(), "{login}: {}", String::from_utf8_lossy(&output.stderr));
     }
 }
@@ -118,14 +132,20 @@ fn rotated_keys_replace_the_old_ones_and_a_failed_fetch_keeps_them() {
         std::fs::write(&path, json!({"keys": [jwk]}).to_string()).expect("written");
     };
     publish(1);
-    let (server, sasl) = start(&[&format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", path.display())]);
+    let (server, sasl) =
+        start(&[&format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", path.display())]);
     let is_accepted = |id: u8| {
         let parts = [
             json!({"alg": "EdDSA", "kid": id.to_string()}),
             json!({"sub": "app", "iat": 0, "exp": 99_999_999_999_u64}),
         ];
         let text = parts.map(|part| encoded(part.to_string())).join(".");
-        log_in(sasl, "OAUTHBEARER", &bearer(&format!("{text}.{}", encoded(key(id).sign(text.as_bytes()))))).is_some()
+        log_in(
+            sasl,
+            "OAUTHBEARER",
+            &bearer(&format!("{text}.{}", encoded(key(id).sign(text.as_bytes())))),
+        )
+        .is_some()
     };
     assert!(is_accepted(1));
     publish(2);

@@ -21,14 +21,31 @@ fn records_go_through_tls_and_a_login_and_come_back() {
     let fixture = SecureFixture::new();
     let proxy = fixture.tls_proxy(Some(SASL));
     fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", PASSWORD));
-    let added = fixture.run_for_output(&["clusters", "add", "prod", "--command-config", "client.properties"]);
+    let added = fixture.run_for_output(&[
+        "clusters",
+        "add",
+        "prod",
+        "--command-config",
+        "client.properties",
+    ]);
     assert_eq!(added, (Some(0), String::new()));
-    assert_eq!(fixture.run_for_output(&["topics", "create", "orders", "--cluster", "prod"]).0, Some(0));
-    let written = fixture.run(&["produce", "orders", "--command-config", "client.properties"], "one\ntwo\n");
+    assert_eq!(
+        fixture.run_for_output(&["topics", "create", "orders", "--cluster", "prod"]).0,
+        Some(0)
+    );
+    let written =
+        fixture.run(&["produce", "orders", "--command-config", "client.properties"], "one\ntwo\n");
     assert!(written.status.success(), "{written:?}");
-    for args in [&["consume", "orders", "-c", "prod"][..], &["consume", "orders", "-c", "prod", "--group", "g"]] {
+    for args in [
+        &["consume", "orders", "-c", "prod"][..],
+        &["consume", "orders", "-c", "prod", "--group", "g"],
+    ] {
         let read = fixture.run(args, "");
-        assert_eq!((read.status.code(), read.stdout.as_slice()), (Some(0), &b"one\ntwo\n"[..]), "{read:?}");
+        assert_eq!(
+            (read.status.code(), read.stdout.as_slice()),
+            (Some(0), &b"one\ntwo\n"[..]),
+            "{read:?}"
+        );
     }
     assert_eq!(proxy.stats.rejected.load(Ordering::SeqCst), 0);
     let (_, listed) = fixture.run_for_output(&["clusters", "list"]);
@@ -47,7 +64,8 @@ fn a_client_certificate_is_accepted() {
         proxy.address()
     );
     fixture.write("kcat.conf", config);
-    let (code, output) = fixture.run_for_output(&["topics", "list", "--command-config", "kcat.conf"]);
+    let (code, output) =
+        fixture.run_for_output(&["topics", "list", "--command-config", "kcat.conf"]);
     assert_eq!(code, Some(0), "{output}");
 }
 
@@ -56,7 +74,8 @@ fn a_wrong_password_is_tried_once() {
     let fixture = SecureFixture::new();
     let proxy = fixture.tls_proxy(Some(SASL));
     fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", "wrong"));
-    let (code, output) = fixture.run_for_output(&["topics", "list", "--command-config", "client.properties"]);
+    let (code, output) =
+        fixture.run_for_output(&["topics", "list", "--command-config", "client.properties"]);
     assert_eq!(code, Some(1), "{output}");
     assert!(output.contains("login refused: Authentication failed"), "{output}");
     assert_eq!(proxy.stats.rejected.load(Ordering::SeqCst), 1, "more would lock the account");
@@ -65,12 +84,18 @@ fn a_wrong_password_is_tried_once() {
 #[test]
 fn insecure_mode_prints_a_warning() {
     let fixture = SecureFixture::new();
-    let proxy = fixture
-        .proxy(ProxyConfig { tls: Some(server_tls_config(&TestCa::new().issue("x"), None)), ..ProxyConfig::default() });
+    let proxy = fixture.proxy(ProxyConfig {
+        tls: Some(server_tls_config(&TestCa::new().issue("x"), None)),
+        ..ProxyConfig::default()
+    });
     let address = format!("SSL://{}", proxy.address());
     let (code, output) = fixture.run_for_output(&["topics", "list", "-b", &address, "--insecure"]);
-    assert!(code == Some(0) && output.contains("insecure: the cluster's certificate is not checked"), "{output}");
-    let (code, output) = fixture.run_for_output(&["topics", "list", "-b", &proxy.address(), "--insecure"]);
+    assert!(
+        code == Some(0) && output.contains("insecure: the cluster's certificate is not checked"),
+        "{output}"
+    );
+    let (code, output) =
+        fixture.run_for_output(&["topics", "list", "-b", &proxy.address(), "--insecure"]);
     assert!(code == Some(2) && output.contains("--insecure is for TLS"), "{output}");
 }
 
@@ -81,7 +106,10 @@ fn a_session_is_renewed_before_it_ends() {
     let proxy = fixture.tls_proxy(Some(SaslConfig { session, ..SASL }));
     let path = fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", PASSWORD));
     let options = ClientConfigOverrides { client_id: "test", ..ClientConfigOverrides::default() };
-    let access = ClientProperties::from_file(&path).expect("read").connection_config(options).expect("it works");
+    let access = ClientProperties::from_file(&path)
+        .expect("read")
+        .connection_config(options)
+        .expect("it works");
     let mut remote = TcpTransport::from_config(access).expect("a runtime");
     eventually("three logins on one connection", || {
         remote
@@ -108,8 +136,10 @@ fn an_oauth_token_is_fetched_from_an_endpoint_or_a_command() {
             request.extend(byte);
         }
         let body = r#"{"access_token":"tok.en","expires_in":3600}"#;
-        let head =
-            format!("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n", body.len());
+        let head = format!(
+            "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
+            body.len()
+        );
         stream.write_all(format!("{head}{body}").as_bytes()).expect("written");
         String::from_utf8(request).expect("text")
     });
@@ -124,16 +154,25 @@ fn an_oauth_token_is_fetched_from_an_endpoint_or_a_command() {
          sasl.oauthbearer.client.secret=hunter2\nsasl.oauthbearer.scope=kafka"
     );
     fixture.write("oidc.conf", config(&endpoint));
-    let (code, output) = fixture.run_for_output(&["topics", "list", "--command-config", "oidc.conf"]);
+    let (code, output) =
+        fixture.run_for_output(&["topics", "list", "--command-config", "oidc.conf"]);
     assert_eq!(code, Some(0), "{output}");
     let request = endpoint_thread.join().expect("it was asked").to_ascii_lowercase();
     assert!(
-        request.starts_with("post /token ") && request.contains("authorization: basic bwu6ahvudgvymg=="),
+        request.starts_with("post /token ")
+            && request.contains("authorization: basic bwu6ahvudgvymg=="),
         "{request}"
     );
     fixture.write("command.conf", config("sasl.oauthbearer.token.command=echo tok.en"));
-    assert_eq!(fixture.run_for_output(&["topics", "list", "--command-config", "command.conf"]).0, Some(0));
+    assert_eq!(
+        fixture.run_for_output(&["topics", "list", "--command-config", "command.conf"]).0,
+        Some(0)
+    );
     fixture.write("wrong.conf", config("sasl.oauthbearer.token.command=echo other"));
-    let (code, output) = fixture.run_for_output(&["topics", "list", "--command-config", "wrong.conf"]);
-    assert!(code == Some(1) && output.contains("invalid_token") && !output.contains("other"), "{output}");
+    let (code, output) =
+        fixture.run_for_output(&["topics", "list", "--command-config", "wrong.conf"]);
+    assert!(
+        code == Some(1) && output.contains("invalid_token") && !output.contains("other"),
+        "{output}"
+    );
 }

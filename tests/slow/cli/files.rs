@@ -10,7 +10,8 @@ use std::process::Output;
 /// Runs the program with this input.
 fn run_with_stdin(home: &Path, args: &[&str], input: &[u8]) -> (ExitStatus, String, String) {
     let Output { status, stdout, stderr } = run_with_input(kafkarium(home).args(args), input);
-    let exit = ExitStatus::from_code(u8::try_from(status.code().expect("no signal")).expect("8 bits"));
+    let exit =
+        ExitStatus::from_code(u8::try_from(status.code().expect("no signal")).expect("8 bits"));
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (exit, text(stdout), text(stderr))
 }
@@ -24,7 +25,10 @@ fn encodings(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("a byte-order mark", marked(text).into_bytes()),
         ("Windows line ends", windows.clone().into_bytes()),
         ("PowerShell", marked(&windows).encode_utf16().flat_map(u16::to_le_bytes).collect()),
-        ("UTF-16, high byte first", marked(text).encode_utf16().flat_map(u16::to_be_bytes).collect()),
+        (
+            "UTF-16, high byte first",
+            marked(text).encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        ),
         ("no last line end", text.trim_end_matches('\n').as_bytes().to_vec()),
     ]
 }
@@ -37,15 +41,19 @@ struct TopicFixture {
 
 impl TopicFixture {
     fn new() -> TopicFixture {
-        let topic = TopicFixture { home: home(), server: ServerProcess::start(&["--durability=memory"]) };
+        let topic =
+            TopicFixture { home: home(), server: ServerProcess::start(&["--durability=memory"]) };
         topic.server.ctl("topic create t --partitions 1 --config retention.ms=-1");
         topic
     }
 
     fn produce(&self, options: &[&str], input: &[u8]) -> (ExitStatus, String) {
         let bootstrap = self.server.bootstrap();
-        let (exit, _, output) =
-            run_with_stdin(self.home.path(), &[&["produce", "t", "-b", &bootstrap], options].concat(), input);
+        let (exit, _, output) = run_with_stdin(
+            self.home.path(),
+            &[&["produce", "t", "-b", &bootstrap], options].concat(),
+            input,
+        );
         (exit, output)
     }
 
@@ -53,7 +61,18 @@ impl TopicFixture {
     fn last_records(&self, records: usize) -> String {
         let bootstrap = self.server.bootstrap();
         let from = format!("-{records}");
-        let args = ["consume", "t", "-b", &bootstrap, "--from", &from, "--with", "key,headers", "--separator", "|"];
+        let args = [
+            "consume",
+            "t",
+            "-b",
+            &bootstrap,
+            "--from",
+            &from,
+            "--with",
+            "key,headers",
+            "--separator",
+            "|",
+        ];
         run(self.home.path(), &args).1
     }
 }
@@ -61,13 +80,20 @@ impl TopicFixture {
 #[test]
 fn records_are_the_same_in_every_file_encoding() {
     let topic = TopicFixture::new();
-    let json =
-        "{\"key\":\"zoë\",\"value\":{\"price\": 1.10,\"id\":12345678901234567890123}}\n\n  \n{\"value\":[1e2]}\n";
+    let json = "{\"key\":\"zoë\",\"value\":{\"price\": 1.10,\"id\":12345678901234567890123}}\n\n  \n{\"value\":[1e2]}\n";
     let csv = "key;id;price\nzoë;007;1.10\n;8;\n";
     for (options, text, stored) in [
-        (&["--format=json"][..], json, "zoë||{\"price\": 1.10,\"id\":12345678901234567890123}\n||[1e2]\n"),
+        (
+            &["--format=json"][..],
+            json,
+            "zoë||{\"price\": 1.10,\"id\":12345678901234567890123}\n||[1e2]\n",
+        ),
         (&["--key-separator=\\t"], "zoë\ta b\nk\t\n", "zoë||a b\nk||\n"),
-        (&["--format=csv"], csv, "zoë||{\"id\":\"007\",\"price\":1.10}\n||{\"id\":8,\"price\":null}\n"),
+        (
+            &["--format=csv"],
+            csv,
+            "zoë||{\"id\":\"007\",\"price\":1.10}\n||{\"id\":8,\"price\":null}\n",
+        ),
     ] {
         for (name, bytes) in encodings(text) {
             let (exit, output) = topic.produce(options, &bytes);
@@ -80,11 +106,15 @@ fn records_are_the_same_in_every_file_encoding() {
     }
     let (exit, output) = topic.produce(&["--format=csv"], b"key,value,age\n");
     assert!(
-        exit == ExitStatus::Failed && output.contains("line 1, column 2: `value` is all of a record's value"),
+        exit == ExitStatus::Failed
+            && output.contains("line 1, column 2: `value` is all of a record's value"),
         "{output}"
     );
     let (exit, output) = topic.produce(&["--format=json"], b"{\"value\":1}\n{\"value\":caf\xE9}\n");
-    assert!(exit == ExitStatus::Failed && output.contains("line 2: it is not UTF-8 text"), "{output}");
+    assert!(
+        exit == ExitStatus::Failed && output.contains("line 2: it is not UTF-8 text"),
+        "{output}"
+    );
     let (exit, output) = topic.produce(&["--separator=;"], b"a\n");
     assert!(exit == ExitStatus::Usage && output.contains("--separator is for CSV"), "{output}");
 }
@@ -98,7 +128,9 @@ fn a_delayed_acknowledgement_is_reported_with_its_reason() {
     let (exit, output) = topic.produce(&["--timeout=5s"], b"1\n2\n");
     let reason = "Not acknowledged for 3 s (NOT_ENOUGH_REPLICAS). A record is tried again for 5s: --within\n";
     assert!(
-        exit == ExitStatus::Failed && output.starts_with(reason) && output.matches("for 3 s").count() == 1,
+        exit == ExitStatus::Failed
+            && output.starts_with(reason)
+            && output.matches("for 3 s").count() == 1,
         "{output}"
     );
 }
@@ -107,10 +139,18 @@ fn a_delayed_acknowledgement_is_reported_with_its_reason() {
 fn a_missing_file_creates_no_topic() {
     let topic = TopicFixture::new();
     let bootstrap = topic.server.bootstrap();
-    let (exit, _, output) =
-        run_with_stdin(topic.home.path(), &["produce", "new", "-b", &bootstrap, "--file", "none.txt"], b"");
-    assert_eq!((exit, output.contains("none.txt: No such file")), (ExitStatus::NoInput, true), "{output}");
-    let (_, topics, _) = run_with_stdin(topic.home.path(), &["topics", "list", "-b", &bootstrap], b"");
+    let (exit, _, output) = run_with_stdin(
+        topic.home.path(),
+        &["produce", "new", "-b", &bootstrap, "--file", "none.txt"],
+        b"",
+    );
+    assert_eq!(
+        (exit, output.contains("none.txt: No such file")),
+        (ExitStatus::NoInput, true),
+        "{output}"
+    );
+    let (_, topics, _) =
+        run_with_stdin(topic.home.path(), &["topics", "list", "-b", &bootstrap], b"");
     assert!(topics.contains("\nt ") && !topics.contains("new"), "{topics}");
 }
 
@@ -119,7 +159,10 @@ fn keys_are_numbered_and_values_can_be_missing() {
     let topic = TopicFixture::new();
     assert_eq!(topic.produce(&["--key", "k%n"], b"a\n\nb\n").0, ExitStatus::Done);
     assert_eq!(topic.last_records(3), "k0||a\nk1||\nk2||b\n");
-    assert_eq!(topic.produce(&["--key-separator=,", "--null=NULL"], b"k0,NULL\nk1,\n").0, ExitStatus::Done);
+    assert_eq!(
+        topic.produce(&["--key-separator=,", "--null=NULL"], b"k0,NULL\nk1,\n").0,
+        ExitStatus::Done
+    );
     assert_eq!(topic.produce(&["--key=k2", "--tombstone"], b"").0, ExitStatus::Done);
     let bootstrap = topic.server.bootstrap();
     let args = ["consume", "t", "-b", &bootstrap, "--from", "-3", "--output", "json"];
@@ -135,11 +178,14 @@ fn keys_are_numbered_and_values_can_be_missing() {
 fn times_parse_in_every_zone_and_bootstrap_servers_in_every_form() {
     let topic = TopicFixture::new();
     // An hour apart, from 2020-11-01T00:00Z on.
-    let hour = |hour: i64| format!("{{\"value\":\"{hour}\",\"timestamp\":{}}}\n", 1_604_188_800_000 + hour * 3_600_000);
+    let hour = |hour: i64| {
+        format!("{{\"value\":\"{hour}\",\"timestamp\":{}}}\n", 1_604_188_800_000 + hour * 3_600_000)
+    };
     let lines: String = (0..12).map(hour).collect();
     assert_eq!(topic.produce(&["--format=json"], lines.as_bytes()).0, ExitStatus::Done);
     let port = topic.server.port(1);
-    let servers = format!("PLAINTEXT://127.0.0.1:{port},PLAINTEXT://localhost:{}", topic.server.port(2));
+    let servers =
+        format!("PLAINTEXT://127.0.0.1:{port},PLAINTEXT://localhost:{}", topic.server.port(2));
     for (at, right) in [
         ("2020-11-01T02:00:00Z", "2"),
         ("2020-11-01T07:30:00.000+05:30", "2"),
@@ -149,11 +195,15 @@ fn times_parse_in_every_zone_and_bootstrap_servers_in_every_form() {
         ("2020-11-01 02:00", "2"),
         ("2020-11-01", "0"),
     ] {
-        let (exit, output, stderr) = run(topic.home.path(), &["group", "reset", "g", "t", "--to", at, "-b", &servers]);
-        let offset =
-            output.lines().find_map(|line| line.strip_prefix("t-0")).and_then(|rest| rest.split_whitespace().nth(1));
+        let (exit, output, stderr) =
+            run(topic.home.path(), &["group", "reset", "g", "t", "--to", at, "-b", &servers]);
+        let offset = output
+            .lines()
+            .find_map(|line| line.strip_prefix("t-0"))
+            .and_then(|rest| rest.split_whitespace().nth(1));
         assert_eq!((exit, offset), (ExitStatus::Done, Some(right)), "{at}: {output}{stderr}");
-        let (_, read, _) = run(topic.home.path(), &["consume", "t", "--from", at, "--max", "1", "-b", &servers]);
+        let (_, read, _) =
+            run(topic.home.path(), &["consume", "t", "--from", at, "--max", "1", "-b", &servers]);
         assert_eq!(read.trim(), right, "{at}");
     }
 }
@@ -186,8 +236,11 @@ fn lessons_plans_and_piped_commands_are_read_in_every_encoding() {
     }
     assert!(hashes.len() == 6 && hashes.iter().all(|hash| *hash == hashes[0]), "{hashes:?}");
     for (name, bytes) in encodings("expect alive = 3\nexpect alive != 4\n") {
-        let (exit, output, _) =
-            run_with_stdin(home.path(), &["up", "--sim", "--seed", "3", "--empty", "--plain"], &bytes);
+        let (exit, output, _) = run_with_stdin(
+            home.path(),
+            &["up", "--sim", "--seed", "3", "--empty", "--plain"],
+            &bytes,
+        );
         assert_eq!(exit, ExitStatus::Done, "{name}: {output}");
     }
 }

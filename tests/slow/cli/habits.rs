@@ -107,7 +107,10 @@ topics describe spare => there is no topic spare
 
 /// Whether the line succeeds, with its output or else its message. `servers` is the value of the variable.
 fn run_line(server: &ServerProcess, servers: Option<&str>, line: &str) -> Result<String, String> {
-    let line = line.replace("HOST:PORT", &server.bootstrap()).replace("TOPIC", "orders").replace("GROUP", "billing");
+    let line = line
+        .replace("HOST:PORT", &server.bootstrap())
+        .replace("TOPIC", "orders")
+        .replace("GROUP", "billing");
     let mut command = kafkarium_command(server.folder());
     command.envs(servers.map(|servers| ("KAFKARIUM_BOOTSTRAP", servers)));
     let output = command.args(line.split_whitespace()).output().expect("it starts");
@@ -131,8 +134,16 @@ fn every_group_has_its_lag_and_a_pipe_gets_it_only_with_the_option() {
     }
 
     let groups: Vec<serde_json::Value> = serde_json::from_str(&run("groups --json")).expect("JSON");
-    assert_eq!(Vec::from_iter(groups.iter().filter_map(|group| group["lag"].as_u64())), Vec::from_iter(1..=GROUPS));
-    assert!(run("groups --lag").lines().last().is_some_and(|row| row.starts_with("lag-60") && row.ends_with(" 60")));
+    assert_eq!(
+        Vec::from_iter(groups.iter().filter_map(|group| group["lag"].as_u64())),
+        Vec::from_iter(1..=GROUPS)
+    );
+    assert!(
+        run("groups --lag")
+            .lines()
+            .last()
+            .is_some_and(|row| row.starts_with("lag-60") && row.ends_with(" 60"))
+    );
     assert!(!run("groups").contains("LAG"));
 }
 
@@ -147,18 +158,25 @@ fn a_mistake_works_or_names_a_command_that_does() {
             None => out.contains(text),
         };
         let result = run(line);
-        wrong.extend((!result.as_ref().is_ok_and(is_expected)).then(|| format!("{line}: {result:?}")));
+        wrong.extend(
+            (!result.as_ref().is_ok_and(is_expected)).then(|| format!("{line}: {result:?}")),
+        );
     }
     for line in ADVISED.trim().lines() {
         let message = run(line).expect_err(line);
         let result = message.split('`').find_map(|part| part.strip_prefix("kafkarium ")).map(run);
-        wrong.extend((!matches!(result, Some(Ok(_)))).then(|| format!("{line}: {message}{result:?}")));
+        wrong.extend(
+            (!matches!(result, Some(Ok(_)))).then(|| format!("{line}: {message}{result:?}")),
+        );
     }
     server.ctl("config alter group queue --set share.auto.offset.reset=earliest");
     run("consume orders --group queue --protocol share -f -n 1").expect("a record");
     for (line, text) in rows(EXPLAINED) {
         let message = run(line).expect_err(line);
-        wrong.extend((!message.contains(text) || message.contains("'-- -")).then(|| format!("{line}: {message}")));
+        wrong.extend(
+            (!message.contains(text) || message.contains("'-- -"))
+                .then(|| format!("{line}: {message}")),
+        );
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
@@ -166,7 +184,9 @@ fn a_mistake_works_or_names_a_command_that_does() {
 /// Keeps other programs from the default port, without listening on it. `None` if one has it.
 fn reserve_default_port() -> Option<Vec<TcpSocket>> {
     let mut reserved = Vec::new();
-    for (socket, address) in [(TcpSocket::new_v4(), "127.0.0.1:9092"), (TcpSocket::new_v6(), "[::1]:9092")] {
+    for (socket, address) in
+        [(TcpSocket::new_v4(), "127.0.0.1:9092"), (TcpSocket::new_v6(), "[::1]:9092")]
+    {
         let Ok(socket) = socket else { continue };
         match socket.bind(address.parse().expect("an address")) {
             Err(error) if error.kind() == ErrorKind::AddrInUse => return None,
@@ -184,10 +204,14 @@ fn commands_find_the_cluster_without_its_first_broker() {
     let dead = format!("127.0.0.1:{}", server.port(1));
     for line in ["topics", "status --within 1s"] {
         let message = run_line(&server, Some(&dead), line).expect_err("it is dead");
-        assert!([2, 3].iter().any(|id| message.contains(&format!("-b localhost:{}", server.port(*id)))), "{message}");
+        assert!(
+            [2, 3].iter().any(|id| message.contains(&format!("-b localhost:{}", server.port(*id)))),
+            "{message}"
+        );
     }
     let other = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
-    let message = run_line(&server, Some(&other.local_addr().expect("an address").to_string()), "kill 2");
+    let message =
+        run_line(&server, Some(&other.local_addr().expect("an address").to_string()), "kill 2");
     assert!(message.expect_err("another cluster is named").contains("`kafkarium ctl kill 2`"));
     run_line(&server, Some(&dead), "heal").expect("healed");
     server.ctl("wait alive = 3 --within 60s");
@@ -201,7 +225,9 @@ fn a_command_without_an_address_finds_the_cluster_without_its_first_broker() {
     server.ctl("kill 1");
 
     let _reserved = eventually("port 9092 is free", reserve_default_port);
-    eventually("the topics", || run_line(&server, None, "topics").ok().filter(|out| out.contains("orders")));
+    eventually("the topics", || {
+        run_line(&server, None, "topics").ok().filter(|out| out.contains("orders"))
+    });
 }
 
 #[test]
@@ -217,9 +243,14 @@ fn open_takes_lessons_plans_and_links_and_other_commands_name_it() {
         ("#v=0.1.0&seed=7&brokers=5", "expect alive = 5\n", "alive is 5"),
     ] {
         let opened = run_with_input(kafkarium_command(home.path()).args(["open", target]), input);
-        assert!(opened.status.success() && String::from_utf8_lossy(&opened.stdout).contains(expected), "{opened:?}");
+        assert!(
+            opened.status.success() && String::from_utf8_lossy(&opened.stdout).contains(expected),
+            "{opened:?}"
+        );
     }
-    for args in [["replay", "crash.krec"], ["play", "crash.krec"], ["replay", "plan"], ["replay", "lesson"]] {
+    for args in
+        [["replay", "crash.krec"], ["play", "crash.krec"], ["replay", "plan"], ["replay", "lesson"]]
+    {
         let (_, _, message) = run(home.path(), &args);
         assert!(message.contains(&format!("`kafkarium open {}`", args[1])), "{message}");
     }
@@ -231,7 +262,10 @@ fn collect_hints(path: &Path, hints: &mut Vec<String>) {
         return entries.flatten().for_each(|entry| collect_hints(&entry.path(), hints));
     }
     let source = fs::read_to_string(path).unwrap_or_default();
-    let lines = source.lines().take_while(|line| *line != "mod tests {").filter(|line| !line.trim().starts_with("//"));
+    let lines = source
+        .lines()
+        .take_while(|line| *line != "mod tests {")
+        .filter(|line| !line.trim().starts_with("//"));
     for hint in lines.flat_map(|line| line.split('`').skip(1).step_by(2)) {
         hints.push(hint.split(['{', '}']).step_by(2).collect::<Vec<_>>().join("1"));
     }
@@ -242,15 +276,23 @@ fn every_hint_that_names_the_program_is_a_command_line_of_it() {
     let mut hints = Vec::new();
     collect_hints(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut hints);
     // A placeholder or a name in capitals stands for a value that the test does not know.
-    hints.retain(|hint| hint.starts_with("kafkarium ") && !hint.contains(|c: char| c == '1' || c.is_ascii_uppercase()));
+    hints.retain(|hint| {
+        hint.starts_with("kafkarium ")
+            && !hint.contains(|c: char| c == '1' || c.is_ascii_uppercase())
+    });
     // These are the tags of an incident's blocks.
-    hints.retain(|hint| !["cause", "setup", "solution", "symptom"].iter().any(|role| hint.ends_with(role)));
+    hints.retain(|hint| {
+        !["cause", "setup", "solution", "symptom"].iter().any(|role| hint.ends_with(role))
+    });
     assert!(hints.len() > 20, "{hints:?}");
     let is_wrong = |hint: &&String| {
         let words: Vec<OsString> = hint.split_whitespace().map(OsString::from).collect();
         // A hint may name a command without its arguments.
         cli::parse(&words).is_err_and(|error| {
-            matches!(error.kind(), ClapErrorKind::InvalidSubcommand | ClapErrorKind::UnknownArgument)
+            matches!(
+                error.kind(),
+                ClapErrorKind::InvalidSubcommand | ClapErrorKind::UnknownArgument
+            )
         })
     };
     assert_eq!(hints.iter().filter(is_wrong).collect::<Vec<_>>(), Vec::<&String>::new());
@@ -262,7 +304,9 @@ fn every_hint_of_the_command_language_is_a_command_of_the_program() {
     collect_hints(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut hints);
     hints.sort();
     hints.dedup();
-    hints.retain(|hint| kafkarium_command::parse_line(hint).is_ok_and(|command| !command.is_console_local()));
+    hints.retain(|hint| {
+        kafkarium_command::parse_line(hint).is_ok_and(|command| !command.is_console_local())
+    });
     assert!(hints.len() > 20, "{hints:?}");
     for hint in hints {
         let words = shlex::split(&format!("kafkarium {hint}")).expect("it has parsed");

@@ -7,7 +7,8 @@ use std::fs;
 /// The exit code and the output of `status`, with each broker first in `-b`.
 fn status_in_each_order(server: &ServerProcess) -> Vec<(Option<i32>, String)> {
     let status = |first: u16| {
-        let servers = [0, 1, 2].map(|index| format!("127.0.0.1:{}", server.port((first + index) % 3 + 1)));
+        let servers =
+            [0, 1, 2].map(|index| format!("127.0.0.1:{}", server.port((first + index) % 3 + 1)));
         run_with_stdin(server.folder(), &["status", "-b", &servers.join(",")], "")
     };
     (0..3).map(status).collect()
@@ -16,8 +17,11 @@ fn status_in_each_order(server: &ServerProcess) -> Vec<(Option<i32>, String)> {
 /// A node command that notes its arguments in the file `verbs`, and kills and starts the server's brokers.
 fn node_command(server: &ServerProcess, placeholders: &str) -> String {
     let socket = server.folder().join("control");
-    let script =
-        format!("echo \"$*\" >>verbs\nexec '{}' ctl --socket '{}' $1 $2\n", program_path().display(), socket.display());
+    let script = format!(
+        "echo \"$*\" >>verbs\nexec '{}' ctl --socket '{}' $1 $2\n",
+        program_path().display(),
+        socket.display()
+    );
     fs::write(server.folder().join("node.sh"), script).expect("written");
     format!("sh node.sh {placeholders}")
 }
@@ -32,7 +36,8 @@ fn no_command_believes_a_zombie_whichever_broker_comes_first() {
 
     for (code, text) in status_in_each_order(&server) {
         assert_eq!(code, Some(1), "{text}");
-        for part in ["broker 1: fenced, but it answers", " 1 under-replicated", "zombie: Broker 1"] {
+        for part in ["broker 1: fenced, but it answers", " 1 under-replicated", "zombie: Broker 1"]
+        {
             assert_contains(&text, part);
         }
     }
@@ -40,8 +45,13 @@ fn no_command_believes_a_zombie_whichever_broker_comes_first() {
     // Only the successor has this record.
     let zombie_first = server.bootstrap();
     let successor = format!("127.0.0.1:{}", server.port(2));
-    assert_eq!(run_with_stdin(server.folder(), &["produce", "t", "-b", &successor], "acknowledged\n").0, Some(0));
-    let run = |words: &[&str]| run_with_stdin(server.folder(), &[words, &["-b", &zombie_first]].concat(), "").1;
+    assert_eq!(
+        run_with_stdin(server.folder(), &["produce", "t", "-b", &successor], "acknowledged\n").0,
+        Some(0)
+    );
+    let run = |words: &[&str]| {
+        run_with_stdin(server.folder(), &[words, &["-b", &zombie_first]].concat(), "").1
+    };
 
     assert_contains(&run(&["consume", "t"]), "acknowledged");
     assert_contains(&server.ctl("consume t"), "acknowledged");
@@ -81,19 +91,23 @@ fn a_node_command_runs_after_the_clusters_name_and_only_with_its_verbs() {
     let address = format!("127.0.0.1:{}", server.port(1));
     let command = node_command(&server, "{verb} {id}");
     let attach = |options: &[&str], lines: &str| {
-        let words = [&["attach", "--plain", "-b", &address, "--node-command", &command], options].concat();
+        let words =
+            [&["attach", "--plain", "-b", &address, "--node-command", &command], options].concat();
         run_with_stdin(server.folder(), &words, &format!("wait alive = 3 --within 60s\n{lines}"))
     };
     let verbs = || fs::read_to_string(server.folder().join("verbs")).unwrap_or_default();
 
-    for (options, lines) in
-        [(&[][..], "kill 3\n"), (&["--operate"], "kill 3\nanother name\n"), (&["--operate"], "link cut 1 2\n")]
-    {
+    for (options, lines) in [
+        (&[][..], "kill 3\n"),
+        (&["--operate"], "kill 3\nanother name\n"),
+        (&["--operate"], "link cut 1 2\n"),
+    ] {
         let (code, text) = attach(options, lines);
         assert!(code != Some(0) && verbs().is_empty(), "{lines}: {text}");
     }
 
-    let (code, text) = attach(&["--operate"], &format!("kill 3\n{address}\nwait alive = 2 --within 60s\n"));
+    let (code, text) =
+        attach(&["--operate"], &format!("kill 3\n{address}\nwait alive = 2 --within 60s\n"));
     assert_eq!((code, verbs().as_str()), (Some(0), "kill 3\n"), "{text}");
     assert_contains(&text, "These faults are still active");
     server.ctl("expect alive = 2");
@@ -110,7 +124,8 @@ fn a_restart_waits_for_its_broker_although_another_replica_is_missing() {
 
     let command = node_command(&server, "{verb} {id}");
     let words = ["attach", "--plain", "--operate", "-b", &address, "--node-command", &command];
-    let lines = format!("wait alive = 2 --within 60s\nrestart 2\n{address}\nexpect isr t-0 = 1,2\n");
+    let lines =
+        format!("wait alive = 2 --within 60s\nrestart 2\n{address}\nexpect isr t-0 = 1,2\n");
     let (code, text) = run_with_stdin(server.folder(), &words, &lines);
     assert!(code == Some(0) && !text.contains("warning"), "{text}");
 }
@@ -128,7 +143,8 @@ fn a_node_command_that_fails_is_reported_and_the_console_continues() {
         "--node-command",
         "echo no route to {verb} {id} >&2; exit 7",
     ];
-    let lines = format!("wait alive = 3 --within 60s\nkill 2\n{address}\nexpect controller != none\n");
+    let lines =
+        format!("wait alive = 3 --within 60s\nkill 2\n{address}\nexpect controller != none\n");
 
     let (code, text) = run_with_stdin(server.folder(), &words, &lines);
     assert_eq!(code, Some(1), "{text}");
@@ -147,7 +163,10 @@ fn a_lesson_plays_on_an_attached_cluster_and_leaves_it_as_it_was() {
     let words = ["play", "demo.md", "--attached", "-b", &address, "--node-command", &command];
     let (code, text) = run_with_stdin(server.folder(), &words, &format!("{address}\n"));
     assert_eq!(code, Some(0), "{text}");
-    assert_eq!(fs::read_to_string(server.folder().join("verbs")).expect("it has run"), "kill 3\nstart 3\n");
+    assert_eq!(
+        fs::read_to_string(server.folder().join("verbs")).expect("it has run"),
+        "kill 3\nstart 3\n"
+    );
     server.ctl("wait alive = 3 --within 60s");
     assert!(server.try_ctl("topic describe t").is_err());
 }

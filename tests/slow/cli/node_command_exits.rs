@@ -10,7 +10,8 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 /// A lesson that kills broker 3, waits for ever, and would then kill broker 2.
-const WAITING_LESSON: &str = "topic create t --assignment 3:2:1\nkill 3\nwait leader t-0 = 1 --within 10m\nkill 2";
+const WAITING_LESSON: &str =
+    "topic create t --assignment 3:2:1\nkill 3\nwait leader t-0 = 1 --within 10m\nkill 2";
 
 /// A server, and a node command for it. The command notes each call in `verbs`. After its effect it waits for as long as a file
 /// `hold-VERB` exists, and fails if there is a file `fail-VERB`.
@@ -69,7 +70,9 @@ impl Fixture {
     fn spawn(&self, words: &[&str], input: &str) -> ChildProcess {
         let output = File::create(self.server.folder().join("output")).expect("a file");
         let errors = output.try_clone().expect("a second handle");
-        let mut child = ChildProcess::spawn(self.command(words).stdin(Stdio::piped()).stdout(output).stderr(errors));
+        let mut child = ChildProcess::spawn(
+            self.command(words).stdin(Stdio::piped()).stdout(output).stderr(errors),
+        );
         child.stdin.as_mut().expect("a pipe").write_all(input.as_bytes()).expect("written");
         child
     }
@@ -88,7 +91,8 @@ impl Fixture {
         self.server.ctl("wait isr t-0 = 1,2,3 --within 60s");
         self.write("hold-stop", "");
 
-        let mut terminal = PtyTerminal::start(self.command(&["attach", "--operate"]), columns, rows);
+        let mut terminal =
+            PtyTerminal::start(self.command(&["attach", "--operate"]), columns, rows);
         terminal.wait_for_text("HEALTHY");
         terminal.keys(":restart 2 3\r");
         terminal.wait_for_text("name");
@@ -121,7 +125,10 @@ fn after_a_signal_a_lesson_waits_for_the_node_command_and_heals() {
         assert!(!child.wait_exit().success());
 
         assert_eq!(fixture.read("verbs"), "kill 3\nstart 3\n");
-        assert_contains(&fixture.read("output"), &format!("still active on {}:\n  kill 3\n", fixture.address));
+        assert_contains(
+            &fixture.read("output"),
+            &format!("still active on {}:\n  kill 3\n", fixture.address),
+        );
         fixture.server.ctl("expect alive = 3");
         assert!(fixture.server.try_ctl("topic describe t").is_err());
     }

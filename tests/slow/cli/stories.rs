@@ -15,7 +15,9 @@ const STORIES: [(&str, &str); 6] = [
 ];
 
 fn script(header: &str, commands: &str) -> String {
-    format!("---\ntitle: A <b>story</b>\n{header}\n---\n```kafkarium\n{commands}\n```\nThat is all.\n")
+    format!(
+        "---\ntitle: A <b>story</b>\n{header}\n---\n```kafkarium\n{commands}\n```\nThat is all.\n"
+    )
 }
 
 /// The exit code and the output of `play --check`.
@@ -31,10 +33,12 @@ fn each_story_is_short_and_holds_alone_on_other_seeds() {
         let lesson = kafkarium_lessons::lesson(name).expect("it ships");
         let step = lesson.source.split("\n## ").find(|step| step.starts_with(title)).expect(title);
         let blocks = step.split("```").filter_map(|block| block.strip_prefix("kafkarium\n"));
-        let commands = Vec::from_iter(blocks.flat_map(str::lines).filter(|line| !line.starts_with("focus")));
+        let commands =
+            Vec::from_iter(blocks.flat_map(str::lines).filter(|line| !line.starts_with("focus")));
         assert!((5..=15).contains(&commands.len()), "{commands:?}");
         for seed in 1..=env_number("STORY_SEEDS", 1) {
-            let header = format!("seed: {seed}\ndedicated-controllers: {}", lesson.dedicated_controllers);
+            let header =
+                format!("seed: {seed}\ndedicated-controllers: {}", lesson.dedicated_controllers);
             let (code, text) = check(&header, &commands.join("\n"));
             assert_eq!(code, Some(0), "{title}: {text}");
         }
@@ -65,13 +69,16 @@ expect log-end t-0 on 2 = 0";
 fn a_script_is_recorded_without_a_terminal_and_writes_only_where_it_is_told() {
     let home = tempfile::tempdir().expect("a folder");
     let play = |name: &str, options: &[&str]| {
-        let commands = format!("topic create t --partitions 1\nkill follower of t-0\nrun 1s\nscreenshot {name}");
+        let commands = format!(
+            "topic create t --partitions 1\nkill follower of t-0\nrun 1s\nscreenshot {name}"
+        );
         fs::write(home.path().join("story.md"), script("seed: 1", &commands)).expect("written");
         run_with_stdin(home.path(), &[&["play", "story.md"], options].concat(), "")
     };
     let read = |file: &str| fs::read_to_string(home.path().join(file)).expect(file);
     assert_eq!(play("dead.svg", &["--record=story.cast"]).0, Some(0));
-    let events: Vec<serde_json::Value> = read("story.cast").lines().map(|line| line.parse().expect("JSON")).collect();
+    let events: Vec<serde_json::Value> =
+        read("story.cast").lines().map(|line| line.parse().expect("JSON")).collect();
     assert!(events.iter().any(|event| event[2].as_str().is_some_and(|text| text.contains('✕'))));
     assert!(!home.path().join("dead.svg").exists());
 
@@ -89,8 +96,11 @@ fn a_picture_has_its_caption_and_nothing_of_the_console() {
     let source = "Look. The **leader dies** now.\n\n```kafkarium\ntopic create t --assignment 1:2:3\nkill 1\nrun 1s\nscreenshot a.txt\n```\n";
     fs::write(home.path().join("talk.md"), source).expect("written");
     let slide = |options: &[&str]| {
-        let (code, text) =
-            run_with_stdin(home.path(), &[&["play", "talk.md", "--screenshots=."], options].concat(), "");
+        let (code, text) = run_with_stdin(
+            home.path(),
+            &[&["play", "talk.md", "--screenshots=."], options].concat(),
+            "",
+        );
         assert_eq!(code, Some(0), "{text}");
         fs::read_to_string(home.path().join("a.txt")).expect("a slide")
     };
@@ -112,13 +122,16 @@ fn an_option_of_play_applies_or_is_refused() {
         script("seed: 1", "topic create t --partitions 1\nwait leader t-0 != 3 --within 1s"),
     )
     .expect("written");
-    let play = |options: &[&str]| run_with_stdin(home.path(), &[&["play", "a.md"], options].concat(), "");
+    let play =
+        |options: &[&str]| run_with_stdin(home.path(), &[&["play", "a.md"], options].concat(), "");
 
     let (code, text) = play(&["--check", "--seeds", "12"]);
     assert!(code == Some(1) && text.contains(" of 12 seeds"), "{text}");
-    for (options, hint) in
-        [(&["--record=a.gif"][..], "agg"), (&["--size=80x24"], "--size"), (&["--check", "--record=a.cast"], "--record")]
-    {
+    for (options, hint) in [
+        (&["--record=a.gif"][..], "agg"),
+        (&["--size=80x24"], "--size"),
+        (&["--check", "--record=a.cast"], "--record"),
+    ] {
         let (code, text) = play(options);
         assert!(code == Some(2) && text.contains(hint), "{text}");
     }
@@ -149,7 +162,8 @@ wait leader t-0 = 2";
 
 #[test]
 fn a_leader_that_has_fetched_a_compacted_log_has_lost_nothing() {
-    let commands = "topic create p --assignment 1:2 --set min.insync.replicas=1 --set cleanup.policy=compact
+    let commands =
+        "topic create p --assignment 1:2 --set min.insync.replicas=1 --set cleanup.policy=compact
 config alter topic p --set segment.ms=1000 --set min.cleanable.dirty.ratio=0.01
 stop 2
 produce p --key a --value 1
@@ -194,13 +208,24 @@ fn commands_for_any_cluster_take_brokers_by_their_role() {
     let server = ServerProcess::start(&["--racks", "a,b,c"]);
     server.ctl("topic create t --assignment 2:1");
     server.ctl("produce t --count 1");
-    let execute = |words: &[&str]| run_with_stdin(server.folder(), &[words, &["-b", &server.bootstrap()]].concat(), "");
+    let execute = |words: &[&str]| {
+        run_with_stdin(server.folder(), &[words, &["-b", &server.bootstrap()]].concat(), "")
+    };
     let (code, text) = eventually("every broker knows the topic", || {
-        Some(execute(&["config", "alter", "broker", "leader of t-0", "--set", "message.max.bytes=777777"]))
-            .filter(|(_, text)| !text.contains("no partition"))
+        Some(execute(&[
+            "config",
+            "alter",
+            "broker",
+            "leader of t-0",
+            "--set",
+            "message.max.bytes=777777",
+        ]))
+        .filter(|(_, text)| !text.contains("no partition"))
     });
     assert!(code == Some(0) && text.contains("broker 2: 1 setting changed"), "{text}");
-    eventually("the setting", || server.ctl("config describe broker rack b").contains("777777").then_some(()));
+    eventually("the setting", || {
+        server.ctl("config describe broker rack b").contains("777777").then_some(())
+    });
     assert!(!server.ctl("config describe broker follower of t-0").contains("777777"));
 
     let (code, text) = execute(&["reassign", "start", "t-0", "--to", "rack c,follower of t-0"]);
@@ -215,7 +240,8 @@ fn slides_have_captions_keep_their_scale_and_report_a_loss() {
                     screenshot before.txt All is well.\nlink cut 2 1,3\nrun 300ms\nkill 2\nrun 1500ms\n\
                     screenshot after.txt\nfocus quorum\nscreenshot quorum.svg";
     fs::write(home.path().join("story.md"), script("seed: 1", commands)).expect("written");
-    let (code, text) = run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
+    let (code, text) =
+        run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
     assert_eq!(code, Some(0), "{text}");
 
     let read = |file: &str| fs::read_to_string(home.path().join("slides").join(file)).expect(file);
@@ -237,7 +263,11 @@ fn a_log_has_no_values_if_they_would_not_fit_on_a_later_slide() {
             "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --value lamp\nscreenshot first.txt\nproduce t --count {later}"
         );
         fs::write(home.path().join("story.md"), script("seed: 1", &commands)).expect("written");
-        let (code, text) = run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
+        let (code, text) = run_with_stdin(
+            home.path(),
+            &["play", "story.md", "--picture", "--screenshots=slides"],
+            "",
+        );
         assert_eq!(code, Some(0), "{text}");
 
         let slide = fs::read_to_string(home.path().join("slides/first.txt")).expect("a slide");
@@ -258,16 +288,22 @@ fn a_suspended_leader_is_resumed_by_its_role() {
 
 #[test]
 fn a_false_count_names_its_partitions() {
-    let commands =
-        "topic create t --assignment 2:3:1\nconsume t --group g --name c\nrun 1s\nstop 3\nexpect under-replicated = 1";
+    let commands = "topic create t --assignment 2:3:1\nconsume t --group g --name c\nrun 1s\nstop 3\nexpect under-replicated = 1";
     let (code, text) = check("seed: 1", commands);
-    assert!(code == Some(1) && text.contains("is 51 (t-0, and 50 of internal topics, which count too)"), "{text}");
+    assert!(
+        code == Some(1) && text.contains("is 51 (t-0, and 50 of internal topics, which count too)"),
+        "{text}"
+    );
 }
 
 #[test]
 fn a_named_file_is_checked_on_real_brokers() {
     let home = tempfile::tempdir().expect("a folder");
     fs::write(home.path().join("story.md"), script("seed: 1", "kill 7")).expect("written");
-    let (code, text) = run_with_stdin(home.path(), &["play", "--check", "--live", "--timing=tolerant", "story.md"], "");
+    let (code, text) = run_with_stdin(
+        home.path(),
+        &["play", "--check", "--live", "--timing=tolerant", "story.md"],
+        "",
+    );
     assert!(code == Some(1) && text.contains("0 passed, 1 failed"), "{text}");
 }

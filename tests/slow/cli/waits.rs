@@ -16,9 +16,12 @@ fn commands_name_the_partition_without_a_leader() {
     // Until its session ends, the brokers name the dead leader.
     for broker in [1, 2] {
         let mut transport =
-            TcpTransport::new(&format!("127.0.0.1:{}", server.port(broker)), "test").expect("a runtime");
+            TcpTransport::new(&format!("127.0.0.1:{}", server.port(broker)), "test")
+                .expect("a runtime");
         eventually("no leader", || {
-            describe_cluster(&mut transport).ok()?.topics.get("orders")?.leaders[&1].is_none().then_some(())
+            describe_cluster(&mut transport).ok()?.topics.get("orders")?.leaders[&1]
+                .is_none()
+                .then_some(())
         });
     }
     let cases = [
@@ -30,7 +33,11 @@ fn commands_name_the_partition_without_a_leader() {
         let errors = server.folder().join(args[0]);
         let mut command = kafkarium_command(server.folder());
         command.env("KAFKARIUM_DATA", "data").args(args).stdout(Stdio::null());
-        (ChildProcess::spawn(command.stderr(File::create(&errors).expect("a file"))), errors, expected)
+        (
+            ChildProcess::spawn(command.stderr(File::create(&errors).expect("a file"))),
+            errors,
+            expected,
+        )
     });
     for (mut process, errors, expected) in started {
         let text = eventually(expected, || {
@@ -48,7 +55,14 @@ fn commands_name_the_partition_without_a_leader() {
     timeout_error_with("(last: orders-1 has no leader", |timeout| {
         let mut command = kafkarium_command(server.folder());
         command.env("KAFKARIUM_DATA", "data");
-        command.args(["produce", "orders", "--partition=1", "--count=99000000", "--within", timeout]);
+        command.args([
+            "produce",
+            "orders",
+            "--partition=1",
+            "--count=99000000",
+            "--within",
+            timeout,
+        ]);
         let output = command.output().expect("it starts");
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         if output.status.success() { Ok(stderr) } else { Err(stderr) }

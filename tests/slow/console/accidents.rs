@@ -29,7 +29,8 @@ impl SimConsole {
     fn new(columns: u16, rows: u16) -> SimConsole {
         let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
         let palette = Arc::from(commands::palette_commands(stage.command_docs()));
-        let model = Model::new(Theme::new(ThemeName::Dark), palette, Rect::new(0, 0, columns, rows));
+        let model =
+            Model::new(Theme::new(ThemeName::Dark), palette, Rect::new(0, 0, columns, rows));
         let mut world = SimConsole { stage, model, changes: Vec::new() };
         for line in [
             "topic create orders --partitions 3 --replicas 3",
@@ -58,14 +59,20 @@ impl SimConsole {
         while let Some(msg) = queue.pop_front() {
             for cmd in update(&mut self.model, msg) {
                 let acts = match &cmd {
-                    Cmd::Submit(line) => !parse_line(line).is_ok_and(|command| command.is_read_only()),
-                    Cmd::Produce(_) | Cmd::Quit | Cmd::SaveLesson { .. } | Cmd::SaveRecording(_) | Cmd::Record(_) => {
-                        true
+                    Cmd::Submit(line) => {
+                        !parse_line(line).is_ok_and(|command| command.is_read_only())
                     }
+                    Cmd::Produce(_)
+                    | Cmd::Quit
+                    | Cmd::SaveLesson { .. }
+                    | Cmd::SaveRecording(_)
+                    | Cmd::Record(_) => true,
                     _ => false,
                 };
                 self.changes.extend(acts.then(|| cmd.clone()));
-                if let CmdDispatchOutcome::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
+                if let CmdDispatchOutcome::Handled(response) =
+                    execute_on_backend(&mut self.stage, cmd)
+                {
                     queue.extend(response);
                 }
             }
@@ -86,23 +93,32 @@ impl SimConsole {
             ..ViewRequest::default()
         };
         let view = self.stage.view(&request);
-        let brokers: Vec<_> = view.brokers.iter().map(|card| (card.id, &card.state, &card.faults)).collect();
-        format!("{} {brokers:?} {:?} {:?} {:?} {:?}", view.at_ms, view.faults, view.rows, view.topics, view.groups)
+        let brokers: Vec<_> =
+            view.brokers.iter().map(|card| (card.id, &card.state, &card.faults)).collect();
+        format!(
+            "{} {brokers:?} {:?} {:?} {:?} {:?}",
+            view.at_ms, view.faults, view.rows, view.topics, view.groups
+        )
     }
 }
 
 /// Every prefix of the name of a command, and of each word in it.
 fn command_prefixes() -> BTreeSet<String> {
     let names = command_docs().into_iter().map(|doc| doc.name);
-    let words = names.flat_map(|name| name.split(' ').map(str::to_owned).chain([name.clone()]).collect::<Vec<_>>());
-    words.flat_map(|word| (1..=word.len()).map(|end| word[..end].to_owned()).collect::<Vec<_>>()).collect()
+    let words = names.flat_map(|name| {
+        name.split(' ').map(str::to_owned).chain([name.clone()]).collect::<Vec<_>>()
+    });
+    words
+        .flat_map(|word| (1..=word.len()).map(|end| word[..end].to_owned()).collect::<Vec<_>>())
+        .collect()
 }
 
 #[test]
 fn an_incomplete_command_runs_nothing() {
     let mut world = SimConsole::new(80, 24);
     let before = world.cluster_state();
-    let prefixes: Vec<String> = command_prefixes().into_iter().filter(|text| parse_line(text).is_err()).collect();
+    let prefixes: Vec<String> =
+        command_prefixes().into_iter().filter(|text| parse_line(text).is_err()).collect();
     assert!(prefixes.len() > 300, "only {} beginnings", prefixes.len());
     for text in prefixes {
         world.model.overlays.clear();
@@ -111,7 +127,10 @@ fn an_incomplete_command_runs_nothing() {
         world.send(Msg::Paste(text.clone()));
         world.press(KeyCode::Enter);
         assert_eq!(world.changes, [], "{text}");
-        assert!(!matches!(world.model.overlays.last(), Some(Dialog::Confirm(_))), "{text} is asked for");
+        assert!(
+            !matches!(world.model.overlays.last(), Some(Dialog::Confirm(_))),
+            "{text} is asked for"
+        );
     }
     assert_eq!(world.cluster_state(), before);
 }

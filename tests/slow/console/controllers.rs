@@ -26,9 +26,15 @@ fn controllers_have_one_row_and_one_box() {
 
 #[test]
 fn only_combined_nodes_without_a_majority_get_the_advice() {
-    for (controllers, line, has_advice) in [(0, "kill 1 2", true), (0, "kill 1", false), (3, "kill 101 102", false)] {
+    for (controllers, line, has_advice) in
+        [(0, "kill 1 2", true), (0, "kill 1", false), (3, "kill 101 102", false)]
+    {
         let text = explanation_after(controllers, line);
-        assert_eq!(text.contains("kafkarium up --sim --dedicated-controllers 3"), has_advice, "{text}");
+        assert_eq!(
+            text.contains("kafkarium up --sim --dedicated-controllers 3"),
+            has_advice,
+            "{text}"
+        );
     }
 }
 
@@ -38,7 +44,10 @@ fn a_step_that_does_harm_on_kafka_is_named() {
         ("config alter topic t --set min.insync.replicas=1", "Kafka would leave t-0 offline"),
         ("wipe 2; start 2", "Kafka would elect the empty broker 2 for t-0"),
     ] {
-        let text = explanation_after(1, &format!("topic create t --assignment 1:2; stop 1; stop 2; {lines}"));
+        let text = explanation_after(
+            1,
+            &format!("topic create t --assignment 1:2; stop 1; stop 2; {lines}"),
+        );
         assert!(text.contains(expected), "{text}");
     }
 }

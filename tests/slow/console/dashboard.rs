@@ -17,7 +17,8 @@ fn rows_with(sim: &mut SimConsoles, text: &str) -> Vec<String> {
 /// Asserts that both headlines have a chip, and that the wide one, `w` and `status --why` have a text.
 fn assert_diagnosis(sim: &mut SimConsoles, chip: &str, text: &str) {
     let screens = sim.screens();
-    let headlines: Vec<&str> = screens.lines().filter(|row| row.trim_start().starts_with(chip)).collect();
+    let headlines: Vec<&str> =
+        screens.lines().filter(|row| row.trim_start().starts_with(chip)).collect();
     assert!(headlines.len() == 2 && headlines[1].contains(text), "{chip}, {text}:\n{screens}");
     sim.keys("w");
     assert!(sim.explanation().contains(text), "{text}: {}", sim.explanation());
@@ -28,10 +29,14 @@ fn assert_diagnosis(sim: &mut SimConsoles, chip: &str, text: &str) {
 
 #[test]
 fn tabs_have_names_at_every_width() {
-    for (columns, rows) in (60..=200).step_by(7).flat_map(|columns| [(columns, 24), (columns, 35)]) {
+    for (columns, rows) in (60..=200).step_by(7).flat_map(|columns| [(columns, 24), (columns, 35)])
+    {
         let text = FakeConsole::dark(Scenario::Failover, columns, rows).text();
         let tabs = text.lines().nth(1).expect("a row of tabs");
-        assert!(["1 Cluster", "4 Groups", "5 Topics", "9 Learn"].iter().all(|tab| tabs.contains(tab)), "{tabs}");
+        assert!(
+            ["1 Cluster", "4 Groups", "5 Topics", "9 Learn"].iter().all(|tab| tabs.contains(tab)),
+            "{tabs}"
+        );
         assert_ne!(tabs.contains("? more"), tabs.contains("0 Access"), "{tabs}");
     }
 }
@@ -43,7 +48,8 @@ fn a_failover_moves_no_row_and_counts_no_internal_partition() {
     sim.execute("produce orders --partition 2 --rate 50/s --name hot");
     sim.advance(3_000);
     let names = |sim: &mut SimConsoles| -> Vec<String> {
-        let name = |row: &String| row.chars().take(13).filter(char::is_ascii_alphanumeric).collect();
+        let name =
+            |row: &String| row.chars().take(13).filter(char::is_ascii_alphanumeric).collect();
         rows_with(sim, "/3 │").iter().map(name).collect()
     };
     assert_eq!(rows_with(&mut sim, "HEALTHY  3 partitions").len(), 1, "{}", sim.screens());
@@ -51,7 +57,12 @@ fn a_failover_moves_no_row_and_counts_no_internal_partition() {
     let leader = sim.leader_of("orders", 0);
     sim.execute(&format!("kill {leader}"));
     for _ in 0..12 {
-        assert_eq!(names(&mut sim), ["orders", "orders0", "orders1", "orders2"], "{}", sim.screens());
+        assert_eq!(
+            names(&mut sim),
+            ["orders", "orders0", "orders1", "orders2"],
+            "{}",
+            sim.screens()
+        );
         sim.advance(250);
     }
     assert_eq!(rows_with(&mut sim, "✓ 1 new leader").len(), 1, "{}", sim.screens());
@@ -75,9 +86,15 @@ fn enter_leads_from_each_row_to_its_details() {
     assert_eq!(topic.model.screen, Screen::Topics);
     assert_eq!(open("gjj").model.screen, Screen::Partition);
     let group = open("Gjj").model;
-    assert_eq!((group.screen, group.groups.list.selected.as_deref()), (Screen::Groups, Some("email")));
+    assert_eq!(
+        (group.screen, group.groups.list.selected.as_deref()),
+        (Screen::Groups, Some("email"))
+    );
     let subject = open("Gjjjjjj").model.view_request().explain;
-    assert!(matches!(subject, Some(kafkarium_view::ExplanationSubject::ClientError(_))), "{subject:?}");
+    assert!(
+        matches!(subject, Some(kafkarium_view::ExplanationSubject::ClientError(_))),
+        "{subject:?}"
+    );
 }
 
 #[test]
@@ -90,11 +107,15 @@ fn writes_below_min_insync_replicas_are_named() {
     assert!(sim.screens().contains("NOT_ENOUGH_REPLICAS"), "{}", sim.screens());
     sim.execute("start 3");
     sim.advance(15_000);
-    assert_eq!((rows_with(&mut sim, "HEALTHY").len(), rows_with(&mut sim, "NOT_ENOUGH").len()), (1, 0));
+    assert_eq!(
+        (rows_with(&mut sim, "HEALTHY").len(), rows_with(&mut sim, "NOT_ENOUGH").len()),
+        (1, 0)
+    );
 }
 
 fn trend_of_first_group(sim: &SimConsoles) -> GroupLagTrend {
-    sim.consoles[0].view.group_summaries.as_ref().expect("the first screen lists groups").rows[0].trend
+    sim.consoles[0].view.group_summaries.as_ref().expect("the first screen lists groups").rows[0]
+        .trend
 }
 
 #[test]
@@ -124,7 +145,8 @@ fn a_replica_that_only_leaves_the_elr_does_not_make_the_isr_grow() {
     sim.execute("start 1");
     sim.advance(5_000);
     let events = &sim.consoles[1].view.timeline.events;
-    let kinds: Vec<_> = events.iter().filter(|event| event.at_ms >= started_ms).map(|event| event.kind).collect();
+    let kinds: Vec<_> =
+        events.iter().filter(|event| event.at_ms >= started_ms).map(|event| event.kind).collect();
     assert!(kinds.contains(&TimelineEventKind::BrokerUp), "{kinds:?}");
     assert!(!kinds.contains(&TimelineEventKind::IsrExpanded), "{kinds:?}");
 }
@@ -138,7 +160,11 @@ fn a_group_without_a_member_is_named_and_then_its_deleted_records() {
     sim.execute("consume stop ann");
     sim.advance(16_000);
     assert_diagnosis(&mut sim, "LAG GROWS", "It has no member");
-    assert!(rows_with(&mut sim, " billing   ")[0].contains("grows: no member"), "{}", sim.screens());
+    assert!(
+        rows_with(&mut sim, " billing   ")[0].contains("grows: no member"),
+        "{}",
+        sim.screens()
+    );
     sim.execute("config alter topic orders --set retention.ms=2000 --set segment.ms=1000");
     sim.advance(10_000);
     assert_diagnosis(&mut sim, "RETENTION", "of its unread records");
@@ -151,8 +177,16 @@ fn a_group_without_a_member_is_named_and_then_its_deleted_records() {
 fn errors_and_slow_links_of_clients_are_named() {
     for (line, chip, text) in [
         ("link delay 2 clients 400ms", "SLOW LINK", "Link 2 ⇄ clients takes 400 ms"),
-        ("config alter topic orders --set max.message.bytes=20", "TOO LARGE", "MESSAGE_TOO_LARGE on orders"),
-        ("fail Produce NOT_LEADER_OR_FOLLOWER --for 1m", "REQUESTS FAIL", "NOT_LEADER_OR_FOLLOWER on orders"),
+        (
+            "config alter topic orders --set max.message.bytes=20",
+            "TOO LARGE",
+            "MESSAGE_TOO_LARGE on orders",
+        ),
+        (
+            "fail Produce NOT_LEADER_OR_FOLLOWER --for 1m",
+            "REQUESTS FAIL",
+            "NOT_LEADER_OR_FOLLOWER on orders",
+        ),
         ("fail Produce TOPIC_AUTHORIZATION_FAILED --for 1m", "ACCESS DENIED", "No ACL allows"),
     ] {
         let mut sim = SimConsoles::new(3);
@@ -165,8 +199,15 @@ fn errors_and_slow_links_of_clients_are_named() {
 #[test]
 fn a_failed_tls_handshake_is_named() {
     let mut reader = LessonConsole::new("expired-certificate", ThemeName::Dark, 80, 24);
-    while !kafkarium_tui::headline::cluster_headline(&reader.model.view).to_text().contains("certificate expired") {
-        assert_ne!(reader.state(), kafkarium_view::LessonState::Finished, "no headline has named it");
+    while !kafkarium_tui::headline::cluster_headline(&reader.model.view)
+        .to_text()
+        .contains("certificate expired")
+    {
+        assert_ne!(
+            reader.state(),
+            kafkarium_view::LessonState::Finished,
+            "no headline has named it"
+        );
         reader.press(KeyCode::Enter);
     }
 }

@@ -3,7 +3,9 @@
 //! Every step waits for text on the screen; nothing sleeps.
 
 use crate::support::child_process::ChildProcess;
-use crate::support::console::demo::{isr_of, leader_of, up_command, wait_for_leader, wait_until_healthy};
+use crate::support::console::demo::{
+    isr_of, leader_of, up_command, wait_for_leader, wait_until_healthy,
+};
 use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
 use std::process::Stdio;
@@ -70,15 +72,20 @@ fn a_topic_is_queried_with_sql() {
 fn sigterm_stops_the_brokers_and_restores_the_terminal() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data");
-    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--data", &data.to_string_lossy()]), 120, 36);
+    let mut terminal =
+        PtyTerminal::start(up_command(home.path(), &["--data", &data.to_string_lossy()]), 120, 36);
     wait_until_healthy(&mut terminal);
     terminal.signal(rustix::process::Signal::TERM);
     assert_eq!(terminal.wait_exit(), 0);
     terminal.assert_restored();
     // The same data is opened again. It is persistent, so the console quits without a question.
-    let mut terminal =
-        PtyTerminal::start(up_command(home.path(), &["--empty", "--data", &data.to_string_lossy()]), 80, 24);
-    terminal.wait_until("the orders of before", |terminal| terminal.row_with(" orders-0 ").is_some());
+    let mut terminal = PtyTerminal::start(
+        up_command(home.path(), &["--empty", "--data", &data.to_string_lossy()]),
+        80,
+        24,
+    );
+    terminal
+        .wait_until("the orders of before", |terminal| terminal.row_with(" orders-0 ").is_some());
     terminal.keys("q");
     assert_eq!(terminal.wait_exit(), 0);
     terminal.assert_restored();
@@ -89,10 +96,13 @@ fn sigterm_stops_the_brokers_and_restores_the_terminal() {
 fn quitting_needs_confirmation_while_another_program_is_connected() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data");
-    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--data", &data.to_string_lossy()]), 160, 45);
+    let mut terminal =
+        PtyTerminal::start(up_command(home.path(), &["--data", &data.to_string_lossy()]), 160, 45);
     wait_until_healthy(&mut terminal);
     // On a busy machine a warning is there first.
-    terminal.wait_until("where clients connect to", |terminal| terminal.row_with("127.0.0.1:").is_some());
+    terminal.wait_until("where clients connect to", |terminal| {
+        terminal.row_with("127.0.0.1:").is_some()
+    });
     let (_, header) = terminal.row_with("127.0.0.1:").expect("just seen");
     let port = header
         .split("127.0.0.1:")
@@ -110,7 +120,8 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
     terminal.keys("q");
     terminal.wait_for_text("Another program is connected to the cluster.");
     terminal.keys("\x1b");
-    terminal.wait_until("the question gone", |terminal| !terminal.text().contains("Another program"));
+    terminal
+        .wait_until("the question gone", |terminal| !terminal.text().contains("Another program"));
     terminal.keys("\x03");
     terminal.wait_for_text("Another program is connected to the cluster.");
     terminal.keys("\x03");
@@ -122,9 +133,19 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
 fn step_in_past(terminal: &mut PtyTerminal, key: &str) {
     // The moment in the header, and the selected line of the timeline, which starts with a time.
     let position = |terminal: &PtyTerminal| {
-        let clock =
-            terminal.row_with("◂ REWOUND").and_then(|(_, row)| row.split_whitespace().last().map(str::to_owned));
-        (clock, terminal.text().lines().rev().take(7).find(|row| row.starts_with('▍')).map(str::to_owned))
+        let clock = terminal
+            .row_with("◂ REWOUND")
+            .and_then(|(_, row)| row.split_whitespace().last().map(str::to_owned));
+        (
+            clock,
+            terminal
+                .text()
+                .lines()
+                .rev()
+                .take(7)
+                .find(|row| row.starts_with('▍'))
+                .map(str::to_owned),
+        )
     };
     let before = position(terminal);
     terminal.keys(key);
@@ -148,7 +169,8 @@ fn the_past_of_a_live_cluster_is_viewed_and_left() {
     wait_until_healthy(&mut terminal);
     // By then there are pictures of the healthy cluster.
     terminal.wait_until("hundreds of records", |terminal| {
-        let row = terminal.row_with(" records acknowledged").map(|(_, row)| row).unwrap_or_default();
+        let row =
+            terminal.row_with(" records acknowledged").map(|(_, row)| row).unwrap_or_default();
         row.split_whitespace().nth(1).is_some_and(|count| count.len() > 2)
     });
     let victim = wait_for_leader(&mut terminal, "orders-0");
@@ -210,7 +232,9 @@ fn the_readers_of_the_demo_can_be_paused_slowed_and_killed() {
     terminal.keys("4");
     terminal.wait_until("both readers in their group", |terminal| {
         let text = terminal.text();
-        text.contains("orders-app-1") && text.contains("orders-app-2") && text.contains("members are assigned, ")
+        text.contains("orders-app-1")
+            && text.contains("orders-app-2")
+            && text.contains("members are assigned, ")
     });
     terminal.keys(":consume pause orders-app-1\r");
     terminal.wait_for_text("orders-app-1 is paused");
@@ -224,7 +248,8 @@ fn the_readers_of_the_demo_can_be_paused_slowed_and_killed() {
     terminal.wait_until("the other to read alone", |terminal| {
         let text = terminal.text();
         // After a kill during a rebalance, the reason is the rebalance, not its silence.
-        (text.contains("was silent for 3 s") || text.contains("1 member ")) && text.contains("members are assigned, ")
+        (text.contains("was silent for 3 s") || text.contains("1 member "))
+            && text.contains("members are assigned, ")
     });
     terminal.wait_for_text("0 lost   0 duplicated");
     terminal.keys("q");

@@ -17,7 +17,8 @@ use std::time::Duration;
 
 #[test]
 fn no_size_is_too_odd_for_faults() {
-    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
+    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)]
+    {
         for keys in ["", "jjj", "GG", "llllll"] {
             let text = faults_console(dark(), columns, rows, keys).text();
             assert!(text.contains("FROM"), "{columns}x{rows}\n{text}");
@@ -60,7 +61,8 @@ fn simulated_screen(brokers: i32, columns: u16, rows: u16, keys: &str) -> String
     }
     let mut buffer = ratatui::buffer::Buffer::empty(model.area);
     draw_console(&model, &model.view, &model.theme, model.area, &mut buffer);
-    let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+    let steps =
+        kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
     screenshot::to_text(&buffer)
         .replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())))
 }

@@ -19,7 +19,11 @@ fn press(terminal: &mut PtyTerminal, key: &str, hint: &str) {
 /// Waits for a row with all of these texts.
 fn wait_for_row(terminal: &mut PtyTerminal, texts: &[&str]) -> String {
     let find = |terminal: &PtyTerminal| {
-        terminal.text().lines().find(|row| texts.iter().all(|text| row.contains(text))).map(str::to_owned)
+        terminal
+            .text()
+            .lines()
+            .find(|row| texts.iter().all(|text| row.contains(text)))
+            .map(str::to_owned)
     };
     terminal.wait_until(&format!("a row with {texts:?}"), |terminal| find(terminal).is_some());
     find(terminal).expect("it was waited for")
@@ -38,7 +42,9 @@ fn select_row(terminal: &mut PtyTerminal, name: &str) {
         && before.as_deref() != Some(name)
     {
         terminal.keys("j");
-        terminal.wait_until("the next row", |terminal| selected_name(terminal).is_some_and(|now| Some(now) != before));
+        terminal.wait_until("the next row", |terminal| {
+            selected_name(terminal).is_some_and(|now| Some(now) != before)
+        });
     }
 }
 
@@ -65,7 +71,8 @@ fn write_and_read_a_new_topic(terminal: &mut PtyTerminal) {
         let before = terminal.text().contains("Sent 1 record");
         press(terminal, "Esc", "Esc back");
         terminal.wait_until("a step back", |terminal| {
-            terminal.text().contains("n new topic") || terminal.text().contains("Sent 1 record") != before
+            terminal.text().contains("n new topic")
+                || terminal.text().contains("Sent 1 record") != before
         });
     }
 }
@@ -78,7 +85,11 @@ fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
     }
     press(terminal, "K", &format!("K to kill {leader}"));
     let row = wait_for_row(terminal, &["orders-0", "2/3", "leader, new", "✕ ▆"]);
-    assert_eq!((broker_with(&row, "✕ ▆"), broker_with(&row, "leader") == leader), (leader, false), "{row}");
+    assert_eq!(
+        (broker_with(&row, "✕ ▆"), broker_with(&row, "leader") == leader),
+        (leader, false),
+        "{row}"
+    );
     press(terminal, "R", "R start");
     wait_for_row(terminal, &["orders-0", "3/3"]);
     wait_for_row(terminal, &[&format!("Broker {leader}:"), "✓ killed", "✓ in sync after"]);
@@ -106,7 +117,8 @@ fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
 
 fn play_first_jobs(columns: u16, rows: u16) {
     let home = tempfile::tempdir().expect("a folder");
-    let terminal = &mut PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), columns, rows);
+    let terminal =
+        &mut PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), columns, rows);
     wait_for_row(terminal, &["HEALTHY", "14 partitions"]);
     terminal.wait_for_text("LAG IN RECORDS");
     write_and_read_a_new_topic(terminal);

@@ -26,7 +26,8 @@ fn the_fault_count_is_shown_at_every_width() {
             });
             let text = console.text();
             let header = text.lines().next().expect("a header");
-            let chip = if count == 1 { " 1 fault ".to_owned() } else { format!(" {count} faults ") };
+            let chip =
+                if count == 1 { " 1 fault ".to_owned() } else { format!(" {count} faults ") };
             assert!(header.contains(&chip), "{columns}\n{header}");
         }
     }

@@ -33,9 +33,18 @@ fn run(learner: &mut LessonConsole, line: &str) -> Result<String, String> {
 
 /// Presses the letter of the answer with this text, and `↵`.
 fn choose(learner: &mut LessonConsole, text: &str) {
-    let page = learner.model.view.lesson.as_ref().and_then(|view| view.pages.last().cloned()).expect("a page");
-    let ShownLessonPart::Question(question) = page.part else { panic!("no question: {}", screen(learner)) };
-    let (letter, _) = ('a'..).zip(&question.choices).find(|(_, choice)| choice.text == text).expect(text);
+    let page = learner
+        .model
+        .view
+        .lesson
+        .as_ref()
+        .and_then(|view| view.pages.last().cloned())
+        .expect("a page");
+    let ShownLessonPart::Question(question) = page.part else {
+        panic!("no question: {}", screen(learner))
+    };
+    let (letter, _) =
+        ('a'..).zip(&question.choices).find(|(_, choice)| choice.text == text).expect(text);
     learner.press(KeyCode::Char(letter));
     learner.press(KeyCode::Enter);
 }
@@ -44,7 +53,8 @@ fn choose(learner: &mut LessonConsole, text: &str) {
 fn point_at_evidence(learner: &mut LessonConsole, is_right: bool) {
     let incident = learner.model.view.lesson.as_ref().and_then(|view| view.lesson.incident.clone());
     let subjects = incident.and_then(|incident| incident.evidence).expect("evidence").subjects;
-    let subject = subjects.iter().find(|subject| subject.is_right == is_right).expect("there is one");
+    let subject =
+        subjects.iter().find(|subject| subject.is_right == is_right).expect("there is one");
     choose(learner, &format!("At a {}", subject.kind.name()));
     choose(learner, &subject.label);
 }
@@ -53,7 +63,8 @@ fn point_at_evidence(learner: &mut LessonConsole, is_right: bool) {
 fn answer(learner: &mut LessonConsole, is_right: bool) {
     let lesson = Arc::clone(&learner.model.view.lesson.as_ref().expect("an incident").lesson);
     let choices = &lesson.incident.as_ref().expect("an incident").question.choices;
-    let (letter, _) = ('a'..).zip(choices).find(|(_, choice)| choice.is_right == is_right).expect("there is one");
+    let (letter, _) =
+        ('a'..).zip(choices).find(|(_, choice)| choice.is_right == is_right).expect("there is one");
     learner.press(KeyCode::Char(letter));
     learner.press(KeyCode::Enter);
 }
@@ -73,14 +84,32 @@ fn check_repair(learner: &mut LessonConsole) {
 fn each_solution_passes_and_doing_nothing_each_wrong_repair_and_each_shortcut_fail() {
     on_all_cores(&sample(incidents(), 12), |lesson| {
         let incident = lesson.incident.as_ref().expect("an incident");
-        assert!(!incident.wrong_repairs.is_empty() && incident.hints.len() >= 2 && incident.repair_hints.len() >= 2);
-        let mut checks = incident.symptom.iter().chain(&incident.constraints).chain(&incident.checks);
-        assert!(checks.all(|check| !check.consequence.is_empty()) && incident.evidence.is_some(), "{}", lesson.name);
+        assert!(
+            !incident.wrong_repairs.is_empty()
+                && incident.hints.len() >= 2
+                && incident.repair_hints.len() >= 2
+        );
+        let mut checks =
+            incident.symptom.iter().chain(&incident.constraints).chain(&incident.checks);
+        assert!(
+            checks.all(|check| !check.consequence.is_empty()) && incident.evidence.is_some(),
+            "{}",
+            lesson.name
+        );
         let parts = ["**Diagnosis on Kafka:**", "**Repair on Kafka:**"];
-        assert!(parts.iter().all(|part| lesson.source.contains(part)) && !lesson.source.contains("expect faults"));
-        let verified = IncidentPlayer::new(lesson).expect("an incident").verify(&mut initial_timeline(lesson));
+        assert!(
+            parts.iter().all(|part| lesson.source.contains(part))
+                && !lesson.source.contains("expect faults")
+        );
+        let verified =
+            IncidentPlayer::new(lesson).expect("an incident").verify(&mut initial_timeline(lesson));
         let refused = verified.unwrap_or_else(|mismatch| panic!("{mismatch}"));
-        let mut expected = vec!["create the topic again", "stop a producer", "slow down a producer", "weaken acks"];
+        let mut expected = vec![
+            "create the topic again",
+            "stop a producer",
+            "slow down a producer",
+            "weaken acks",
+        ];
         expected.extend(lesson.source.contains("--group").then_some("skip the backlog"));
         expected.extend((lesson.name != "reports-have-gaps").then_some("delete the records"));
         assert!(expected.iter().all(|name| refused.contains(name)), "{}: {refused:?}", lesson.name);
@@ -91,8 +120,10 @@ fn each_solution_passes_and_doing_nothing_each_wrong_repair_and_each_shortcut_fa
 fn an_incident_whose_checks_prove_nothing_fails_its_test() {
     let incident = kafkarium_lessons::lesson("payments-are-slow").expect("it ships");
     let verify = |from: &str, to: &str| {
-        let changed =
-            Arc::new(kafkarium_lessons::parse_lesson("a.md", &incident.source.replace(from, to)).expect("valid"));
+        let changed = Arc::new(
+            kafkarium_lessons::parse_lesson("a.md", &incident.source.replace(from, to))
+                .expect("valid"),
+        );
         IncidentPlayer::new(&changed)
             .expect("an incident")
             .verify(&mut initial_timeline(&changed))
@@ -112,22 +143,39 @@ fn the_example_of_the_manual_holds() {
         .and_then(|block| block.strip_prefix("markdown file=mine.md\n"))
         .expect("an example");
     let incident = Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("valid"));
-    let refused = IncidentPlayer::new(&incident).expect("an incident").verify(&mut initial_timeline(&incident));
-    assert!(refused.as_ref().is_ok_and(|names| names.contains(&"create the topic again")), "{refused:?}");
+    let refused = IncidentPlayer::new(&incident)
+        .expect("an incident")
+        .verify(&mut initial_timeline(&incident));
+    assert!(
+        refused.as_ref().is_ok_and(|names| names.contains(&"create the topic again")),
+        "{refused:?}"
+    );
 }
 
 #[test]
 fn seeds_vary_the_cause_and_its_letter() {
     for incident in incidents() {
-        let varied = (0..20).map(|seed| reseed_incident(incident, seed).expect("valid").incident.expect("an incident"));
+        let varied = (0..20).map(|seed| {
+            reseed_incident(incident, seed).expect("valid").incident.expect("an incident")
+        });
         let (causes, letters): (BTreeSet<_>, BTreeSet<_>) = varied
             .map(|one| {
-                let lines: Vec<String> =
-                    one.setup.lines.iter().chain(&one.cause.lines).map(|line| line.text.clone()).collect();
+                let lines: Vec<String> = one
+                    .setup
+                    .lines
+                    .iter()
+                    .chain(&one.cause.lines)
+                    .map(|line| line.text.clone())
+                    .collect();
                 (lines, one.question.choices.iter().position(|choice| choice.is_right))
             })
             .unzip();
-        assert!(causes.len() >= 5 && letters.len() >= 3, "{}: {} causes, {letters:?}", incident.name, causes.len());
+        assert!(
+            causes.len() >= 5 && letters.len() >= 3,
+            "{}: {} causes, {letters:?}",
+            incident.name,
+            causes.len()
+        );
     }
 }
 
@@ -136,7 +184,11 @@ fn the_errors_of_each_incident_have_a_diagnosis() {
     for incident in sample(incidents(), 5) {
         let learner = LessonConsole::new(&incident.name, ThemeName::Dark, 80, 24);
         let errors = &learner.model.view.health.client_errors;
-        assert!(errors.iter().all(|error| error.key.kind.known_meaning().is_some()), "{}: {errors:?}", incident.name);
+        assert!(
+            errors.iter().all(|error| error.key.kind.known_meaning().is_some()),
+            "{}: {errors:?}",
+            incident.name
+        );
     }
 }
 
@@ -151,7 +203,10 @@ fn no_screen_and_no_command_shows_the_cause_before_it_is_solved() {
         for key in "1w2w4w5w8w".chars() {
             learner.press(KeyCode::Char(key));
             let text = screen(&mut learner).replace("X cut", "");
-            assert!(!secrets.iter().chain(&["1 fault"]).any(|secret| text.contains(secret)), "{text}");
+            assert!(
+                !secrets.iter().chain(&["1 fault"]).any(|secret| text.contains(secret)),
+                "{text}"
+            );
             if key == 'w' {
                 learner.press(KeyCode::Esc);
             }
@@ -162,37 +217,66 @@ fn no_screen_and_no_command_shows_the_cause_before_it_is_solved() {
             !run(&mut learner, "status").expect("a status").contains("fault")
                 && learner.stage.command_history().is_err()
         );
-        assert!(["heal", "undo", "status --why", "rewind 5s"].iter().all(|line| run(&mut learner, line).is_err()));
+        assert!(
+            ["heal", "undo", "status --why", "rewind 5s"].iter().all(|line| run(
+                &mut learner,
+                line
+            )
+            .is_err())
+        );
     }
 }
 
 #[test]
 fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
     let mut learner = LessonConsole::new("a-long-night", ThemeName::Dark, 80, 24);
-    let incident =
-        learner.model.view.lesson.as_ref().and_then(|view| view.lesson.incident.clone()).expect("an incident");
+    let incident = learner
+        .model
+        .view
+        .lesson
+        .as_ref()
+        .and_then(|view| view.lesson.incident.clone())
+        .expect("an incident");
     assert!(!screen(&mut learner).contains("filled up"), "the causes come after the evidence");
     point_at_evidence(&mut learner, false);
-    assert!(screen(&mut learner).contains("Look again.") && phase(&learner) == Some(IncidentPhase::Locating));
+    assert!(
+        screen(&mut learner).contains("Look again.")
+            && phase(&learner) == Some(IncidentPhase::Locating)
+    );
     point_at_evidence(&mut learner, true);
     answer(&mut learner, false);
     assert!(
-        screen(&mut learner).contains("That is not the cause.") && phase(&learner) == Some(IncidentPhase::Diagnosing)
+        screen(&mut learner).contains("That is not the cause.")
+            && phase(&learner) == Some(IncidentPhase::Diagnosing)
     );
     learner.press(KeyCode::Char('i'));
-    assert!(screen(&mut learner).contains("Hint 1 of 2") && !screen(&mut learner).contains("Hint 2"));
+    assert!(
+        screen(&mut learner).contains("Hint 1 of 2") && !screen(&mut learner).contains("Hint 2")
+    );
     answer(&mut learner, true);
     for line in &incident.wrong_repairs[0].lines {
         run(&mut learner, &line.text).expect("an operator's command");
         let _ = run(&mut learner, "run");
     }
     check_repair(&mut learner);
-    assert!(screen(&mut learner).contains("Customers have confirmations"), "{}", screen(&mut learner));
+    assert!(
+        screen(&mut learner).contains("Customers have confirmations"),
+        "{}",
+        screen(&mut learner)
+    );
     learner.press(KeyCode::Char('g'));
-    incident.solution.lines.iter().for_each(|line| drop(run(&mut learner, &line.text).expect("an operator's command")));
+    incident
+        .solution
+        .lines
+        .iter()
+        .for_each(|line| drop(run(&mut learner, &line.text).expect("an operator's command")));
     check_repair(&mut learner);
     let ending = screen(&mut learner).split_whitespace().collect::<Vec<_>>().join(" ");
-    let parts = ["1 hint, 2 wrong answers, 1 failed check", "acknowledged records lost", "OfflinePartitionsCount"];
+    let parts = [
+        "1 hint, 2 wrong answers, 1 failed check",
+        "acknowledged records lost",
+        "OfflinePartitionsCount",
+    ];
     assert!(parts.iter().all(|part| ending.contains(part)), "{ending}");
     while phase(&learner) == Some(IncidentPhase::Solved) {
         learner.press(KeyCode::Enter);
@@ -203,7 +287,8 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
         learner.refresh();
     }
     assert!(
-        screen(&mut learner).contains("its disk failed") && screen(&mut learner).contains("Remember:"),
+        screen(&mut learner).contains("its disk failed")
+            && screen(&mut learner).contains("Remember:"),
         "{}",
         screen(&mut learner)
     );
@@ -218,21 +303,29 @@ fn a_screen_of_80_by_24_has_the_evidence_and_the_replay_explains_the_cause() {
     ];
     on_all_cores(&cases, |(name, keys, evidence, cause)| {
         let mut learner = LessonConsole::new(name, ThemeName::Dark, 80, 24);
-        keys.chars().for_each(|key| learner.press(if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) }));
+        keys.chars().for_each(|key| {
+            learner.press(if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) })
+        });
         assert!(screen(&mut learner).contains(evidence), "{}", screen(&mut learner));
         assert!(!screen(&mut learner).contains(cause), "{}", screen(&mut learner));
         learner.press(KeyCode::Char('9'));
         point_at_evidence(&mut learner, true);
         answer(&mut learner, true);
-        let incident = learner.model.view.lesson.as_ref().and_then(|view| view.lesson.incident.clone());
+        let incident =
+            learner.model.view.lesson.as_ref().and_then(|view| view.lesson.incident.clone());
         let solution = incident.expect("an incident").solution.lines;
-        solution.iter().for_each(|line| drop(run(&mut learner, &line.text).expect("an operator's command")));
+        solution
+            .iter()
+            .for_each(|line| drop(run(&mut learner, &line.text).expect("an operator's command")));
         check_repair(&mut learner);
         while phase(&learner) != Some(IncidentPhase::Replayed) {
             assert!(phase(&learner) >= Some(IncidentPhase::Solved), "{}", screen(&mut learner));
             learner.press(KeyCode::Enter);
         }
         let explanation = format!("{:?}", learner.model.view.explanation);
-        assert!(explanation.contains(cause) && !explanation.contains("paused"), "{name}: {explanation}");
+        assert!(
+            explanation.contains(cause) && !explanation.contains("paused"),
+            "{name}: {explanation}"
+        );
     });
 }

@@ -10,7 +10,9 @@ use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::driver::execute_on_backend;
-use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::input::{
+    KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::screens::learn::is_echo;
@@ -29,7 +31,8 @@ use std::sync::Arc;
 #[test]
 fn a_question_at_every_size() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45), (200, 60)] {
-        let mut reader = LessonConsole::new("acks-all-is-not-enough", ThemeName::Dark, columns, rows);
+        let mut reader =
+            LessonConsole::new("acks-all-is-not-enough", ThemeName::Dark, columns, rows);
         reader.advance_until(|state| *state == LessonState::Asking);
         reader.press(KeyCode::Char('b'));
         let text = reader.snapshot();
@@ -98,7 +101,9 @@ fn a_leader_that_comes_back_cuts_off_what_nobody_copied() {
 #[test]
 fn the_view_follows_to_a_partition_that_is_created_later() {
     let mut reader = LessonConsole::new("leader-epochs", ThemeName::Dark, 160, 45);
-    let shown = |reader: &LessonConsole| reader.model.view.partition_detail.as_ref().map(|xray| xray.name.to_string());
+    let shown = |reader: &LessonConsole| {
+        reader.model.view.partition_detail.as_ref().map(|xray| xray.name.to_string())
+    };
     reader.advance_until(|state| *state == LessonState::Asking);
     assert_eq!(shown(&reader).as_deref(), Some("orders-0"));
     reader.advance_until(|state| *state == LessonState::Finished);
@@ -135,10 +140,19 @@ fn the_list_of_lessons_and_what_was_read_of_it() {
     let view = backend.view(&reader.model.view_request());
     update(&mut reader.model, Msg::View(view));
     let mut buffer = Buffer::empty(reader.model.area);
-    draw_console(&reader.model, &reader.model.view, &reader.model.theme, reader.model.area, &mut buffer);
+    draw_console(
+        &reader.model,
+        &reader.model.view,
+        &reader.model.theme,
+        reader.model.area,
+        &mut buffer,
+    );
     assert_shows(&screenshot::to_text(&buffer), &["✓ The leader dies", "Lessons"]);
     // A double click opens what is under it.
-    let row = screenshot::to_text(&buffer).lines().position(|line| line.contains("The leader dies")).expect("a row");
+    let row = screenshot::to_text(&buffer)
+        .lines()
+        .position(|line| line.contains("The leader dies"))
+        .expect("a row");
     let press = MouseEvent {
         kind: MouseEventKind::Down(MouseButton::Left),
         column: 12,
@@ -159,7 +173,11 @@ fn the_last_page_is_in_view_before_the_next_lesson_opens() {
         reader.press(KeyCode::Enter);
         pages.push(reader.snapshot());
     }
-    assert!(pages.len() < 10 && pages.iter().any(|page| page.contains("Remember: ")), "{}", pages.join("\n"));
+    assert!(
+        pages.len() < 10 && pages.iter().any(|page| page.contains("Remember: ")),
+        "{}",
+        pages.join("\n")
+    );
 }
 
 /// The texts of a scene, and those in view while the lesson waited.
@@ -175,7 +193,9 @@ fn text_rows(lesson: &LessonView, width: u16) -> Vec<String> {
     let pages = lesson.pages.iter().filter(|page| !is_echo(lesson, page)).cloned().collect();
     let lesson = LessonView { state: LessonState::Waiting, pages, ..lesson.clone() };
     let rows = RenderedLesson::new(&lesson, &Theme::new(ThemeName::Dark), width).rows;
-    let texts = rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect::<String>().trim().to_owned());
+    let texts = rows
+        .iter()
+        .map(|row| row.iter().map(|(text, _)| &**text).collect::<String>().trim().to_owned());
     texts.filter(|text| !text.is_empty()).collect()
 }
 
@@ -188,7 +208,8 @@ fn each_lesson_passes_and_shows_every_line_and_subject() {
         let mut unseen = Vec::new();
         let mut reader = LessonConsole::new(&definition.name, ThemeName::Dark, *columns, *rows);
         let [_, Rect { width, .. }, ..] = lesson_panes(&reader.model).expect("a lesson");
-        let mut scenes: Vec<SceneText> = definition.scenes.iter().map(|_| SceneText::default()).collect();
+        let mut scenes: Vec<SceneText> =
+            definition.scenes.iter().map(|_| SceneText::default()).collect();
         for _ in 0..400 {
             while matches!(reader.state(), LessonState::Running(_)) {
                 // The key skips the waiting of a step.
@@ -208,8 +229,13 @@ fn each_lesson_passes_and_shows_every_line_and_subject() {
             let lesson = reader.model.view.lesson.clone().expect("a lesson");
             let scene = &mut scenes[lesson.scene];
             scene.written = text_rows(&lesson, width);
-            scene.visible.extend(screenshot::to_text(&reader.buffer()).lines().map(|line| line.trim().to_owned()));
-            let is_read = scene.written.iter().all(|row| scene.visible.iter().any(|line| line.contains(row.as_str())));
+            scene.visible.extend(
+                screenshot::to_text(&reader.buffer()).lines().map(|line| line.trim().to_owned()),
+            );
+            let is_read = scene
+                .written
+                .iter()
+                .all(|row| scene.visible.iter().any(|line| line.contains(row.as_str())));
             if lesson.state == LessonState::Finished && is_read {
                 break;
             }
@@ -245,14 +271,18 @@ fn commands_change_a_lesson_cluster_only_after_try_out() {
     reader.advance_until(|state| *state == LessonState::Asking);
     let line = |reader: &mut LessonConsole, line: &str| {
         for _ in 0..2 {
-            for cmd in update(&mut reader.model, Msg::Key(KeyEvent::new(KeyCode::Esc, KeyModifiers::NONE))) {
+            for cmd in
+                update(&mut reader.model, Msg::Key(KeyEvent::new(KeyCode::Esc, KeyModifiers::NONE)))
+            {
                 execute_on_backend(&mut reader.stage, cmd);
             }
         }
         execute_on_backend(&mut reader.stage, Cmd::Submit(line.to_owned()));
         reader.refresh();
     };
-    let living = |reader: &LessonConsole| reader.model.view.brokers.iter().filter(|card| !card.state.is_dead()).count();
+    let living = |reader: &LessonConsole| {
+        reader.model.view.brokers.iter().filter(|card| !card.state.is_dead()).count()
+    };
     line(&mut reader, "kill 2");
     assert_eq!(living(&reader), 3, "the world is the lesson's");
     reader.model.overlays.clear();

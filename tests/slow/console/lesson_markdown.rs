@@ -46,20 +46,24 @@ const CONTAINERS: [(&str, &str); 5] = [
 /// Blocks inside up to four containers.
 fn markdown() -> impl Strategy<Value = String> {
     prop::sample::select(&BLOCKS[..]).prop_map(str::to_owned).prop_recursive(4, 12, 3, |inner| {
-        (prop::collection::vec(inner, 1..4), prop::option::of(prop::sample::select(&CONTAINERS[..]))).prop_map(
-            |(blocks, container)| {
+        (
+            prop::collection::vec(inner, 1..4),
+            prop::option::of(prop::sample::select(&CONTAINERS[..])),
+        )
+            .prop_map(|(blocks, container)| {
                 let (first, rest) = container.unwrap_or_default();
                 // `- ---` is a rule and no item, so the indented blocks after it would be code.
-                let first = if blocks[0].starts_with("---") && first == "- " { "+ " } else { first };
+                let first =
+                    if blocks[0].starts_with("---") && first == "- " { "+ " } else { first };
                 format!("{first}{}", blocks.join("\n\n").replace('\n', &format!("\n{rest}")))
-            },
-        )
+            })
     })
 }
 
 /// The file of a lesson with this text, and its words.
 fn file_and_words(text: &str) -> (String, Vec<String>) {
-    let words: Vec<String> = (0..text.matches('@').count()).map(|number| format!("w{number}x")).collect();
+    let words: Vec<String> =
+        (0..text.matches('@').count()).map(|number| format!("w{number}x")).collect();
     let text = words.iter().fold(text.to_owned(), |text, word| text.replacen('@', word, 1));
     (format!("```kafkarium\nrun 1ms\n```\n\n{text}\n"), words)
 }
@@ -76,7 +80,9 @@ fn pages(lesson: &Lesson) -> Vec<LessonPage> {
         parts.push(ShownLessonPart::LessonScene(scene.title.clone()));
         parts.extend(scene.parts.iter().filter_map(|part| match part {
             LessonSceneElement::Text(paragraph) => Some(ShownLessonPart::Text(paragraph.clone())),
-            LessonSceneElement::Question(question) => Some(ShownLessonPart::Question(question.clone())),
+            LessonSceneElement::Question(question) => {
+                Some(ShownLessonPart::Question(question.clone()))
+            }
             LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => None,
         }));
     }
@@ -86,7 +92,9 @@ fn pages(lesson: &Lesson) -> Vec<LessonPage> {
 fn plain_text(page: &LessonPage) -> String {
     let mut text = format_lesson_part(&page.part);
     if let ShownLessonPart::Question(question) = &page.part {
-        text.extend((0..question.choices.len()).map(|chosen| format_correct_answer(question, Some(chosen))));
+        text.extend(
+            (0..question.choices.len()).map(|chosen| format_correct_answer(question, Some(chosen))),
+        );
     }
     text
 }
@@ -124,16 +132,25 @@ fn a_handout_has_every_word_as_text() {
     let home = tempfile::tempdir().expect("a folder");
     let (file, words) = file_and_words(&BLOCKS.join("\n\n"));
     std::fs::write(home.path().join("a.md"), file).expect("a file");
-    let output = kafkarium_command(home.path()).args(["handout", "a.md"]).current_dir(&home).output().expect("it runs");
+    let output = kafkarium_command(home.path())
+        .args(["handout", "a.md"])
+        .current_dir(&home)
+        .output()
+        .expect("it runs");
     let page = String::from_utf8(output.stdout).expect("text");
     assert_has_words("the handout", &page, &words);
-    assert!(page.contains("<table>") && page.contains("<ol start=\"8\">") && !page.contains("<w"), "{page}");
+    assert!(
+        page.contains("<table>") && page.contains("<ol start=\"8\">") && !page.contains("<w"),
+        "{page}"
+    );
 }
 
 #[test]
 fn a_class_sees_every_word_of_code_and_tables() {
-    let (file, words) = file_and_words(&[BLOCKS[6], BLOCKS[11], BLOCKS[13], BLOCKS[14]].join("\n\n"));
-    let lesson = parse_lesson("a.md", &format!("{file}\n```kafkarium\nrun 1ms\n```\n")).expect("a lesson");
+    let (file, words) =
+        file_and_words(&[BLOCKS[6], BLOCKS[11], BLOCKS[13], BLOCKS[14]].join("\n\n"));
+    let lesson =
+        parse_lesson("a.md", &format!("{file}\n```kafkarium\nrun 1ms\n```\n")).expect("a lesson");
     let mut console = LessonConsole::with_lesson(Arc::new(lesson), ThemeName::Dark, 80, 24);
     console.model.is_presenting = true;
     let mut seen = String::new();

@@ -2,7 +2,9 @@
 
 use crate::support::console::lesson::LessonConsole;
 use kafkarium_command::values::LinkSelector;
-use kafkarium_command::{BrokerCommand, BrokerSelector, ClusterPredicate, Command, GroupCommand, resolve_selector};
+use kafkarium_command::{
+    BrokerCommand, BrokerSelector, ClusterPredicate, Command, GroupCommand, resolve_selector,
+};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screens::learn::cluster_pane_layout;
 use kafkarium_tui::screenshot;
@@ -19,13 +21,17 @@ enum Named {
 
 impl Named {
     fn is_in(&self, picture: &str) -> bool {
-        let words: Vec<&str> =
-            picture.split_whitespace().map(|word| word.trim_matches([',', ':', '▍', '│', '[', ']'])).collect();
+        let words: Vec<&str> = picture
+            .split_whitespace()
+            .map(|word| word.trim_matches([',', ':', '▍', '│', '[', ']']))
+            .collect();
         match self {
             // A broker follows the word, or the glyph of its state.
             Named::Broker(id) => {
-                let is_label =
-                    |word: &str| word.eq_ignore_ascii_case("broker") || word.chars().count() == 1 && !word.is_ascii();
+                let is_label = |word: &str| {
+                    word.eq_ignore_ascii_case("broker")
+                        || word.chars().count() == 1 && !word.is_ascii()
+                };
                 words.windows(2).any(|pair| is_label(pair[0]) && pair[1] == id.to_string())
             }
             Named::PartitionOrGroup(name) => words.contains(&name.as_str()),
@@ -34,14 +40,22 @@ impl Named {
 }
 
 fn named_by_predicate(predicate: &ClusterPredicate) -> Vec<Named> {
-    let names = predicate.partition().map(ToString::to_string).into_iter().chain(predicate.group().map(str::to_owned));
+    let names = predicate
+        .partition()
+        .map(ToString::to_string)
+        .into_iter()
+        .chain(predicate.group().map(str::to_owned));
     names.map(Named::PartitionOrGroup).collect()
 }
 
 fn named_by_command(command: &Command) -> Vec<Named> {
     let mut named = match command {
-        Command::Wait { predicate, .. } | Command::Expect { predicate } => named_by_predicate(predicate),
-        Command::Group(GroupCommand::Describe { name, .. }) => vec![Named::PartitionOrGroup(name.clone())],
+        Command::Wait { predicate, .. } | Command::Expect { predicate } => {
+            named_by_predicate(predicate)
+        }
+        Command::Group(GroupCommand::Describe { name, .. }) => {
+            vec![Named::PartitionOrGroup(name.clone())]
+        }
         // The picture shows that it is gone.
         Command::Broker(BrokerCommand::Remove { .. }) => return Vec::new(),
         Command::Link(link) => {
@@ -55,7 +69,9 @@ fn named_by_command(command: &Command) -> Vec<Named> {
     let _ = resolve_selector(command.clone(), |selector| {
         match selector {
             BrokerSelector::Ids(ids) => named.extend(ids.iter().map(|id| Named::Broker(id.0))),
-            BrokerSelector::LeaderOf(partition) => named.push(Named::PartitionOrGroup(partition.to_string())),
+            BrokerSelector::LeaderOf(partition) => {
+                named.push(Named::PartitionOrGroup(partition.to_string()))
+            }
             _ => {}
         }
         Ok(Vec::new())
@@ -85,7 +101,12 @@ fn picture(reader: &mut LessonConsole) -> String {
     let steps = reader.model.view.lesson.as_ref().expect("a lesson").lesson.scenes.len();
     let pane = cluster_pane_layout(reader.model.layout().expect("large enough"), steps).body;
     let screen = screenshot::to_text(&reader.buffer());
-    screen.lines().skip(usize::from(pane.y) - 1).take(usize::from(pane.height) + 1).collect::<Vec<_>>().join("\n")
+    screen
+        .lines()
+        .skip(usize::from(pane.y) - 1)
+        .take(usize::from(pane.height) + 1)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Checks the pictures of a lesson while it is read.
@@ -111,12 +132,16 @@ impl PictureCheck {
         missing.sort();
         missing.dedup();
         if !missing.is_empty() {
-            self.problems
-                .push(format!("{name}, “{}”: {missing:?}\n{picture}", lesson.lesson.scenes[lesson.scene].title));
+            self.problems.push(format!(
+                "{name}, “{}”: {missing:?}\n{picture}",
+                lesson.lesson.scenes[lesson.scene].title
+            ));
         }
         let errors = reader.model.view.health.client_errors.iter().map(|error| &error.key.kind);
         let unknown = errors.filter(|kind| kind.known_meaning().is_none());
-        self.problems.extend(unknown.map(|kind| format!("{name}: the table of errors lacks {}", kind.name())));
+        self.problems.extend(
+            unknown.map(|kind| format!("{name}: the table of errors lacks {}", kind.name())),
+        );
     }
 }
 
@@ -129,7 +154,8 @@ fn the_picture_of_a_group_has_every_member_on_a_small_terminal() {
         reader.wait_for_step();
         let picture = picture(&mut reader);
         let view = reader.model.view.clone();
-        let members = view.groups.iter().flat_map(|groups| &groups.detail).flat_map(|group| &group.members);
+        let members =
+            view.groups.iter().flat_map(|groups| &groups.detail).flat_map(|group| &group.members);
         let clients: Vec<&str> = members.map(|member| &*member.client).collect();
         assert!(clients.iter().all(|client| picture.contains(client)), "{clients:?}\n{picture}");
         most_members = most_members.max(clients.len());
@@ -150,7 +176,12 @@ fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
             // A broker is a row, or a box with its records in one of the next two rows.
             let rows: Vec<&str> = screen.lines().collect();
             let brokers = rows.iter().enumerate().filter_map(|(index, row)| {
-                let border = row.split_once(" broker ")?.0.chars().last().filter(|border| "│╎╭".contains(*border))?;
+                let border = row
+                    .split_once(" broker ")?
+                    .0
+                    .chars()
+                    .last()
+                    .filter(|border| "│╎╭".contains(*border))?;
                 let text = rows[index..][..if border == '╭' { 3 } else { 1 }].concat();
                 Some(text.chars().filter(|symbol| "✕◆■".contains(*symbol)).collect::<String>())
             });

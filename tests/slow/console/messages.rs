@@ -23,7 +23,9 @@ fn records_console(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
         world.produce(&ProduceFormInput {
             topic: "customers".into(),
             record: RawRecordFields {
-                key: Some(format!("{}-{}", if id % 4 == 0 { "us" } else { "eu" }, 4_400 + id).into()),
+                key: Some(
+                    format!("{}-{}", if id % 4 == 0 { "us" } else { "eu" }, 4_400 + id).into(),
+                ),
                 value: (id != 5).then_some(value.into()),
                 headers: vec![("source".into(), Some("web".into()))],
             },
@@ -71,7 +73,8 @@ fn records_are_listed_filtered_and_sent_again() {
 #[test]
 fn no_size_is_too_odd_for_messages() {
     let mut world = records_console(dark(), 60, 16);
-    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
+    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)]
+    {
         world = reopen(world, dark(), columns, rows);
         for keys in ["", "G", "v"] {
             world.keys(keys);
@@ -91,7 +94,11 @@ fn records_are_read_by_condition_offset_time_and_partition() {
     let mut world = records_console(dark(), 120, 36);
     assert_eq!(listed_offsets(&world).len(), 12);
     let newest_first = |all: &[(i32, i64)], partition| {
-        let of: Vec<i64> = all.iter().filter(|(number, _)| *number == partition).map(|(_, offset)| *offset).collect();
+        let of: Vec<i64> = all
+            .iter()
+            .filter(|(number, _)| *number == partition)
+            .map(|(_, offset)| *offset)
+            .collect();
         of.is_sorted_by(|left, right| left > right)
     };
     assert!((0..3).all(|partition| newest_first(&listed_offsets(&world), partition)));
@@ -117,7 +124,11 @@ fn records_are_read_by_condition_offset_time_and_partition() {
     // An invalid condition is not sent, and can be corrected.
     world.keys("/");
     world.type_line(" nonsense = 1");
-    assert!(world.model.records.as_ref().is_some_and(|messages| messages.prompt.is_some()), "{}", world.text());
+    assert!(
+        world.model.records.as_ref().is_some_and(|messages| messages.prompt.is_some()),
+        "{}",
+        world.text()
+    );
     world.press(KeyCode::Esc);
     world.keys("/");
     for _ in 0..80 {
@@ -128,7 +139,11 @@ fn records_are_read_by_condition_offset_time_and_partition() {
     let (partition, last) = all[0];
     world.keys("o");
     world.type_line(&format!("{partition}:{}", last - 1));
-    assert_eq!(listed_offsets(&world), [(partition, last - 1), (partition, last)], "the oldest first");
+    assert_eq!(
+        listed_offsets(&world),
+        [(partition, last - 1), (partition, last)],
+        "the oldest first"
+    );
     world.keys("o");
     world.type_line("start");
     assert_eq!(listed_offsets(&world), all.iter().rev().copied().collect::<Vec<_>>());
@@ -142,7 +157,13 @@ fn records_are_read_by_condition_offset_time_and_partition() {
     assert_eq!(listed_offsets(&world).len(), 0, "all were a second ago");
     world.keys("f");
     assert_eq!(listed_offsets(&world), all);
-    assert!(world.model.records.as_ref().is_some_and(|messages| messages.query.start == RecordsStart::Newest));
+    assert!(
+        world
+            .model
+            .records
+            .as_ref()
+            .is_some_and(|messages| messages.query.start == RecordsStart::Newest)
+    );
 }
 
 #[test]
@@ -150,7 +171,11 @@ fn a_record_is_sent_and_sent_again_on_the_same_screen() {
     let mut world = records_console(dark(), 160, 45);
     let before = listed_offsets(&world).len();
     world.keys("p");
-    assert!(world.text().contains("PART") && world.text().contains("Produce"), "both are seen\n{}", world.text());
+    assert!(
+        world.text().contains("PART") && world.text().contains("Produce"),
+        "both are seen\n{}",
+        world.text()
+    );
     world.press(KeyCode::Down);
     world.keys("eu-9");
     world.press(KeyCode::Up);
@@ -212,9 +237,17 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let record = RawRecordFields { key, value: Some(value.into()), headers: Vec::new() };
     world.produce(&ProduceFormInput { topic, record, count: 1, ..ProduceFormInput::default() });
     world.advance(500);
-    let lines = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").detail.lines.clone();
-    let begin = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").detail.lines.as_ptr();
-    assert!(lines(&world).len() > 2_000 && world.text().contains("a long text and so on"), "{}", world.text());
+    let lines = |world: &SimulatedConsole| {
+        world.model.records.as_ref().expect("it is open").detail.lines.clone()
+    };
+    let begin = |world: &SimulatedConsole| {
+        world.model.records.as_ref().expect("it is open").detail.lines.as_ptr()
+    };
+    assert!(
+        lines(&world).len() > 2_000 && world.text().contains("a long text and so on"),
+        "{}",
+        world.text()
+    );
     let before = begin(&world);
     world.advance(500);
     assert_eq!(begin(&world), before);
@@ -229,7 +262,11 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
 fn records_and_selection_stay_when_the_user_returns_to_the_screen() {
     let mut world = records_console(dark(), 120, 36);
     world.keys("1");
-    assert!(!world.text().contains("OFFSET") || world.text().contains("PARTITION"), "{}", world.text());
+    assert!(
+        !world.text().contains("OFFSET") || world.text().contains("PARTITION"),
+        "{}",
+        world.text()
+    );
     world.keys("5");
     assert!(world.text().contains("customers-"), "it is open still\n{}", world.text());
     world.keys("jj");
@@ -245,8 +282,11 @@ fn a_dead_letter_goes_back_to_where_it_came_from() {
     world.keys("b");
     assert!(world.text().contains("This record does not say where it came"), "{}", world.text());
     assert!(world.model.overlays.is_empty());
-    let headers =
-        [("source", "web"), ("kafka_dlt-original-topic", "orders"), ("kafka_dlt-original-partition", "\0\0\0\u{2}")];
+    let headers = [
+        ("source", "web"),
+        ("kafka_dlt-original-topic", "orders"),
+        ("kafka_dlt-original-partition", "\0\0\0\u{2}"),
+    ];
     world.produce(&ProduceFormInput {
         topic: "customers".into(),
         record: RawRecordFields {
@@ -260,7 +300,12 @@ fn a_dead_letter_goes_back_to_where_it_came_from() {
     world.advance(1_000);
     world.keys("b");
     let text = world.text();
-    assert!(text.contains("not yet") && text.contains("source=web") && !text.contains("kafka_dlt"), "{text}");
-    let shows = |label: &str, value: &str| text.lines().any(|line| line.contains(label) && line.contains(value));
+    assert!(
+        text.contains("not yet") && text.contains("source=web") && !text.contains("kafka_dlt"),
+        "{text}"
+    );
+    let shows = |label: &str, value: &str| {
+        text.lines().any(|line| line.contains(label) && line.contains(value))
+    };
     assert!(shows("topic", "orders") && shows("partition", "2"), "{text}");
 }

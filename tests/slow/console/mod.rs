@@ -33,7 +33,8 @@ use kafkarium_tui::msg::Msg;
 /// Around every breakpoint and far from them, each state and each dialog must be drawn without leaving the buffer.
 #[test]
 fn no_size_is_too_odd() {
-    const COLUMNS: [u16; 17] = [1, 2, 5, 30, 59, 60, 61, 79, 80, 99, 100, 119, 139, 140, 179, 180, 210];
+    const COLUMNS: [u16; 17] =
+        [1, 2, 5, 30, 59, 60, 61, 79, 80, 99, 100, 119, 139, 140, 179, 180, 210];
     const ROWS: [u16; 14] = [1, 2, 5, 15, 16, 17, 23, 24, 29, 30, 39, 40, 60, 70];
     let mut consoles: Vec<FakeConsole> =
         Scenario::ALL.into_iter().map(|scene| FakeConsole::dark(scene, 80, 24)).collect();
@@ -47,7 +48,9 @@ fn no_size_is_too_odd() {
         consoles.push(console);
     }
     for console in &mut consoles {
-        for (columns, rows) in sample(COLUMNS.into_iter().flat_map(|columns| ROWS.map(|rows| (columns, rows))), 5) {
+        for (columns, rows) in
+            sample(COLUMNS.into_iter().flat_map(|columns| ROWS.map(|rows| (columns, rows))), 5)
+        {
             console.send(Msg::Resize(columns, rows));
             console.buffer();
         }
@@ -60,8 +63,22 @@ fn no_keys_are_too_odd() {
     let keys: Vec<KeyCode> = " .-=+{}'ZkjhlgGKRSOXHupcnDszd1:/?wxyq#éW3"
         .chars()
         .map(KeyCode::Char)
-        .chain([KeyCode::Enter, KeyCode::Esc, KeyCode::Tab, KeyCode::BackTab, KeyCode::Up, KeyCode::Down])
-        .chain([KeyCode::PageDown, KeyCode::PageUp, KeyCode::End, KeyCode::Home, KeyCode::Backspace, KeyCode::Delete])
+        .chain([
+            KeyCode::Enter,
+            KeyCode::Esc,
+            KeyCode::Tab,
+            KeyCode::BackTab,
+            KeyCode::Up,
+            KeyCode::Down,
+        ])
+        .chain([
+            KeyCode::PageDown,
+            KeyCode::PageUp,
+            KeyCode::End,
+            KeyCode::Home,
+            KeyCode::Backspace,
+            KeyCode::Delete,
+        ])
         .collect();
     let mut state = 0x2545_f491_4f6c_dd1d_u64;
     let mut next = move |below: usize| {

@@ -8,7 +8,8 @@ use kafkarium_view::TruncationStage;
 
 #[test]
 fn no_size_is_too_odd_for_a_partition() {
-    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
+    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)]
+    {
         for scene in Scenario::ALL {
             let mut console = partition_console(scene, dark(), columns, rows);
             if console.model.view.partition_detail.is_none() {
@@ -17,7 +18,10 @@ fn no_size_is_too_odd_for_a_partition() {
             for key in ["", "\t", "t", "z", "z", "g", "G"] {
                 console.keys(key);
                 let text = console.text();
-                assert!(text.contains("orders-0") && text.contains("broker 3"), "{columns}x{rows} {scene:?}\n{text}");
+                assert!(
+                    text.contains("orders-0") && text.contains("broker 3"),
+                    "{columns}x{rows} {scene:?}\n{text}"
+                );
             }
         }
     }
@@ -29,7 +33,8 @@ fn a_zombie_truncates_in_a_simulated_world() {
     let mut watched = SimConsoles::new(7);
     let leader = watched.leader_of("orders", 0);
     watched.open_partition("orders", 0);
-    let others = (1..=3).filter(|id| *id != leader).map(|id| id.to_string()).collect::<Vec<_>>().join(",");
+    let others =
+        (1..=3).filter(|id| *id != leader).map(|id| id.to_string()).collect::<Vec<_>>().join(",");
     watched.advance(300);
     assert!(!watched.screens().contains("will be removed"));
     watched.execute(&format!("link cut {leader} {others}"));

@@ -10,7 +10,12 @@ use kafkarium_tui::input::KeyCode;
 
 /// The first screen of a cluster with one topic.
 fn console_with_topic(columns: u16, rows: u16) -> SimulatedConsole {
-    let mut console = SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(3, 3), 3), dark(), columns, rows);
+    let mut console = SimulatedConsole::on(
+        InteractiveSim::new(SimRun::interactive(3, 3), 3),
+        dark(),
+        columns,
+        rows,
+    );
     console.execute("topic create shop --partitions 3 --replicas 3");
     console.advance(1_000);
     console
@@ -18,7 +23,11 @@ fn console_with_topic(columns: u16, rows: u16) -> SimulatedConsole {
 
 fn row_with(console: &SimulatedConsole, text: &str) -> String {
     let screen = console.text();
-    screen.lines().find(|row| row.contains(text)).unwrap_or_else(|| panic!("no {text} in\n{screen}")).to_owned()
+    screen
+        .lines()
+        .find(|row| row.contains(text))
+        .unwrap_or_else(|| panic!("no {text} in\n{screen}"))
+        .to_owned()
 }
 
 /// Moves the selection of the first screen to a row.
@@ -100,7 +109,10 @@ fn a_failover_is_followed_step_by_step_while_records_scroll() {
     console.press(KeyCode::Enter);
     console.keys("lK");
     console.advance(5_000);
-    assert_shows(&row_with(&console, "Broker 2:"), &["✓ killed", "✓ fenced", "✓ 1 new leader", "○ started"]);
+    assert_shows(
+        &row_with(&console, "Broker 2:"),
+        &["✓ killed", "✓ fenced", "✓ 1 new leader", "○ started"],
+    );
 
     let newest = row_with(&console, "▍");
     console.keys("R");
@@ -125,7 +137,10 @@ fn groups_open_with_the_worst_and_stay_in_order_and_b_shows_the_next_record() {
     console.keys("4");
     console.execute("produce other --count 50");
     console.advance(3_000);
-    assert_eq!(names(&console), [("z-large".to_owned(), Some(5)), ("a-small".to_owned(), Some(50))]);
+    assert_eq!(
+        names(&console),
+        [("z-large".to_owned(), Some(5)), ("a-small".to_owned(), Some(50))]
+    );
 
     console.keys("b");
     console.advance(500);
@@ -137,7 +152,10 @@ fn a_broker_has_a_page() {
     let mut console = console_with_topic(120, 36);
     console.keys("lb");
     console.advance(500);
-    assert_shows(&console.text(), &["Broker 2 ", "rack none", "leads 1 of", "LOG DIRECTORY", "▍shop ", "SETTING"]);
+    assert_shows(
+        &console.text(),
+        &["Broker 2 ", "rack none", "leads 1 of", "LOG DIRECTORY", "▍shop ", "SETTING"],
+    );
 }
 
 #[test]
@@ -153,14 +171,19 @@ fn the_viewer_notices_that_its_topic_is_deleted() {
     console.execute("topic create shop --partitions 1");
     console.execute("produce shop --count 1 --value new");
     console.advance(3_000);
-    assert!(row_with(&console, "▍").contains("new") && !console.text().contains(" old"), "{}", console.text());
+    assert!(
+        row_with(&console, "▍").contains("new") && !console.text().contains(" old"),
+        "{}",
+        console.text()
+    );
 }
 
 #[test]
 fn the_records_that_match_are_saved_and_no_file_is_overwritten() {
     let home = tempfile::tempdir().expect("a folder");
     let file = home.path().join("found.jsonl");
-    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--ephemeral", "--empty"]), 160, 45);
+    let mut terminal =
+        PtyTerminal::start(up_command(home.path(), &["--ephemeral", "--empty"]), 160, 45);
     terminal.wait_for_text("READY");
     terminal.keys(":topic create shop --partitions 3\r");
     terminal.wait_for_text("shop-2");

@@ -6,7 +6,9 @@ use crate::support::console::simulated::SimulatedConsole;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
-use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::input::{
+    KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
 use kafkarium_tui::list::DrawnList;
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -22,22 +24,28 @@ const SIZES: [(u16, u16); 3] = [(60, 16), (80, 24), (160, 45)];
 
 /// The keys that open each screen and pane from the first screen.
 const SCREENS: [&str; 22] = [
-    "", "v", "\t", "2", "3", "3\n", "4", "4\t", "4\t\t", "5", "5\t", "5b", "5b\n", "4b", "b", "6", "7", "7\t", "7\t\t",
-    "8", "9", "0",
+    "", "v", "\t", "2", "3", "3\n", "4", "4\t", "4\t\t", "5", "5\t", "5b", "5b\n", "4b", "b", "6",
+    "7", "7\t", "7\t\t", "8", "9", "0",
 ];
 /// The keys that open each form.
 const FORMS: [&str; 10] = ["n", "p", "c", "5e", "5br", "4R", "7\n", "7W", "7C", "7T"];
 /// The keys that open the other dialogs, and the fields of screens.
-const DIALOGS: [&str; 12] = ["?", ":", "w", "x", "X", "D", "4D", "4x", "5x", "5/", "5b/", ":topics\n"];
+const DIALOGS: [&str; 12] =
+    ["?", ":", "w", "x", "X", "D", "4D", "4x", "5x", "5/", "5b/", ":topics\n"];
 
 fn company() -> SimulatedConsole {
-    let mut console = SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(5, 9), 5), dark(), 80, 24);
+    let mut console =
+        SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(5, 9), 5), dark(), 80, 24);
     for team in ["billing", "shipping"] {
-        for entity in ["customer", "customer-address", "invoice", "invoice-line", "payment", "refund"] {
+        for entity in
+            ["customer", "customer-address", "invoice", "invoice-line", "payment", "refund"]
+        {
             for event in ["created", "updated", "dead-letter"] {
                 let topic = format!("com.example.prod.eu-west-1.{team}.{entity}.{event}.v1");
                 console.execute(&format!("topic create {topic} --partitions 2 --replicas 3"));
-                console.execute(&format!("produce {topic} --count 3 --key 山田 --value {{\"total\":1}}"));
+                console.execute(&format!(
+                    "produce {topic} --count 3 --key 山田 --value {{\"total\":1}}"
+                ));
                 console.execute(&format!(
                     "group reset com.example.prod.{team}.{entity}-{event}-projector.blue {topic} --to earliest --execute"
                 ));
@@ -48,7 +56,9 @@ fn company() -> SimulatedConsole {
     let topic = "com.example.prod.eu-west-1.billing.customer.created.v1";
     console.execute(&format!("produce {topic} --rate 10/s --name shop"));
     for member in 1..=2 {
-        console.execute(&format!("consume {topic} --group com.example.prod.audit.blue --name audit-{member}"));
+        console.execute(&format!(
+            "consume {topic} --group com.example.prod.audit.blue --name audit-{member}"
+        ));
     }
     console.execute("link delay 1 to 2 20ms");
     console.execute("link delay 1 to 3 20ms");
@@ -58,7 +68,8 @@ fn company() -> SimulatedConsole {
 
 /// Replaces the console by a new one of a size, and presses keys in it.
 fn open(console: &mut SimulatedConsole, (columns, rows): (u16, u16), keys: &str) {
-    console.model = Model::new(dark(), console.model.commands.clone(), Rect::new(0, 0, columns, rows));
+    console.model =
+        Model::new(dark(), console.model.commands.clone(), Rect::new(0, 0, columns, rows));
     console.refresh();
     for key in keys.chars() {
         console.press(match key {
@@ -86,26 +97,29 @@ fn letters(text: &str) -> String {
 
 fn lists(model: &Model) -> Vec<DrawnList> {
     let regions = Regions::of(model);
-    let list = |(_, target): &(Rect, Target)| if let Target::List(list) = target { Some(list.clone()) } else { None };
+    let list = |(_, target): &(Rect, Target)| {
+        if let Target::List(list) = target { Some(list.clone()) } else { None }
+    };
     regions.reachable().filter_map(list).collect()
 }
 
 /// The keys in the last row, each with its area. The area of an entry's first key is the whole entry.
 fn key_bar(model: &Model) -> Vec<(Rect, KeyEvent)> {
     let keys = Regions::of(model).0.into_iter().filter(|(area, _)| area.y + 1 == model.area.height);
-    keys.filter_map(|(area, target)| if let Target::Key(key) = target { Some((area, key)) } else { None }).collect()
+    keys.filter_map(
+        |(area, target)| if let Target::Key(key) = target { Some((area, key)) } else { None },
+    )
+    .collect()
 }
 
 /// The name of the selected topic, partition or group.
 fn selected_name(model: &Model) -> Option<String> {
     match model.screen {
-        Screen::Cluster => model
-            .cluster
-            .list
-            .selected
-            .as_ref()
-            .filter(|name| !name.is_internal())
-            .map(|name| if name.is_all_of_topic() { name.topic.to_string() } else { name.to_string() }),
+        Screen::Cluster => {
+            model.cluster.list.selected.as_ref().filter(|name| !name.is_internal()).map(|name| {
+                if name.is_all_of_topic() { name.topic.to_string() } else { name.to_string() }
+            })
+        }
         Screen::Groups => model.groups.list.selected.as_deref().map(str::to_owned),
         _ => model.topics.list.selected.as_deref().map(str::to_owned),
     }
@@ -127,9 +141,9 @@ fn different_items_never_look_the_same_and_the_selected_one_is_visible_with_its_
                 assert!(screen.contains('▍'), "{screen}");
 
                 // The rows of these lists have the same numbers, so only their names distinguish them.
-                let names = screen
-                    .lines()
-                    .filter_map(|row| row.split_whitespace().find(|word| word.contains('…') && word.len() > 12));
+                let names = screen.lines().filter_map(|row| {
+                    row.split_whitespace().find(|word| word.contains('…') && word.len() > 12)
+                });
                 let names: Vec<&str> = names.collect();
                 assert_eq!(BTreeSet::from_iter(&names).len(), names.len(), "{screen}");
                 console.press(KeyCode::Down);
@@ -144,10 +158,19 @@ fn different_items_never_look_the_same_and_the_selected_one_is_visible_with_its_
                 for list in lists(&console.model).iter().filter(|list| list.total > 0) {
                     let rows = list.rows.rows().take(list.total - list.first);
                     let rows: Vec<String> = rows.map(|row| text_in(&buffer, row)).collect();
-                    assert_eq!(BTreeSet::from_iter(&rows).len(), rows.len(), "{keys:?}\n{}", to_text(&buffer));
+                    assert_eq!(
+                        BTreeSet::from_iter(&rows).len(),
+                        rows.len(),
+                        "{keys:?}\n{}",
+                        to_text(&buffer)
+                    );
 
                     let is_visible = (list.first..list.first + rows.len()).contains(&list.selected);
-                    assert!(is_visible || !list.is_focused, "{keys:?} {list:?}\n{}", to_text(&buffer));
+                    assert!(
+                        is_visible || !list.is_focused,
+                        "{keys:?} {list:?}\n{}",
+                        to_text(&buffer)
+                    );
                 }
                 console.press(key);
             }
@@ -168,26 +191,39 @@ fn a_wider_terminal_never_shows_less_and_what_is_left_out_is_counted() {
             let screen = console.text();
 
             // On a wide terminal the Partition screen has all its tables, and needs no key for them.
-            let mut bar: Vec<KeyCode> = key_bar(&console.model).into_iter().map(|(_, key)| key.code).collect();
+            let mut bar: Vec<KeyCode> =
+                key_bar(&console.model).into_iter().map(|(_, key)| key.code).collect();
             bar.retain(|key| *key != KeyCode::Tab || *keys != "2");
-            assert!(earlier_keys.iter().all(|key| bar.contains(key)), "{keys:?} {earlier_keys:?}\n{screen}");
+            assert!(
+                earlier_keys.iter().all(|key| bar.contains(key)),
+                "{keys:?} {earlier_keys:?}\n{screen}"
+            );
             earlier_keys = bar;
 
             if ["", "4", "5"].contains(keys) {
-                let selected_row = screen.lines().find(|row| row.starts_with('▍')).expect("a selection");
-                let name = selected_row.split_whitespace().find(|word| word.len() > 8).expect("a name");
-                let prefix = screen.split_once("… is ").and_then(|(_, rest)| rest.split([')', ' ']).next());
-                let name = name
-                    .strip_prefix('…')
-                    .map_or(name.to_owned(), |rest| format!("{}{rest}", prefix.expect("a heading")));
-                assert!(name.chars().count() >= earlier_name_cells, "{keys:?} {earlier_name_cells}\n{screen}");
+                let selected_row =
+                    screen.lines().find(|row| row.starts_with('▍')).expect("a selection");
+                let name =
+                    selected_row.split_whitespace().find(|word| word.len() > 8).expect("a name");
+                let prefix =
+                    screen.split_once("… is ").and_then(|(_, rest)| rest.split([')', ' ']).next());
+                let name = name.strip_prefix('…').map_or(name.to_owned(), |rest| {
+                    format!("{}{rest}", prefix.expect("a heading"))
+                });
+                assert!(
+                    name.chars().count() >= earlier_name_cells,
+                    "{keys:?} {earlier_name_cells}\n{screen}"
+                );
                 earlier_name_cells = name.chars().count();
             }
 
-            for list in lists(&console.model).iter().filter(|list| list.total > list.rows.height.into()) {
+            for list in
+                lists(&console.model).iter().filter(|list| list.total > list.rows.height.into())
+            {
                 let hidden = list.total - usize::from(list.rows.height);
-                let is_counted =
-                    [format!("of {}", list.total), format!("{hidden} more")].iter().any(|it| screen.contains(it));
+                let is_counted = [format!("of {}", list.total), format!("{hidden} more")]
+                    .iter()
+                    .any(|it| screen.contains(it));
                 assert!(is_counted, "{keys:?} {list:?}\n{screen}");
             }
         }
@@ -199,7 +235,11 @@ fn moving_through_a_form_changes_no_value_and_it_runs_the_command_that_it_shows(
     let mut console = company();
     for (size, keys) in SIZES.into_iter().flat_map(|size| FORMS.map(|keys| (size, keys))) {
         open(&mut console, size, keys);
-        assert!(matches!(console.model.overlays.last(), Some(Dialog::Form(_))), "{keys:?}\n{}", console.text());
+        assert!(
+            matches!(console.model.overlays.last(), Some(Dialog::Form(_))),
+            "{keys:?}\n{}",
+            console.text()
+        );
         if keys == "n" {
             console.keys("invoices");
         }
@@ -238,11 +278,16 @@ fn each_key_of_the_key_bar_does_something_and_a_click_on_it_does_the_same() {
             let nothing = (Vec::new(), model.view_request(), draw(model));
             let bar = key_bar(model);
             let has = |code| bar.iter().any(|(_, key)| key.code == code);
-            assert!(has(KeyCode::Char('?')) && has(KeyCode::Char('q')) || has(KeyCode::Esc), "{}", console.text());
+            assert!(
+                has(KeyCode::Char('?')) && has(KeyCode::Char('q')) || has(KeyCode::Esc),
+                "{}",
+                console.text()
+            );
 
             for (area, key) in &bar {
                 let kind = MouseEventKind::Down(MouseButton::Left);
-                let click = MouseEvent { kind, column: area.x, row: area.y, modifiers: KeyModifiers::NONE };
+                let click =
+                    MouseEvent { kind, column: area.x, row: area.y, modifiers: KeyModifiers::NONE };
                 assert!(
                     effect(model, Msg::Mouse(click)) == effect(model, Msg::Key(*key)),
                     "{key:?}\n{}",

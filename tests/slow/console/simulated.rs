@@ -38,7 +38,12 @@ fn a_rebalance_in_three_frames() {
     sim.advance(2_500);
     assert_shows(&sim.screens(), &["ben", "silent for"]);
     sim.advance(4_000);
-    let group = sim.consoles[0].view.groups.as_ref().and_then(|groups| groups.detail.clone()).expect("a group");
+    let group = sim.consoles[0]
+        .view
+        .groups
+        .as_ref()
+        .and_then(|groups| groups.detail.clone())
+        .expect("a group");
     assert_eq!(Vec::from_iter(group.members.iter().map(|member| member.owns.len())), [3]);
     assert_shows(&sim.screens(), &["● ann", "Rebalances"]);
 }
@@ -51,7 +56,10 @@ fn a_lost_quorum_and_no_broker_at_all() {
     assert_shows(&sim.screens(), &["NO CONTROLLER"]);
     sim.keys("skkw");
     let text = sim.screens();
-    assert!(text.contains("2 of the quorum's 3 voters are down, so no controller can elect"), "{text}");
+    assert!(
+        text.contains("2 of the quorum's 3 voters are down, so no controller can elect"),
+        "{text}"
+    );
     sim.press_escape();
     sim.execute("kill 1");
     sim.advance(1_000);
@@ -67,7 +75,10 @@ fn a_preview_on_a_small_terminal_begins_with_the_loss_of_the_controller() {
     world.model.cluster.broker = Some(BrokerId(3));
     world.keys("1O");
     let text = world.text();
-    assert!(text.contains("powerloss 3  ▲ Leaves 1 of 3 voters: no controller. 8 partitions"), "{text}");
+    assert!(
+        text.contains("powerloss 3  ▲ Leaves 1 of 3 voters: no controller. 8 partitions"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -92,7 +103,10 @@ fn a_group_that_does_not_exist_yet_is_not_completed_to_another_one() {
     world.type_line("consume orders --group bill");
     world.advance(3_000);
     let groups = world.stage.complete_line("group describe bill").values;
-    assert_eq!(groups.iter().map(|group| group.text.as_str()).collect::<Vec<_>>(), ["bill", "billing"]);
+    assert_eq!(
+        groups.iter().map(|group| group.text.as_str()).collect::<Vec<_>>(),
+        ["bill", "billing"]
+    );
 }
 
 /// The cut is the first cause, and has to end before the replica can be in sync again.
@@ -100,13 +114,18 @@ fn a_group_that_does_not_exist_yet_is_not_completed_to_another_one() {
 fn a_cut_link_is_reported_as_the_cause() {
     let mut sim = SimConsoles::new(7);
     let brokers = sim.consoles[0].view.brokers.clone();
-    let controller = brokers.iter().find(|card| card.quorum == QuorumRoleView::Controller).expect("a controller").id;
+    let controller = brokers
+        .iter()
+        .find(|card| card.quorum == QuorumRoleView::Controller)
+        .expect("a controller")
+        .id;
     let other = brokers.iter().find(|card| card.id != controller).expect("another").id;
     sim.execute(&format!("link cut {controller} {other}"));
     sim.advance(2_500);
     sim.keys("w");
     let text = sim.screens();
-    let cut = format!("Link {} ⇄ {} delivers nothing.", controller.min(other), controller.max(other));
+    let cut =
+        format!("Link {} ⇄ {} delivers nothing.", controller.min(other), controller.max(other));
     assert!(text.contains(&cut) && text.contains("is healed"), "{text}");
     assert!(!text.contains("✕ broker"), "both live: {text}");
 }
@@ -135,9 +154,16 @@ fn a_world_follows_the_mouse_that_was_pressed_on_the_timeline_and_no_other() {
     sim.advance(6_000);
     let row = sim.consoles[1].layout().expect("there is room").timeline.bottom() - 1;
     let mouse = |sim: &mut SimConsoles, kind: fn(MouseButton) -> MouseEventKind, (column, row)| {
-        let event = MouseEvent { kind: kind(MouseButton::Left), column, row, modifiers: KeyModifiers::NONE };
+        let event = MouseEvent {
+            kind: kind(MouseButton::Left),
+            column,
+            row,
+            modifiers: KeyModifiers::NONE,
+        };
         let cmds = update(&mut sim.consoles[1], Msg::Mouse(event));
-        let line = cmds.into_iter().find_map(|cmd| if let Cmd::Submit(line) = cmd { Some(line) } else { None })?;
+        let line = cmds
+            .into_iter()
+            .find_map(|cmd| if let Cmd::Submit(line) = cmd { Some(line) } else { None })?;
         sim.execute(&line);
         sim.refresh();
         Some(sim.at_ms())
@@ -176,7 +202,8 @@ fn a_replay_is_stepped_rewound_branched_and_left() {
     terminal.keys("D");
     terminal.wait_for_text("branch 2");
     terminal.keys(":speed 1000\r");
-    terminal.wait_until("the speed to be taken", |terminal| !terminal.text().contains("speed 1000"));
+    terminal
+        .wait_until("the speed to be taken", |terminal| !terminal.text().contains("speed 1000"));
     terminal.keys(" ");
     terminal.wait_for_text("The run is over: every rule held.");
     terminal.wait_for_text("PAUSED");

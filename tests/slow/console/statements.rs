@@ -24,12 +24,17 @@ fn headline(console: &SimulatedConsole) -> String {
 
 #[test]
 fn a_consumer_that_dies_during_an_outage_is_a_finding() {
-    let start =
-        ["topic create t --assignment 1:2:3,2:3:1,3:1:2", "produce t --rate 20/s", "consume t --group g --name c"];
+    let start = [
+        "topic create t --assignment 1:2:3,2:3:1,3:1:2",
+        "produce t --rate 20/s",
+        "consume t --group g --name c",
+    ];
     let mut console = console_after(0, 5_000, &start);
     assert!(headline(&console).contains("HEALTHY"), "{}", console.text());
 
-    for (line, pause_ms) in [("kill 2", 5_500), ("kill 3", 2_000), ("consume kill c", 30_000), ("heal", 30_000)] {
+    for (line, pause_ms) in
+        [("kill 2", 5_500), ("kill 3", 2_000), ("consume kill c", 30_000), ("heal", 30_000)]
+    {
         console.execute(line);
         console.advance(pause_ms);
     }
@@ -38,7 +43,8 @@ fn a_consumer_that_dies_during_an_outage_is_a_finding() {
 
 #[test]
 fn an_election_that_is_not_committed_is_not_reported() {
-    let mut console = console_after(0, 2_000, &["topic create t --assignment 3:2:1", "expect controller = 1"]);
+    let mut console =
+        console_after(0, 2_000, &["topic create t --assignment 3:2:1", "expect controller = 1"]);
     for (line, warns) in [("link delay 1 2 100ms", false), ("link delay 1 2 200ms", true)] {
         let reply = format!("{:?}", console.stage.execute(parse_line(line).expect("a command")));
         assert_eq!(reply.contains("The quorum cannot use this link"), warns, "{reply}");
@@ -53,7 +59,8 @@ fn an_election_that_is_not_committed_is_not_reported() {
 
 #[test]
 fn the_preview_of_a_second_kill_begins_with_the_controller() {
-    let console = console_after(0, 3_000, &["topic create t --partitions 6 --replicas 3", "kill 3"]);
+    let console =
+        console_after(0, 3_000, &["topic create t --partitions 6 --replicas 3", "kill 3"]);
     assert_shows(&console.text(), &["Leaves 1 of 3 voters: no controller.", "lose their leaders"]);
 }
 
@@ -65,7 +72,8 @@ fn assert_event(console: &SimulatedConsole, text: &str) {
 
 #[test]
 fn a_marker_that_waits_for_a_leader_is_reported() {
-    let script = ["topic create t --assignment 3", "produce t --value half --open-transaction tx", "kill 3"];
+    let script =
+        ["topic create t --assignment 3", "produce t --value half --open-transaction tx", "kill 3"];
     let mut console = console_after(1, 2_000, &script);
     let abort = console.stage.execute(parse_line("transaction abort tx").expect("a command"));
     assert!(!abort.is_success(), "the transaction cannot end without its marker");
@@ -75,7 +83,11 @@ fn a_marker_that_waits_for_a_leader_is_reported() {
 
 #[test]
 fn offsets_of_a_topic_that_is_deleted_without_a_coordinator_are_reported() {
-    let script = ["topic create t --assignment 1:2:3", "produce t --count 3", "group reset g t --to 3 --execute"];
+    let script = [
+        "topic create t --assignment 1:2:3",
+        "produce t --count 3",
+        "group reset g t --to 3 --execute",
+    ];
     let mut console = console_after(1, 2_000, &script);
     console.execute("kill coordinator of g");
     console.execute("topic delete t");
@@ -96,7 +108,10 @@ fn a_share_group_beyond_the_end_of_a_log_is_reported() {
         "kill 2",
         "start 3",
     ];
-    assert_event(&console_after(1, 5_000, &script), "Kafka would keep a share group beyond the end of t-0");
+    assert_event(
+        &console_after(1, 5_000, &script),
+        "Kafka would keep a share group beyond the end of t-0",
+    );
 }
 
 #[test]
@@ -111,14 +126,21 @@ fn a_throttled_link_is_slow_and_not_down() {
     let mut findings = String::new();
     for _ in 0..10 {
         console.advance(1_000);
-        findings += &format!("{:?}", console.stage.execute(parse_line("status --why").expect("a command")));
+        findings +=
+            &format!("{:?}", console.stage.execute(parse_line("status --why").expect("a command")));
     }
     assert!(findings.contains("slow_link") && !findings.contains("link_down"), "{findings}");
 }
 
 #[test]
 fn records_that_only_a_dead_replica_has_are_not_hatched() {
-    let script = ["topic create t --assignment 1:2:3", "produce t --rate 20/s", "kill 1", "kill 2", "wipe 3"];
+    let script = [
+        "topic create t --assignment 1:2:3",
+        "produce t --rate 20/s",
+        "kill 1",
+        "kill 2",
+        "wipe 3",
+    ];
     let mut console = console_after(3, 3_000, &script);
     console.keys("2");
     console.advance(500);

@@ -74,7 +74,8 @@ fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
 #[test]
 fn no_size_is_too_odd_for_topics() {
     let mut world = SimulatedConsole::new(dark(), 60, 16);
-    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
+    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)]
+    {
         world = world.reopen(dark(), columns, rows);
         for keys in ["", "i", "j", "G"] {
             world.keys(keys);
@@ -94,11 +95,17 @@ fn the_worst_topic_is_on_top_and_counts_are_the_metadatas() {
     let orders = topics.rows.iter().find(|row| &*row.name == "orders").expect("orders");
     assert_eq!((orders.partitions, orders.replicas, orders.min_isr, orders.changed), (6, 3, 2, 2));
     assert_eq!(orders.under_replicated, 6, "every partition has a copy on each of three brokers");
-    assert!(orders.bytes > Some(0) && orders.records_per_s > 30 && !orders.rate_history.is_empty(), "{orders:?}");
+    assert!(
+        orders.bytes > Some(0) && orders.records_per_s > 30 && !orders.rate_history.is_empty(),
+        "{orders:?}"
+    );
     assert!(topics.rows.is_sorted_by_key(|row| row.severity));
     assert_ne!(topics.rows[0].severity, PartitionSeverity::Healthy);
     assert_eq!(topics.own.partitions, topics.rows.iter().map(|row| row.partitions).sum::<u32>());
-    assert_eq!(topics.rows.iter().find(|row| &*row.name == "customers").expect("it").cleanup, "compact");
+    assert_eq!(
+        topics.rows.iter().find(|row| &*row.name == "customers").expect("it").cleanup,
+        "compact"
+    );
 }
 
 #[test]
@@ -109,7 +116,10 @@ fn keys_of_the_screen_open_partitions_and_dialogs() {
     world.press(KeyCode::Enter);
     world.press(KeyCode::Enter);
     let text = world.text();
-    assert!(text.contains("customers-2") && !text.contains("orders-0"), "its partitions on the Cluster screen\n{text}");
+    assert!(
+        text.contains("customers-2") && !text.contains("orders-0"),
+        "its partitions on the Cluster screen\n{text}"
+    );
     world.keys("5D");
     assert!(world.text().contains("Delete topic customers?"), "{}", world.text());
     world.press(KeyCode::Esc);

@@ -6,7 +6,9 @@ use kafkarium_command::ConsoleCommandOutcome;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
-use kafkarium_view::{CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, SubmittedCommandId};
+use kafkarium_view::{
+    CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, SubmittedCommandId,
+};
 
 fn small_console() -> SimulatedConsole {
     SimulatedConsole::new(theme(ThemeName::Dark), 80, 24)
@@ -36,8 +38,9 @@ fn a_word_goes_to_the_new_topic_as_a_value() {
         console.type_line("phello");
         assert_shows(&console, "tombstone");
         console.press(KeyCode::Esc);
-        let read =
-            console.stage.execute(format!("consume {topic} --from earliest --max 1").parse().expect("a command"));
+        let read = console.stage.execute(
+            format!("consume {topic} --from earliest --max 1").parse().expect("a command"),
+        );
         assert!(format!("{read:?}").contains(r#""value": String("hello")"#), "{read:?}");
     }
 }
@@ -48,7 +51,11 @@ fn the_selection_waits_for_a_new_topic_until_the_user_moves_it() {
     for (topic, keys) in [("late", ""), ("later", "j")] {
         let line = format!("topic create {topic}");
         let outcome = ConsoleCommandOutcome::Done { summary: String::new(), output: Vec::new() };
-        console.send(Msg::Reply(ConsoleCommandReply { id: SubmittedCommandId(0), line: line.clone(), outcome }));
+        console.send(Msg::Reply(ConsoleCommandReply {
+            id: SubmittedCommandId(0),
+            line: line.clone(),
+            outcome,
+        }));
         console.refresh();
         console.keys(keys);
         console.execute(&line);
@@ -63,7 +70,8 @@ fn a_paused_consumer_stays_listed_and_selected() {
     for names in [&["ann"][..], &["ann", "ben"]] {
         let mut console = small_console();
         for name in names {
-            console.execute(&format!("consume clicks --group app --name {name} --session-timeout 3s"));
+            console
+                .execute(&format!("consume clicks --group app --name {name} --session-timeout 3s"));
         }
         console.advance(5_000);
         console.keys("4");
@@ -78,7 +86,10 @@ fn a_paused_consumer_stays_listed_and_selected() {
         assert_shows(&console, "evicted from the group");
         assert_shows(&console, "p resume");
         let has_row = |name: &&str| {
-            console.text().lines().any(|row| row.trim_start_matches(|it: char| !it.is_alphabetic()).starts_with(name))
+            console
+                .text()
+                .lines()
+                .any(|row| row.trim_start_matches(|it: char| !it.is_alphabetic()).starts_with(name))
         };
         assert!(names.iter().all(has_row), "{}", console.text());
         console.keys("p");

@@ -11,10 +11,16 @@ fn compaction_returns_space_and_keeps_every_record() {
         let mut server = ServerProcess::start_on(1, &["--log-dirs=2"], |_| ());
         let servers = server.bootstrap();
         run(&server, &["produce", "large", "-b", &servers, "--size", "10KiB", "--count", "600"]);
-        run(&server, &["produce", "orders", "-b", &servers, "--value", "order %n", "--count", "1000"]);
+        run(
+            &server,
+            &["produce", "orders", "-b", &servers, "--value", "order %n", "--count", "1000"],
+        );
         run(&server, &["topics", "delete", "large", "-b", &servers]);
         let expected = read_contents(&servers);
-        assert_eq!(expected["orders"].partitions.values().map(|one| one.records.len()).sum::<usize>(), 1000);
+        assert_eq!(
+            expected["orders"].partitions.values().map(|one| one.records.len()).sum::<usize>(),
+            1000
+        );
         if is_killed {
             server.kill_process()
         } else {
@@ -43,7 +49,9 @@ fn a_folder_that_an_earlier_version_has_compacted_opens_whole() {
     let expected = read_contents(&servers);
     server.stop_process();
     for broker in 1..=3 {
-        compact_without_checksums(&server.folder().join(format!("data/broker-{broker}/store.redb")));
+        compact_without_checksums(
+            &server.folder().join(format!("data/broker-{broker}/store.redb")),
+        );
     }
     server.start_process();
     assert_eq!(read_contents(&servers), expected);

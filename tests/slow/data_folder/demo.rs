@@ -5,7 +5,9 @@ use crate::support::{ServerProcess, eventually};
 /// Waits until the demo has written so many further records to `clicks-0`.
 fn await_clicks(server: &ServerProcess, count: usize) {
     let line = format!("consume clicks --partition 0 --from latest --follow --max {count}");
-    eventually("clicks", || server.try_ctl(&line).ok().filter(|records| records.lines().count() == count));
+    eventually("clicks", || {
+        server.try_ctl(&line).ok().filter(|records| records.lines().count() == count)
+    });
 }
 
 #[test]
@@ -15,7 +17,10 @@ fn the_demo_leaves_out_the_topic_and_the_group_of_a_user_also_after_a_restart() 
     server.ctl("consume orders --group orders-app");
     for _ in 0..2 {
         let reply = server.ctl("demo");
-        assert!(reply.contains("leaves out orders, which") && reply.contains("reads as kafkarium-demo"), "{reply}");
+        assert!(
+            reply.contains("leaves out orders, which") && reply.contains("reads as kafkarium-demo"),
+            "{reply}"
+        );
         await_clicks(&server, 10);
         server.ctl("wait members kafkarium-demo = 2 --within 60s");
         assert_eq!(server.ctl("consume orders"), "orders-0@0 mine");

@@ -8,8 +8,8 @@ use crate::support::child_process::{ChildProcess, run_with_input};
 use crate::support::contents::{client_config, read_contents};
 use crate::support::projects::{run_project, write_project};
 use crate::support::{
-    ServerProcess, SimulatedDisk, TIMEOUT, env_number, eventually, free_ports, kafkarium_command, open_data_dir,
-    start_live_cluster, sweep_size, tolerant_flags,
+    ServerProcess, SimulatedDisk, TIMEOUT, env_number, eventually, free_ports, kafkarium_command,
+    open_data_dir, start_live_cluster, sweep_size, tolerant_flags,
 };
 use kafkarium_base::prng::Prng;
 use kafkarium_command::{DEMO_TOPICS, parse_line};
@@ -136,7 +136,8 @@ impl FolderRun {
         FolderRun {
             server: ServerProcess::start_on(3, &[LONG_RETENTION], |home| {
                 std::fs::create_dir_all(home.join(".local/share")).expect("created");
-                std::os::unix::fs::symlink(home.join("data"), home.join(".local/share/kafkarium")).expect("linked");
+                std::os::unix::fs::symlink(home.join("data"), home.join(".local/share/kafkarium"))
+                    .expect("linked");
             }),
             rng: Prng::new(seed),
             model: ClusterModel::new(),
@@ -188,9 +189,14 @@ impl FolderRun {
             // On a busy machine the first response comes too late, and the request is sent again.
             assert!(reason.contains("TOPIC_ALREADY_EXISTS"), "{reason}");
         }
-        let partitions = self.model.entry(topic.to_owned()).or_insert_with(|| vec![PartitionModel::default(); 2]);
-        let producer: BaseProducer =
-            client_config(&self.server.bootstrap()).set("enable.idempotence", "true").create().expect("a producer");
+        let partitions = self
+            .model
+            .entry(topic.to_owned())
+            .or_insert_with(|| vec![PartitionModel::default(); 2]);
+        let producer: BaseProducer = client_config(&self.server.bootstrap())
+            .set("enable.idempotence", "true")
+            .create()
+            .expect("a producer");
         let timestamp = kafkarium_net::wall_ms() - self.record_age_hours * HOUR_MS;
         // Some topics are large enough that their space is returned after a deletion.
         let repeats = if self.rng.chance(1, 4) { 1_000 } else { 1 };
@@ -198,7 +204,10 @@ impl FolderRun {
             for _ in 0..self.rng.next_between(1, 100) {
                 self.record_count += 1;
                 let value = format!("record {} ", self.record_count).repeat(repeats);
-                let record = BaseRecord::<str, str>::to(topic).partition(index).timestamp(timestamp).payload(&value);
+                let record = BaseRecord::<str, str>::to(topic)
+                    .partition(index)
+                    .timestamp(timestamp)
+                    .payload(&value);
                 producer.send(record).expect("queued");
                 partition.values.push(value);
             }
@@ -208,7 +217,8 @@ impl FolderRun {
 
     fn commit_offset(&mut self, topic: &str) {
         let partition = &mut self.model.get_mut(topic).expect("written to")[0];
-        let consumer: BaseConsumer = client_config(&self.server.bootstrap()).create().expect("a consumer");
+        let consumer: BaseConsumer =
+            client_config(&self.server.bootstrap()).create().expect("a consumer");
         let mut offsets = TopicPartitionList::new();
         offsets.add_partition_offset(topic, 0, Offset::Offset(partition.end())).expect("an offset");
         eventually("a commit", || consumer.commit(&offsets, CommitMode::Sync).ok());
@@ -219,7 +229,8 @@ impl FolderRun {
         let retention_ms = self.record_age_hours * HOUR_MS - HOUR_MS / 2;
         self.record_age_hours -= 1;
         self.server.ctl(&format!("config alter topic {topic} --set retention.ms={retention_ms}"));
-        let consumer: BaseConsumer = client_config(&self.server.bootstrap()).create().expect("a consumer");
+        let consumer: BaseConsumer =
+            client_config(&self.server.bootstrap()).create().expect("a consumer");
         for (index, partition) in (0..).zip(self.model.get_mut(topic).expect("written to")) {
             let end = partition.end();
             eventually("retention", || {
@@ -258,16 +269,22 @@ impl FolderRun {
         }
         self.change_folder(offline);
         let options = ["--durability=sync", "--racks=a,b,c", LONG_RETENTION, "--brokers=3"];
-        let mut flags: Vec<String> = options.into_iter().filter(|_| self.rng.chance(1, 3)).map(Into::into).collect();
+        let mut flags: Vec<String> =
+            options.into_iter().filter(|_| self.rng.chance(1, 3)).map(Into::into).collect();
         flags.extend(self.rng.chance(1, 3).then(|| format!("--secure={}", self.secure_port)));
-        flags.extend((offline == OfflineStep::AddLogDir).then(|| format!("--log-dirs={}", self.log_dirs)));
+        flags.extend(
+            (offline == OfflineStep::AddLogDir).then(|| format!("--log-dirs={}", self.log_dirs)),
+        );
         if offline == OfflineStep::AddInitLine || self.rng.chance(1, 2) {
-            std::fs::write(self.server.folder().join("init"), self.init_lines.concat()).expect("written");
+            std::fs::write(self.server.folder().join("init"), self.init_lines.concat())
+                .expect("written");
             flags.push("--init=init".to_owned());
         }
         match offline {
             OfflineStep::Reset => flags.push(LONG_RETENTION.to_owned()),
-            OfflineStep::OmitSettings => flags = vec!["--set=log.retention.check.interval.ms=50".to_owned()],
+            OfflineStep::OmitSettings => {
+                flags = vec!["--set=log.retention.check.interval.ms=50".to_owned()]
+            }
             _ => {}
         }
         println!("  starts with {flags:?}");
@@ -280,27 +297,37 @@ impl FolderRun {
             OfflineStep::Compact => drop(run(&self.server, &["data", "compact", "--data=data"])),
             OfflineStep::KilledCompact => {
                 let mut command = kafkarium_command(self.server.folder());
-                command.args(["data", "compact", "--data=data"]).stdout(Stdio::null()).stderr(Stdio::null());
+                command
+                    .args(["data", "compact", "--data=data"])
+                    .stdout(Stdio::null())
+                    .stderr(Stdio::null());
                 let mut child = ChildProcess::spawn(&mut command);
                 // Any instant will do.
                 std::thread::park_timeout(Duration::from_millis(self.rng.next_below(200)));
                 child.stop(Signal::KILL);
             }
             OfflineStep::CompactWithoutChecksums => {
-                let databases = self.server.files().into_iter().filter(|path| path.ends_with("store.redb"));
+                let databases =
+                    self.server.files().into_iter().filter(|path| path.ends_with("store.redb"));
                 databases.for_each(|path| compact_without_checksums(&path));
             }
             OfflineStep::AddLogDir => self.log_dirs = (self.log_dirs + 1).min(3),
             OfflineStep::AddInitLine => {
                 let value = format!("line-{}", self.init_lines.len());
                 self.init_lines.push(format!("produce {INIT_TOPIC} --value {value}\n"));
-                self.model.entry(INIT_TOPIC.to_owned()).or_insert_with(|| vec![PartitionModel::default()])[0]
+                self.model
+                    .entry(INIT_TOPIC.to_owned())
+                    .or_insert_with(|| vec![PartitionModel::default()])[0]
                     .values
                     .push(value);
             }
             OfflineStep::RunInMemory => {
-                self.server.start_process_with(self.brokers, vec!["--durability=memory".to_owned()]);
-                run(&self.server, &["produce", TOPICS[0], "-b", &self.server.bootstrap(), "--value", "in memory"]);
+                self.server
+                    .start_process_with(self.brokers, vec!["--durability=memory".to_owned()]);
+                run(
+                    &self.server,
+                    &["produce", TOPICS[0], "-b", &self.server.bootstrap(), "--value", "in memory"],
+                );
                 self.server.stop_process();
             }
             OfflineStep::RunOtherProject => {
@@ -323,7 +350,8 @@ impl FolderRun {
 
     fn run_project_by_variable(&self) {
         let home = self.server.folder();
-        let short_retention = "KAFKA_LOG_RETENTION_HOURS: 1\n      KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS: 50";
+        let short_retention =
+            "KAFKA_LOG_RETENTION_HOURS: 1\n      KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS: 50";
         write_project(home, "guest", short_retention);
         let command = || {
             let mut command = kafkarium_command(home);
@@ -332,21 +360,32 @@ impl FolderRun {
         };
 
         let lines = "wait under-replicated = 0 --within 60s\nconfig describe broker 1 --all\n";
-        let output = run_with_input(command().args(["up", "--plain", "--compose=guest"]).args(tolerant_flags()), lines);
-        let is_withheld = String::from_utf8_lossy(&output.stdout).contains("log.retention.hours = 168");
+        let output = run_with_input(
+            command().args(["up", "--plain", "--compose=guest"]).args(tolerant_flags()),
+            lines,
+        );
+        let is_withheld =
+            String::from_utf8_lossy(&output.stdout).contains("log.retention.hours = 168");
         assert!(output.status.success() && is_withheld, "{output:?}");
 
-        let output = run_with_input(command().args(["data", "reset", "--yes", "--compose=guest"]), "");
+        let output =
+            run_with_input(command().args(["data", "reset", "--yes", "--compose=guest"]), "");
         assert_eq!(output.status.code(), Some(2), "{output:?}");
     }
 
     /// Opens the console as the README does, and deletes the topics that the demo has created.
     fn run_demo(&self) {
         let created = DEMO_TOPICS.iter().filter(|(name, _)| !self.model.contains_key(*name));
-        let deletions: String = created.map(|(name, _)| format!("topic delete {name}\nyes\n")).collect();
+        let deletions: String =
+            created.map(|(name, _)| format!("topic delete {name}\nyes\n")).collect();
         let mut command = kafkarium_command(self.server.folder());
-        command.args(["up", "--plain", "--port", &self.server.port(1).to_string()]).args(tolerant_flags());
-        let output = run_with_input(&mut command, format!("wait acked > 50 --within 60s\nproduce stop\n{deletions}"));
+        command
+            .args(["up", "--plain", "--port", &self.server.port(1).to_string()])
+            .args(tolerant_flags());
+        let output = run_with_input(
+            &mut command,
+            format!("wait acked > 50 --within 60s\nproduce stop\n{deletions}"),
+        );
         assert!(output.status.success(), "{output:?}");
     }
 
@@ -359,9 +398,13 @@ impl FolderRun {
         let disk = SimulatedDisk::new(&folder, 96 * MIB);
         disk.leave_free(22 * MIB);
         let brokers = u8::try_from(self.brokers).expect("few");
-        let cluster = start_live_cluster(&folder, ClusterOptions { brokers, ..ClusterOptions::default() });
-        for line in ["topic alter state --set min.compaction.lag.ms=0", "produce state --key two", "topic delete state"]
-        {
+        let cluster =
+            start_live_cluster(&folder, ClusterOptions { brokers, ..ClusterOptions::default() });
+        for line in [
+            "topic alter state --set min.compaction.lag.ms=0",
+            "produce state --key two",
+            "topic delete state",
+        ] {
             let reply = cluster.execute(parse_line(line).expect("a command"));
             assert!(reply.is_success(), "{line}: {reply:?}");
         }
@@ -374,7 +417,11 @@ impl FolderRun {
         let topics = read_contents(&self.server.bootstrap()).into_iter().map(|(name, topic)| {
             let partitions = topic.partitions.into_values().map(|partition| PartitionModel {
                 start: partition.start,
-                values: partition.records.into_iter().map(|record| record.value.unwrap_or_default()).collect(),
+                values: partition
+                    .records
+                    .into_iter()
+                    .map(|record| record.value.unwrap_or_default())
+                    .collect(),
                 group_offset: partition.group_offset,
             });
             (name, partitions.collect())
@@ -386,7 +433,9 @@ impl FolderRun {
 /// Offsets instead of values, for messages.
 fn summary(model: &ClusterModel) -> String {
     let offsets = |one: &PartitionModel| (one.start..one.end(), one.group_offset);
-    let topics = model.iter().map(|(name, partitions)| (name, partitions.iter().map(offsets).collect::<Vec<_>>()));
+    let topics = model
+        .iter()
+        .map(|(name, partitions)| (name, partitions.iter().map(offsets).collect::<Vec<_>>()));
     format!("{:?}", topics.collect::<Vec<_>>())
 }
 
@@ -399,7 +448,12 @@ fn check_seed(seed: u64, step_count: usize) {
         println!("seed {seed}, step {number}: {step:?}");
         run.apply(step);
         let found = run.read_cluster();
-        assert!(found == run.model, "seed {seed}, {step:?}:\n{}\nand not\n{}", summary(&found), summary(&run.model));
+        assert!(
+            found == run.model,
+            "seed {seed}, {step:?}:\n{}\nand not\n{}",
+            summary(&found),
+            summary(&run.model)
+        );
         assert!(!run.server.stderr().contains("is damaged"), "seed {seed}, {step:?}");
     }
 }
@@ -412,7 +466,11 @@ fn clients_read_what_the_model_holds_after_every_step() {
     // Two at a time: a run mostly waits.
     std::thread::scope(|scope| {
         for lane in 0..2 {
-            scope.spawn(move || (first + lane..first + count).step_by(2).for_each(|seed| check_seed(seed, step_count)));
+            scope.spawn(move || {
+                (first + lane..first + count)
+                    .step_by(2)
+                    .for_each(|seed| check_seed(seed, step_count))
+            });
         }
     });
 }

@@ -10,7 +10,11 @@ fn the_default_folder_of_an_earlier_version_stays_shared_and_keeps_its_records()
     let home = temporary.path();
     write_project(home, "shop", "KAFKA_LOG_RETENTION_HOURS: 1");
     // An earlier version ran no controller for ZooKeeper.
-    run_project(home, "shop --dedicated-controllers 0 --data .local/share/kafkarium", "produce invoices --value first");
+    run_project(
+        home,
+        "shop --dedicated-controllers 0 --data .local/share/kafkarium",
+        "produce invoices --value first",
+    );
     for name in ["cluster.json", "cluster.json.copy"] {
         let path = home.join(".local/share/kafkarium").join(name);
         let mut roster: serde_json::Map<String, Value> =
@@ -19,8 +23,12 @@ fn the_default_folder_of_an_earlier_version_stays_shared_and_keeps_its_records()
         fs::write(path, Value::from(roster).to_string()).expect("written");
     }
     for _ in 0..2 {
-        let printed = run_project(home, "shop", "consume invoices\nconfig describe topic invoices --all");
-        assert!(printed.contains("invoices-0@0 first") && printed.contains("\nretention.ms = -1"), "{printed}");
+        let printed =
+            run_project(home, "shop", "consume invoices\nconfig describe topic invoices --all");
+        assert!(
+            printed.contains("invoices-0@0 first") && printed.contains("\nretention.ms = -1"),
+            "{printed}"
+        );
         assert_eq!(printed.matches("warning: all compose projects share").count(), 1, "{printed}");
     }
     assert!(run(home, "data reset --yes --compose shop", "").1.contains("without --compose"));
@@ -41,7 +49,9 @@ fn a_start_names_what_an_edited_file_does_not_change() {
     assert!(!unchanged.contains("warning") && !unchanged.contains("created"), "{unchanged}");
 
     let edited = start("orders:2:1");
-    for remedy in ["topics alter orders --partitions 2", "config alter topic orders --delete cleanup.policy"] {
+    for remedy in
+        ["topics alter orders --partitions 2", "config alter topic orders --delete cleanup.policy"]
+    {
         assert!(edited.contains(remedy), "{edited}");
     }
 

@@ -10,7 +10,9 @@ use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::timeline::SimTimeline;
-use kafkarium_view::{BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, TimelineEventKind, ViewRequest};
+use kafkarium_view::{
+    BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, TimelineEventKind, ViewRequest,
+};
 use std::sync::Arc;
 use tempfile::TempDir;
 
@@ -123,8 +125,12 @@ fn example(kind: FaultKind) -> Option<(&'static str, &'static str)> {
         FaultKind::LinkHold => ("link hold 1 2", "when the link is released"),
         FaultKind::LinkThrottle => ("link throttle 1 2 1MiB/s", "exceeds this rate"),
         FaultKind::DroppedRequests => ("drop next request of EndTxn", "does not execute"),
-        FaultKind::DroppedResponses => ("drop next response of EndTxn --count 2", "executes the request"),
-        FaultKind::FailedRequests => ("fail EndTxn NOT_COORDINATOR --client 'a b' --for 1h", "receives this error"),
+        FaultKind::DroppedResponses => {
+            ("drop next response of EndTxn --count 2", "executes the request")
+        }
+        FaultKind::FailedRequests => {
+            ("fail EndTxn NOT_COORDINATOR --client 'a b' --for 1h", "receives this error")
+        }
         FaultKind::DiskSlow => ("disk slow 3 5ms", "acks=all waits"),
         FaultKind::DiskFull => ("disk full 3", "a write fails"),
         FaultKind::DiskFailing => ("disk fail 3", "cannot read or write"),
@@ -143,7 +149,12 @@ const ENDINGS: [(&str, &str, &[&str], &str); 6] = [
     ("kill 2", "broker 2 killed", &["was killed", "no heartbeat"], "shutdown"),
     ("powerloss 2", "broker 2 without power", &["lost power", "no heartbeat"], "killed"),
     ("suspend 2", "broker 2 suspended", &["suspended", "no heartbeat"], "killed"),
-    ("disk fail 2; produce orders --acks 1", "broker 2 crashed", &["disk failed", "no heartbeat"], "killed"),
+    (
+        "disk fail 2; produce orders --acks 1",
+        "broker 2 crashed",
+        &["disk failed", "no heartbeat"],
+        "killed",
+    ),
     ("wipe 2", "broker 2 killed", &["empty disk", "no heartbeat"], "shutdown"),
 ];
 
@@ -177,8 +188,10 @@ fn faults_of_a_consumer_end_with_heal_or_with_the_consumer() {
 
 fn check_every_fault(mut host: Host) {
     // Other values of the same targets, which `undo` has to leave or restore.
-    let earlier = "link delay 1 2 1ms; disk slow 3 1ms; clock skew 3 +1s; fail EndTxn REQUEST_TIMED_OUT";
-    let phrases: Vec<&str> = FaultKind::ALL.iter().filter_map(|kind| Some(example(*kind)?.1)).collect();
+    let earlier =
+        "link delay 1 2 1ms; disk slow 3 1ms; clock skew 3 +1s; fail EndTxn REQUEST_TIMED_OUT";
+    let phrases: Vec<&str> =
+        FaultKind::ALL.iter().filter_map(|kind| Some(example(*kind)?.1)).collect();
     for &kind in FaultKind::ALL {
         let Some((line, phrase)) = example(kind) else { continue };
         if kind == FaultKind::ConsumerPaused {
@@ -203,7 +216,11 @@ fn check_every_fault(mut host: Host) {
         assert_eq!(faults.iter().map(|fault| fault.kind).collect::<Vec<_>>(), [kind], "{line}");
         assert_eq!(host.ongoing_events().len(), 1, "{line}");
         let explanation = host.explain(&ExplanationSubject::Headline, &[phrase]);
-        assert_eq!(phrases.iter().filter(|other| explanation.contains(**other)).count(), 1, "{explanation}");
+        assert_eq!(
+            phrases.iter().filter(|other| explanation.contains(**other)).count(),
+            1,
+            "{explanation}"
+        );
         host.run("undo");
         assert_eq!((host.state(), host.ongoing_events()), Default::default(), "{line}");
 
@@ -226,7 +243,9 @@ fn check_every_fault(mut host: Host) {
 
 fn check_every_ending(mut host: Host) {
     host.run("topic create orders --assignment 1:2:3");
-    eventually("the topic in the console", || (host.view(ExplanationSubject::Headline).rows.total > 0).then_some(()));
+    eventually("the topic in the console", || {
+        (host.view(ExplanationSubject::Headline).rows.total > 0).then_some(())
+    });
     for (lines, text, phrases, untrue) in ENDINGS {
         host.run("wait isr orders-0 = 1,2,3 --within 60s");
         host.run(lines);
@@ -270,7 +289,10 @@ fn undo_respects_the_commands_after_a_fault() {
         ("link cut 1 2; link cut 1 2; undo", &["link 1 ⇄ 2 cut"]),
         ("clock skew 1 +5s; clock skew 1 +0s; undo", &["clock of 1 +5 s"]),
         ("disk slow 3 1ms; link delay 1 2 20ms; link delay 1 2 50ms; link heal 2 1; undo", &[]),
-        ("disk slow 3 1ms; fail Fetch NOT_LEADER_OR_FOLLOWER --for 1s; run 2s; undo", &["disk of 3 +1 ms"]),
+        (
+            "disk slow 3 1ms; fail Fetch NOT_LEADER_OR_FOLLOWER --for 1s; run 2s; undo",
+            &["disk of 3 +1 ms"],
+        ),
         ("disk slow 3 1ms; kill 2; restart 2; undo", &[]),
         ("kill 1,2; start 1; undo", &[]),
         ("disk full 2; wipe 2; start 2", &[]),
@@ -285,14 +307,22 @@ fn undo_respects_the_commands_after_a_fault() {
 
 #[test]
 fn a_fault_with_a_counter_is_one_event() {
-    for line in
-        ["link hold 1 to 2", "drop next response of Fetch --count 20", "fail Produce NOT_ENOUGH_REPLICAS --count 20"]
-    {
+    for line in [
+        "link hold 1 to 2",
+        "drop next response of Fetch --count 20",
+        "fail Produce NOT_ENOUGH_REPLICAS --count 20",
+    ] {
         let mut host = Host::simulated();
-        host.run(&format!("topic create orders --partitions 3; produce orders --rate 50/s; {line}; run 3s"));
+        host.run(&format!(
+            "topic create orders --partitions 3; produce orders --rate 50/s; {line}; run 3s"
+        ));
         let view = host.view(ExplanationSubject::Headline);
         assert_eq!(
-            view.timeline.events.iter().filter(|event| event.kind == TimelineEventKind::LinkLossy).count(),
+            view.timeline
+                .events
+                .iter()
+                .filter(|event| event.kind == TimelineEventKind::LinkLossy)
+                .count(),
             1,
             "{line}"
         );
@@ -305,7 +335,8 @@ fn a_restart_within_the_session_is_not_explained_as_a_timeout() {
     host.run("topic create orders --partitions 3");
     let follower = if host.execute("expect controller = 2").is_success() { 3 } else { 2 };
     host.run(&format!("kill {follower}; start {follower}; run 2s"));
-    let explanation = host.explain(&ExplanationSubject::Broker(BrokerId(follower)), &["was killed"]);
+    let explanation =
+        host.explain(&ExplanationSubject::Broker(BrokerId(follower)), &["was killed"]);
     assert!(!explanation.contains("heartbeat"), "{explanation}");
 }
 

@@ -20,7 +20,9 @@ fn the_events_of_faults_keep_their_json() {
     for event in cluster.events_after(0).0 {
         let BrokerOrHostEvent::Host(kind) = &event.kind else { continue };
         let mut json = host_event_json(event.id, event.cause, event.at, kind);
-        json.as_object_mut().expect("an object").retain(|field, _| field != "id" && field != "at_ms");
+        json.as_object_mut()
+            .expect("an object")
+            .retain(|field, _| field != "id" && field != "at_ms");
         if json["fact"] == "fault_began" || json["fact"] == "fault_ended" {
             events.push(json);
         }
@@ -44,10 +46,21 @@ fn an_earlier_recording_has_the_kinds_of_its_faults_and_keeps_them() {
         };
         assert!(explanation_text(&explain(4)).contains("Broker 4 was killed"));
         let view = explain(5);
-        assert!(explanation_text(&view).contains("controlled shutdown"), "{}", explanation_text(&view));
+        assert!(
+            explanation_text(&view).contains("controlled shutdown"),
+            "{}",
+            explanation_text(&view)
+        );
         // The cluster had a fault of each of the 18 kinds of its version.
         assert_eq!(view.faults.iter().map(|fault| fault.kind).collect::<BTreeSet<_>>().len(), 18);
-        let loss = view.faults.iter().find(|fault| fault.kind == FaultKind::LinkLoss).expect("a lossy link");
-        assert_eq!([&loss.text, &loss.label, &loss.undo], ["link 1 ⇄ 4 loses 5 %", "5 %", "link heal 1 4"]);
+        let loss = view
+            .faults
+            .iter()
+            .find(|fault| fault.kind == FaultKind::LinkLoss)
+            .expect("a lossy link");
+        assert_eq!(
+            [&loss.text, &loss.label, &loss.undo],
+            ["link 1 ⇄ 4 loses 5 %", "5 %", "link heal 1 4"]
+        );
     }
 }

@@ -1,7 +1,9 @@
 //! A compacted topic as librdkafka reads it: the last committed value of each key stays at its offset, deleted keys are
 //! gone, and SIGKILL of the program changes none of it.
 
-use crate::support::kafka_clients::{admin, admin_options, block_on, client_config, read_partition};
+use crate::support::kafka_clients::{
+    admin, admin_options, block_on, client_config, read_partition,
+};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::admin::{NewTopic, TopicReplication};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -22,7 +24,8 @@ fn create_compacted_topic(server: &ServerProcess) {
         .set("segment.bytes", "4000")
         .set("min.cleanable.dirty.ratio", "0.01")
         .set("delete.retention.ms", "0");
-    let created = block_on(admin(server).create_topics([&topic], &admin_options())).expect("an answer");
+    let created =
+        block_on(admin(server).create_topics([&topic], &admin_options())).expect("an answer");
     assert_eq!(created, [Ok(TOPIC.to_owned())]);
 }
 
@@ -47,7 +50,9 @@ fn write_records(server: &ServerProcess) {
     let mut settings = client_config(server);
     settings.set("transactional.id", "teller");
     let teller: BaseProducer = settings.create().expect("a producer");
-    eventually("a producer that is ready", || teller.init_transactions(Duration::from_secs(10)).ok());
+    eventually("a producer that is ready", || {
+        teller.init_transactions(Duration::from_secs(10)).ok()
+    });
     teller.begin_transaction().expect("begun");
     send(&teller, "k0", Some("committed"));
     eventually("a commit", || teller.commit_transaction(Duration::from_secs(10)).ok());
@@ -61,8 +66,10 @@ fn write_records(server: &ServerProcess) {
 fn latest_values(server: &ServerProcess) -> (BTreeMap<String, String>, usize) {
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     let records = read_partition(server, TOPIC, 0, 0);
-    let pairs: Vec<(String, String)> =
-        records.into_iter().map(|record| (text(record.key.expect("a key")), text(record.value))).collect();
+    let pairs: Vec<(String, String)> = records
+        .into_iter()
+        .map(|record| (text(record.key.expect("a key")), text(record.value)))
+        .collect();
     let pairs = pairs.into_iter().filter(|(key, _)| key != FILLER_KEY);
     let count = pairs.clone().count();
     (pairs.collect(), count)
@@ -88,6 +95,7 @@ fn a_compacted_topic_keeps_the_last_value_of_each_key() {
     server.start_process();
     // Another replica may lead, which cleans by itself and may not be as far: a deleted key may still be there as deleted.
     let after = eventually("a leader", || Some(latest_values(&server).0));
-    let after: BTreeMap<String, String> = after.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+    let after: BTreeMap<String, String> =
+        after.into_iter().filter(|(_, value)| !value.is_empty()).collect();
     assert_eq!(after, expected);
 }

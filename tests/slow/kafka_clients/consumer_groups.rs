@@ -2,13 +2,15 @@
 //! coordinator dies, and a classic group becomes one and is one no more while it reads.
 
 use super::groups::{
-    GROUP, GroupProgress, PARTITIONS, TOPIC, classic_member, committed_offsets, coordinator, group_command,
-    has_assignment_sizes, produce,
+    GROUP, GroupProgress, PARTITIONS, TOPIC, classic_member, committed_offsets, coordinator,
+    group_command, has_assignment_sizes, produce,
 };
 use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use bytes::Bytes;
-use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId, TopicName};
+use kafka_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId, TopicName,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
@@ -25,7 +27,10 @@ const FLAGS: &[&str] = &[
 
 fn consumer_protocol_member(server: &ServerProcess, more: &[(&str, &str)]) -> BaseConsumer {
     let mut config = client_config(server);
-    config.set("group.id", GROUP).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
+    config
+        .set("group.id", GROUP)
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "earliest");
     config.set("group.protocol", "consumer").set("fetch.wait.max.ms", "50");
     for (name, value) in more {
         config.set(*name, *value);
@@ -36,7 +41,12 @@ fn consumer_protocol_member(server: &ServerProcess, more: &[(&str, &str)]) -> Ba
 }
 
 /// One heartbeat of a member that has no client: it joins with epoch 0.
-fn heartbeat(server: &ServerProcess, broker: i32, id: &str, epoch: i32) -> ConsumerGroupHeartbeatResponse {
+fn heartbeat(
+    server: &ServerProcess,
+    broker: i32,
+    id: &str,
+    epoch: i32,
+) -> ConsumerGroupHeartbeatResponse {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
     let request = ConsumerGroupHeartbeatRequest::default()
         .with_group_id(GroupId(text(GROUP)))
@@ -52,7 +62,8 @@ fn heartbeat(server: &ServerProcess, broker: i32, id: &str, epoch: i32) -> Consu
         client_id: None,
         client_host: None,
     };
-    let frame = codec::encode_request(&header, &Request::ConsumerGroupHeartbeat(request)).expect("encodes");
+    let frame =
+        codec::encode_request(&header, &Request::ConsumerGroupHeartbeat(request)).expect("encodes");
     let port = server.port(u16::try_from(broker).expect("a broker"));
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
     stream.set_read_timeout(Some(TIMEOUT)).expect("a socket");
@@ -61,7 +72,9 @@ fn heartbeat(server: &ServerProcess, broker: i32, id: &str, epoch: i32) -> Consu
     stream.read_exact(&mut length).expect("an answer");
     let mut payload = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("short")];
     stream.read_exact(&mut payload).expect("a whole answer");
-    match codec::decode_response(header.api, header.version, Bytes::from(payload)).expect("an answer") {
+    match codec::decode_response(header.api, header.version, Bytes::from(payload))
+        .expect("an answer")
+    {
         (_, Response::ConsumerGroupHeartbeat(response)) => response,
         other => panic!("{other:?}"),
     }
@@ -72,7 +85,8 @@ fn members_share_partitions_and_survive_a_dead_member_and_a_dead_coordinator() {
     let server = ServerProcess::start(FLAGS);
     create_topic(&server, TOPIC, PARTITIONS);
     produce(&server, 20);
-    let mut members: Vec<BaseConsumer> = (0..2).map(|_| consumer_protocol_member(&server, &[])).collect();
+    let mut members: Vec<BaseConsumer> =
+        (0..2).map(|_| consumer_protocol_member(&server, &[])).collect();
     let mut progress = GroupProgress::default();
     eventually("three partitions each", || {
         progress.poll(&members);
@@ -95,7 +109,8 @@ fn members_share_partitions_and_survive_a_dead_member_and_a_dead_coordinator() {
     for round in 1..=2 {
         eventually(&format!("round {round}: everything is read and committed"), || {
             progress.poll(&members);
-            let is_committed = committed_offsets(&members[0]).values().all(|offset| *offset == records);
+            let is_committed =
+                committed_offsets(&members[0]).values().all(|offset| *offset == records);
             (progress.has_read(records) && is_committed).then_some(())
         });
         let before = committed_offsets(&members[0]);
@@ -105,7 +120,11 @@ fn members_share_partitions_and_survive_a_dead_member_and_a_dead_coordinator() {
             progress.poll(&members);
             Some(coordinator(&members[0])).filter(|next| *next != victim)
         });
-        assert_eq!(committed_offsets(&members[0]), before, "round {round}: what the next coordinator knows");
+        assert_eq!(
+            committed_offsets(&members[0]),
+            before,
+            "round {round}: what the next coordinator knows"
+        );
         produce(&server, 20);
         records += 20;
         eventually(&format!("round {round}: the group reads on"), || {
@@ -146,7 +165,8 @@ fn a_classic_group_is_upgraded_and_downgraded_while_it_reads() {
     let mut progress = GroupProgress::default();
     for (strategy, records) in [("range", 20), ("cooperative-sticky", 40)] {
         produce(&server, 20);
-        let mut members = vec![classic_member(&server, strategy, &[]), classic_member(&server, strategy, &[])];
+        let mut members =
+            vec![classic_member(&server, strategy, &[]), classic_member(&server, strategy, &[])];
         let mut shared = |what: &str, members: &[BaseConsumer], counts: &[usize]| {
             eventually(&format!("{strategy}: {what}"), || {
                 progress.poll(members);

@@ -36,9 +36,17 @@ fn single_broker() -> ServerProcess {
 }
 
 /// Reads what is committed of a partition, from an offset to its end.
-fn read_committed(server: &ServerProcess, topic: &str, partition: i32, from: i64) -> Vec<ConsumedRecord> {
+fn read_committed(
+    server: &ServerProcess,
+    topic: &str,
+    partition: i32,
+    from: i64,
+) -> Vec<ConsumedRecord> {
     let mut config = client_config(server);
-    config.set("group.id", "none").set("enable.auto.commit", "false").set("auto.offset.reset", "error");
+    config
+        .set("group.id", "none")
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "error");
     config.set("isolation.level", "read_committed").set("enable.partition.eof", "true");
     let reader: BaseConsumer = config.create().expect("a consumer");
     let mut assignment = TopicPartitionList::new();
@@ -69,7 +77,9 @@ fn without_offsets(records: Vec<ConsumedRecord>) -> Vec<ConsumedRecord> {
 
 /// What committed readers see of every partition, in its order; each cluster gives offsets of its own.
 fn all_records(server: &ServerProcess, topic: &str) -> Vec<Vec<ConsumedRecord>> {
-    (0..PARTITIONS).map(|partition| without_offsets(read_committed(server, topic, partition, 0))).collect()
+    (0..PARTITIONS)
+        .map(|partition| without_offsets(read_committed(server, topic, partition, 0)))
+        .collect()
 }
 
 /// Writes records of so many bytes, in turn to every partition, some of them in transactions that are aborted.
@@ -78,25 +88,34 @@ fn write_transactions(server: &ServerProcess, topic: &str, count: i32, bytes: us
     let mut config = client_config(server);
     config.set("transactional.id", "writer").set("compression.type", "lz4").set("linger.ms", "5");
     let producer: BaseProducer = config.create().expect("a producer");
-    eventually("a producer that is ready", || producer.init_transactions(Duration::from_secs(10)).ok());
+    eventually("a producer that is ready", || {
+        producer.init_transactions(Duration::from_secs(10)).ok()
+    });
     for (part, numbers) in (0..count).collect::<Vec<_>>().chunks(50).enumerate() {
         producer.begin_transaction().expect("a transaction");
         for number in numbers {
             let key = format!("k{number}");
             let mut value = format!("record {number} ").into_bytes();
             // Nothing that lz4 makes small.
-            let noise = (0_u64..).map(|at| (at.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 56) as u8 ^ (number % 251) as u8);
+            let noise = (0_u64..).map(|at| {
+                (at.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 56) as u8 ^ (number % 251) as u8
+            });
             value.extend(noise.take(bytes));
             let headers = OwnedHeaders::new().insert(Header { key: "number", value: Some(&key) });
-            let record =
-                BaseRecord::to(topic).partition(number % PARTITIONS).key(&key).payload(&value).headers(headers);
+            let record = BaseRecord::to(topic)
+                .partition(number % PARTITIONS)
+                .key(&key)
+                .payload(&value)
+                .headers(headers);
             let mut waiting = Some(record.timestamp(1_700_000_000_000 + i64::from(*number)));
-            eventually("room for a record", || match producer.send(waiting.take().expect("not sent yet")) {
-                Ok(()) => Some(()),
-                Err((_, record)) => {
-                    waiting = Some(record);
-                    producer.poll(Duration::from_millis(10));
-                    None
+            eventually("room for a record", || {
+                match producer.send(waiting.take().expect("not sent yet")) {
+                    Ok(()) => Some(()),
+                    Err((_, record)) => {
+                        waiting = Some(record);
+                        producer.poll(Duration::from_millis(10));
+                        None
+                    }
                 }
             });
         }
@@ -112,7 +131,9 @@ fn write_transactions(server: &ServerProcess, topic: &str, count: i32, bytes: us
 
 fn total_end_offset(server: &ServerProcess, topic: &str) -> i64 {
     let reader = plain_consumer(server);
-    let of = |partition| reader.fetch_watermarks(topic, partition, Duration::from_secs(5)).map_or(0, |(_, end)| end);
+    let of = |partition| {
+        reader.fetch_watermarks(topic, partition, Duration::from_secs(5)).map_or(0, |(_, end)| end)
+    };
     (0..PARTITIONS).map(of).sum()
 }
 
@@ -127,7 +148,8 @@ fn a_killed_copy_resumes_and_writes_every_record_once() {
     let all: usize = original.iter().map(Vec::len).sum();
     for _ in 0..2 {
         let before = total_end_offset(&local, "orders");
-        let mut copy = ChildProcess::spawn(command(&args).stdout(Stdio::null()).stderr(Stdio::null()));
+        let mut copy =
+            ChildProcess::spawn(command(&args).stdout(Stdio::null()).stderr(Stdio::null()));
         // A fast one may have brought everything before it is noticed.
         eventually("some records arrive", || {
             let has_ended = copy.exit_status().is_some();
@@ -171,9 +193,18 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
     write_transactions(&prod, "orders", 900, 10);
     let offsets: Vec<(i32, i64)> = vec![(0, 100), (1, 7), (2, 300)];
     let file = prod.folder().join("offsets.csv");
-    let lines: String = offsets.iter().map(|(part, offset)| format!("orders,{part},{offset}\n")).collect();
+    let lines: String =
+        offsets.iter().map(|(part, offset)| format!("orders,{part},{offset}\n")).collect();
     std::fs::write(&file, lines).expect("written");
-    let restore = ["group", "reset", "billing", "--from-file", file.to_str().expect("a path"), "-b", &prod.bootstrap()];
+    let restore = [
+        "group",
+        "reset",
+        "billing",
+        "--from-file",
+        file.to_str().expect("a path"),
+        "-b",
+        &prod.bootstrap(),
+    ];
     assert!(run(&restore, 0).0.contains("Nothing has changed"));
     run(&[&restore[..], &["--execute"]].concat(), 0);
     assert_eq!(committed_offsets(&prod, "billing"), offsets);
@@ -192,11 +223,17 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
         "billing",
     ];
     let (plan, _) = run(&[&args[..], &["--dry-run"]].concat(), 0);
-    assert!(plan.contains("test-orders") && local.ctl("topic list").contains("no topics"), "{plan}");
+    assert!(
+        plan.contains("test-orders") && local.ctl("topic list").contains("no topics"),
+        "{plan}"
+    );
     run(&args, 0);
-    let is_wanted =
-        |record: &ConsumedRecord| record.key.as_ref().is_some_and(|key| key.contains(&b'5') || key.contains(&b'8'));
-    for ((partition, offset), (_, target_offset)) in offsets.into_iter().zip(committed_offsets(&local, "billing")) {
+    let is_wanted = |record: &ConsumedRecord| {
+        record.key.as_ref().is_some_and(|key| key.contains(&b'5') || key.contains(&b'8'))
+    };
+    for ((partition, offset), (_, target_offset)) in
+        offsets.into_iter().zip(committed_offsets(&local, "billing"))
+    {
         let mut next = read_committed(&prod, "orders", partition, offset);
         next.retain(is_wanted);
         assert_eq!(
@@ -213,16 +250,30 @@ fn a_following_copy_keeps_group_offsets_in_sync() {
     let local = single_broker();
     prod.ctl("topic create orders --partitions 3 --replicas 1 --config retention.ms=-1");
     write_transactions(&prod, "orders", 90, 10);
-    let read_on =
-        |count: &str| run(&["consume", "orders", "-b", &prod.bootstrap(), "--group", "billing", "--max", count], 0);
+    let read_on = |count: &str| {
+        run(
+            &["consume", "orders", "-b", &prod.bootstrap(), "--group", "billing", "--max", count],
+            0,
+        )
+    };
     read_on("10");
-    let args = ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders", "--groups", "billing", "--follow"];
+    let args = [
+        "copy",
+        &prod.bootstrap(),
+        &local.bootstrap(),
+        "--topics",
+        "orders",
+        "--groups",
+        "billing",
+        "--follow",
+    ];
     let _copy = ChildProcess::spawn(command(&args).stdout(Stdio::null()).stderr(Stdio::null()));
     // Consumers read the same next record in both clusters, while the copy runs.
     let next = |server: &ServerProcess| -> Option<Vec<Vec<ConsumedRecord>>> {
         let there = server.ctl("group list").contains("billing");
-        let next =
-            |(partition, offset): (i32, i64)| without_offsets(read_committed(server, "orders", partition, offset));
+        let next = |(partition, offset): (i32, i64)| {
+            without_offsets(read_committed(server, "orders", partition, offset))
+        };
         there.then(|| committed_offsets(server, "billing").into_iter().map(next).collect())
     };
     for more in ["20", "30"] {
@@ -241,24 +292,38 @@ fn dead_letters_go_back_once_each() {
     let bootstrap = server.bootstrap();
     for (error, key) in [("timeout", "a%n"), ("schema", "b%n"), ("timeout", "c%n")] {
         let error = format!("__connect.errors.exception.message={error}");
-        let header =
-            ["--header", "__connect.errors.topic=orders", "--header", "__connect.errors.partition=2", "--header"];
-        let args = ["produce", "dead", "-b", &bootstrap, "--count", "20", "--value", "v", "--key", key];
+        let header = [
+            "--header",
+            "__connect.errors.topic=orders",
+            "--header",
+            "__connect.errors.partition=2",
+            "--header",
+        ];
+        let args =
+            ["produce", "dead", "-b", &bootstrap, "--count", "20", "--value", "v", "--key", key];
         run(&[&args[..], &header, &[&error, "--header", "source=web"]].concat(), 0);
     }
     run(&["produce", "dead", "-b", &bootstrap, "--value", "nobody's"], 0);
     let resend = ["resend", "dead", "-b", &bootstrap];
-    let timeouts = [&resend[..], &["--where", "header.__connect.errors.exception.message = timeout"]].concat();
+    let timeouts =
+        [&resend[..], &["--where", "header.__connect.errors.exception.message = timeout"]].concat();
     let (stdout, _) = run(&[&timeouts[..], &["--dry-run"]].concat(), 0);
     assert!(stdout.contains("orders  40") && total_end_offset(&server, "orders") == 0, "{stdout}");
     run(&timeouts, 0);
-    let keys =
-        || read_committed(&server, "orders", 2, 0).into_iter().filter_map(|record| record.key).collect::<Vec<_>>();
+    let keys = || {
+        read_committed(&server, "orders", 2, 0)
+            .into_iter()
+            .filter_map(|record| record.key)
+            .collect::<Vec<_>>()
+    };
     assert_eq!(keys().len(), 40);
     run(&timeouts, 0);
     assert_eq!(keys().len(), 40, "none goes twice");
     let (_, reason) = run(&resend, 1);
-    assert!(reason.contains("1 record is left") && reason.contains("does not say where it came from"), "{reason}");
+    assert!(
+        reason.contains("1 record is left") && reason.contains("does not say where it came from"),
+        "{reason}"
+    );
     let mut all = keys();
     all.sort();
     all.dedup();
@@ -266,7 +331,10 @@ fn dead_letters_go_back_once_each() {
     let (stdout, _) = run(&["consume", "orders", "-b", &bootstrap, "--output", "json"], 0);
     assert!(stdout.contains("source") && !stdout.contains("__connect"), "{stdout}");
     run(&[&resend[..], &["--to", "orders"]].concat(), 0);
-    assert_eq!((0..PARTITIONS).map(|part| read_committed(&server, "orders", part, 0).len()).sum::<usize>(), 61);
+    assert_eq!(
+        (0..PARTITIONS).map(|part| read_committed(&server, "orders", part, 0).len()).sum::<usize>(),
+        61
+    );
 }
 
 #[test]
@@ -276,10 +344,17 @@ fn a_copy_onto_itself_or_to_a_read_only_cluster_is_rejected() {
     let bootstrap = server.bootstrap();
     let folder = server.folder();
     let file = folder.join("clusters.toml");
-    std::fs::write(&file, format!("[prod]\nbootstrap.servers = \"{bootstrap}\"\nread-only = true\n")).expect("written");
+    std::fs::write(
+        &file,
+        format!("[prod]\nbootstrap.servers = \"{bootstrap}\"\nread-only = true\n"),
+    )
+    .expect("written");
     let (_, reason) = run(&["copy", &bootstrap, &bootstrap], 2);
     assert!(reason.contains("same cluster"), "{reason}");
-    let output = command(&["copy", &bootstrap, "prod"]).env("KAFKARIUM_CLUSTERS", &file).output().expect("it starts");
+    let output = command(&["copy", &bootstrap, "prod"])
+        .env("KAFKARIUM_CLUSTERS", &file)
+        .output()
+        .expect("it starts");
     let reason = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.code() == Some(3) && reason.contains("read-only"), "{reason}");
     // The original may be: nothing is written there. Both may be one, if the copy has another name.

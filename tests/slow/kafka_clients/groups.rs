@@ -16,7 +16,8 @@ pub(super) const PARTITIONS: usize = 6;
 
 /// Writes `records` to each partition.
 pub(super) fn produce(server: &ServerProcess, records: usize) {
-    let producer: BaseProducer = client_config(server).set("enable.idempotence", "true").create().expect("a producer");
+    let producer: BaseProducer =
+        client_config(server).set("enable.idempotence", "true").create().expect("a producer");
     for index in 0..records {
         for partition in 0..PARTITIONS {
             let partition = i32::try_from(partition).expect("few");
@@ -28,9 +29,16 @@ pub(super) fn produce(server: &ServerProcess, records: usize) {
     producer.flush(TIMEOUT).expect("everything is sent");
 }
 
-pub(super) fn classic_member(server: &ServerProcess, strategy: &str, more: &[(&str, &str)]) -> BaseConsumer {
+pub(super) fn classic_member(
+    server: &ServerProcess,
+    strategy: &str,
+    more: &[(&str, &str)],
+) -> BaseConsumer {
     let mut config = client_config(server);
-    config.set("group.id", GROUP).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
+    config
+        .set("group.id", GROUP)
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "earliest");
     config.set("partition.assignment.strategy", strategy).set("session.timeout.ms", "10000");
     config
         .set("heartbeat.interval.ms", "200")
@@ -84,8 +92,9 @@ pub(super) fn has_assignment_sizes(members: &[BaseConsumer], counts: &[usize]) -
 pub(super) fn committed_offsets(member: &BaseConsumer) -> BTreeMap<i32, i64> {
     let mut partitions = TopicPartitionList::new();
     partitions.add_partition_range(TOPIC, 0, i32::try_from(PARTITIONS - 1).expect("few"));
-    let found =
-        eventually("committed offsets", || member.committed_offsets(partitions.clone(), Duration::from_secs(5)).ok());
+    let found = eventually("committed offsets", || {
+        member.committed_offsets(partitions.clone(), Duration::from_secs(5)).ok()
+    });
     let offset = |offset: Offset| match offset {
         Offset::Offset(offset) => offset,
         _ => 0,
@@ -112,7 +121,8 @@ fn a_group_shares_a_topic_and_resumes_at_its_committed_offsets() {
         let server = ServerProcess::start(&["--durability=memory"]);
         create_topic(&server, TOPIC, PARTITIONS);
         produce(&server, 50);
-        let mut members: Vec<BaseConsumer> = (0..3).map(|_| classic_member(&server, strategy, &[])).collect();
+        let mut members: Vec<BaseConsumer> =
+            (0..3).map(|_| classic_member(&server, strategy, &[])).collect();
         let mut progress = GroupProgress::default();
         eventually(&format!("{strategy}: two partitions each"), || {
             progress.poll(&members);
@@ -141,7 +151,8 @@ fn a_group_shares_a_topic_and_resumes_at_its_committed_offsets() {
                 assert!(record.offset() >= 50, "{strategy}: offset {} again", record.offset());
                 last_offsets.insert(record.partition(), record.offset());
             }
-            (last_offsets.len() == PARTITIONS && last_offsets.values().all(|offset| *offset == 59)).then_some(())
+            (last_offsets.len() == PARTITIONS && last_offsets.values().all(|offset| *offset == 59))
+                .then_some(())
         });
     }
 }
@@ -149,7 +160,10 @@ fn a_group_shares_a_topic_and_resumes_at_its_committed_offsets() {
 /// The output of `kafkarium group …`, or why it fails.
 pub(super) fn group_command(server: &ServerProcess, args: &str) -> Result<String, String> {
     let mut command = client_command();
-    command.arg("group").args(args.split_whitespace()).args(["--bootstrap-server", &server.bootstrap()]);
+    command
+        .arg("group")
+        .args(args.split_whitespace())
+        .args(["--bootstrap-server", &server.bootstrap()]);
     let output = command.output().expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
@@ -160,34 +174,54 @@ fn an_administrator_sees_resets_and_deletes_a_group() {
     let server = ServerProcess::start(&["--durability=memory"]);
     create_topic(&server, TOPIC, PARTITIONS);
     produce(&server, 10);
-    eventually("no groups", || (group_command(&server, "list") == Ok("no groups".to_owned())).then_some(()));
+    eventually("no groups", || {
+        (group_command(&server, "list") == Ok("no groups".to_owned())).then_some(())
+    });
     let members = [classic_member(&server, "range", &[])];
     let mut progress = GroupProgress::default();
     eventually("everything is read and committed", || {
         progress.poll(&members);
-        (progress.has_read(10) && committed_offsets(&members[0]).values().all(|offset| *offset == 10)).then_some(())
+        (progress.has_read(10)
+            && committed_offsets(&members[0]).values().all(|offset| *offset == 10))
+        .then_some(())
     });
     assert!(group_command(&server, "list").expect("a list").contains("billing  Stable  consumer"));
     let described = group_command(&server, "describe billing").expect("described");
     assert!(described.starts_with("billing: Stable · range · coordinator "), "{described}");
     assert!(described.contains("orders-5   10         10   0    "), "{described}");
-    let refused = group_command(&server, "reset billing orders --to earliest --execute").expect_err("it has a member");
+    let refused = group_command(&server, "reset billing orders --to earliest --execute")
+        .expect_err("it has a member");
     assert!(refused.contains("billing has 1 member: stop its consumers first"), "{refused}");
     assert!(
-        group_command(&server, "delete billing").expect_err("it has a member").contains("stop its consumers first")
+        group_command(&server, "delete billing")
+            .expect_err("it has a member")
+            .contains("stop its consumers first")
     );
     drop(members);
     eventually("the group is empty", || {
         group_command(&server, "describe billing").ok()?.contains("Empty").then_some(())
     });
     let shown = group_command(&server, "reset billing orders --to -3").expect("shown");
-    assert!(shown.contains("orders-0   10      7") && shown.ends_with("--execute does it."), "{shown}");
-    assert!(group_command(&server, "describe billing").expect("described").contains("orders-0   10 "));
+    assert!(
+        shown.contains("orders-0   10      7") && shown.ends_with("--execute does it."),
+        "{shown}"
+    );
+    assert!(
+        group_command(&server, "describe billing").expect("described").contains("orders-0   10 ")
+    );
     let done = group_command(&server, "reset billing orders --to -3 --execute").expect("done");
     assert!(done.ends_with("Committed."), "{done}");
-    assert!(group_command(&server, "describe billing").expect("described").contains("orders-0   7          10   3"));
+    assert!(
+        group_command(&server, "describe billing")
+            .expect("described")
+            .contains("orders-0   7          10   3")
+    );
     assert_eq!(group_command(&server, "delete billing"), Ok("billing is deleted.".to_owned()));
-    assert!(group_command(&server, "describe billing").expect_err("gone").contains("there is no group billing"));
+    assert!(
+        group_command(&server, "describe billing")
+            .expect_err("gone")
+            .contains("there is no group billing")
+    );
 }
 
 #[test]
@@ -195,20 +229,24 @@ fn a_group_outlives_its_coordinator_and_no_committed_offset_goes_back() {
     let server = ServerProcess::start(&["--durability=memory"]);
     create_topic(&server, TOPIC, PARTITIONS);
     produce(&server, 20);
-    let members: Vec<BaseConsumer> = (0..3).map(|_| classic_member(&server, "range", &[])).collect();
+    let members: Vec<BaseConsumer> =
+        (0..3).map(|_| classic_member(&server, "range", &[])).collect();
     let mut progress = GroupProgress::default();
     let mut low = BTreeMap::new();
     for round in 1..=3_i64 {
         let records = round * 20;
         eventually(&format!("round {round}: everything is read and committed"), || {
             progress.poll(&members);
-            let done =
-                progress.has_read(records) && committed_offsets(&members[0]).values().all(|offset| *offset == records);
+            let done = progress.has_read(records)
+                && committed_offsets(&members[0]).values().all(|offset| *offset == records);
             done.then_some(())
         });
         let before = committed_offsets(&members[0]);
         for (partition, offset) in &before {
-            assert!(low.insert(*partition, *offset).is_none_or(|earlier| earlier <= *offset), "round {round}");
+            assert!(
+                low.insert(*partition, *offset).is_none_or(|earlier| earlier <= *offset),
+                "round {round}"
+            );
         }
         let victim = coordinator(&members[0]);
         server.ctl(&format!("kill {victim}"));
@@ -217,7 +255,11 @@ fn a_group_outlives_its_coordinator_and_no_committed_offset_goes_back() {
             Some(coordinator(&members[0])).filter(|next| *next != victim)
         });
         assert_ne!(next, victim);
-        assert_eq!(committed_offsets(&members[0]), before, "round {round}: what the next coordinator knows");
+        assert_eq!(
+            committed_offsets(&members[0]),
+            before,
+            "round {round}: what the next coordinator knows"
+        );
         produce(&server, 20);
         eventually(&format!("round {round}: the group reads on under broker {next}"), || {
             progress.poll(&members);
@@ -239,7 +281,8 @@ fn a_static_member_rejoins_without_a_rebalance_and_the_offsets_topic_rejects_wri
     produce(&server, 5);
     let long = [("group.instance.id", "a"), ("session.timeout.ms", "60000")];
     let other = [("group.instance.id", "b"), ("session.timeout.ms", "60000")];
-    let mut members = vec![classic_member(&server, "range", &long), classic_member(&server, "range", &other)];
+    let mut members =
+        vec![classic_member(&server, "range", &long), classic_member(&server, "range", &other)];
     let mut progress = GroupProgress::default();
     eventually("three partitions each", || {
         progress.poll(&members);
@@ -253,10 +296,14 @@ fn a_static_member_rejoins_without_a_rebalance_and_the_offsets_topic_rejects_wri
         progress.poll(&members);
         (partitions_of(&members[0]) == had).then_some(())
     });
-    let producer: BaseProducer = client_config(&server).set("message.timeout.ms", "5000").create().expect("a producer");
+    let producer: BaseProducer =
+        client_config(&server).set("message.timeout.ms", "5000").create().expect("a producer");
     let record = BaseRecord::<[u8], str>::to(OFFSETS_TOPIC).partition(0).payload("mine");
     producer.send(record).map_err(|(error, _)| error).expect("room in the queue");
     let _ = producer.flush(TIMEOUT);
     let written = members[0].fetch_watermarks(OFFSETS_TOPIC, 0, TIMEOUT).expect("an answer");
-    assert!(hash_to_partition(GROUP, 50) != 0 && written == (0, 0), "a client wrote to {OFFSETS_TOPIC}: {written:?}");
+    assert!(
+        hash_to_partition(GROUP, 50) != 0 && written == (0, 0),
+        "a client wrote to {OFFSETS_TOPIC}: {written:?}"
+    );
 }

@@ -23,7 +23,8 @@ fn pick_fault(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<Strin
     if left.is_empty() {
         left.extend(0..FAULT_KINDS);
     }
-    let kind = left.swap_remove(usize::try_from(random.next_below(left.len() as u64)).expect("small"));
+    let kind =
+        left.swap_remove(usize::try_from(random.next_below(left.len() as u64)).expect("small"));
     let broker = 1 + random.next_below(3);
     let next = broker % 3 + 1;
     let after = (broker + 1) % 3 + 1;
@@ -41,7 +42,8 @@ fn pick_fault(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<Strin
 
 /// Whether each partition can do without any one broker: it has two replicas in sync.
 fn tolerates_one_failure(client: &BaseConsumer) -> bool {
-    let metadata = eventually("metadata", || client.fetch_metadata(Some(TOPIC), Duration::from_secs(5)).ok());
+    let metadata =
+        eventually("metadata", || client.fetch_metadata(Some(TOPIC), Duration::from_secs(5)).ok());
     metadata.topics()[0].partitions().iter().all(|partition| partition.isr().len() >= 2)
 }
 
@@ -60,7 +62,9 @@ fn nothing_acknowledged_is_lost_while_brokers_and_links_fail() {
     let mut left = Vec::new();
     for event in 0..events {
         let (fault, end) = pick_fault(&mut random, &mut left);
-        eventually("no broker is the last in-sync replica", || tolerates_one_failure(&client).then_some(()));
+        eventually("no broker is the last in-sync replica", || {
+            tolerates_one_failure(&client).then_some(())
+        });
         println!(
             "{:>7.2} s  {:>6} acknowledged  {event}: {fault}",
             started.elapsed().as_secs_f64(),

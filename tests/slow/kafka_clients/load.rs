@@ -68,7 +68,9 @@ impl ProducerContext for DeliveryContext {
                     ledger.longest_gap = ledger.longest_gap.max(now - before);
                 }
             }
-            Err((error, record)) => ledger.failed.push(format!("{}/{number}: {error}", record.partition())),
+            Err((error, record)) => {
+                ledger.failed.push(format!("{}/{number}: {error}", record.partition()))
+            }
         }
         self.0.changed.notify_all();
     }
@@ -89,7 +91,8 @@ impl Load {
         config.set("enable.idempotence", "true").set("acks", "all").set("linger.ms", "2");
         config.set("message.timeout.ms", "120000").set("request.timeout.ms", "5000");
         config.set("retry.backoff.ms", "20").set("topic.metadata.refresh.fast.interval.ms", "50");
-        let producer = config.create_with_context(DeliveryContext(Arc::clone(&shared))).expect("a producer");
+        let producer =
+            config.create_with_context(DeliveryContext(Arc::clone(&shared))).expect("a producer");
         let thread = std::thread::spawn({
             let shared = Arc::clone(&shared);
             let topic = topic.to_owned();
@@ -104,8 +107,15 @@ impl Load {
     /// If there is none, with what the cluster says of itself.
     pub fn await_progress(&self, server: &ServerProcess, what: &str) {
         if let Err(reason) = self.wait_progress(TIMEOUT) {
-            let diagnostics = ["quorum describe", "broker list", &format!("topic describe {}", self.topic)]
-                .map(|line| format!("--- {line}\n{}", server.try_ctl(line).unwrap_or_else(|error| error)));
+            let diagnostics =
+                ["quorum describe", "broker list", &format!("topic describe {}", self.topic)].map(
+                    |line| {
+                        format!(
+                            "--- {line}\n{}",
+                            server.try_ctl(line).unwrap_or_else(|error| error)
+                        )
+                    },
+                );
             panic!("{what}: {reason}\n{}", diagnostics.join("\n"));
         }
     }
@@ -122,16 +132,23 @@ impl Load {
             if !ledger.failed.is_empty() {
                 return Err(format!("{:?}", ledger.failed));
             }
-            let acknowledged =
-                |partition: usize| ledger.acknowledged[partition].last().is_some_and(|last| last.0 >= sent[partition]);
-            let behind: Vec<usize> = (0..PARTITIONS).filter(|&partition| !acknowledged(partition)).collect();
+            let acknowledged = |partition: usize| {
+                ledger.acknowledged[partition].last().is_some_and(|last| last.0 >= sent[partition])
+            };
+            let behind: Vec<usize> =
+                (0..PARTITIONS).filter(|&partition| !acknowledged(partition)).collect();
             if behind.is_empty() {
                 return Ok(());
             }
             if started.elapsed() > within {
                 return Err(format!("nothing is acknowledged in partitions {behind:?}"));
             }
-            ledger = self.shared.changed.wait_timeout(ledger, Duration::from_millis(100)).expect("not poisoned").0;
+            ledger = self
+                .shared
+                .changed
+                .wait_timeout(ledger, Duration::from_millis(100))
+                .expect("not poisoned")
+                .0;
         }
     }
 
@@ -147,7 +164,11 @@ impl Load {
         let ledger = self.shared.ledger.lock().expect("not poisoned");
         assert!(ledger.failed.is_empty(), "{:?}", ledger.failed);
         let acknowledged = ledger.acknowledged.iter().map(Vec::len).sum();
-        assert_eq!(acknowledged as u64, ledger.sent.iter().sum::<u64>(), "every record is acknowledged in the end");
+        assert_eq!(
+            acknowledged as u64,
+            ledger.sent.iter().sum::<u64>(),
+            "every record is acknowledged in the end"
+        );
         (acknowledged, ledger.longest_gap)
     }
 
@@ -156,10 +177,15 @@ impl Load {
         let ledger = self.shared.ledger.lock().expect("not poisoned");
         for (partition, acknowledged) in ledger.acknowledged.iter().enumerate() {
             let name = format!("{}-{partition}", self.topic);
-            let found = read_partition(server, &self.topic, i32::try_from(partition).expect("small"), 0);
+            let found =
+                read_partition(server, &self.topic, i32::try_from(partition).expect("small"), 0);
             for (number, record) in (0..).zip(&found) {
                 assert_eq!(record.offset, number, "{name}: offsets have no gap");
-                assert_eq!(record.value, number.to_string().as_bytes(), "{name}: the record at offset {number}");
+                assert_eq!(
+                    record.value,
+                    number.to_string().as_bytes(),
+                    "{name}: the record at offset {number}"
+                );
             }
             assert_eq!(found.len() as u64, ledger.sent[partition], "{name}: as many as were sent");
             for (number, offset) in acknowledged.iter().filter(|(_, offset)| *offset >= 0) {

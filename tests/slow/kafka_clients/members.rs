@@ -24,10 +24,12 @@ type Records = BTreeSet<(i32, i64)>;
 
 /// Writes this many records to each partition.
 fn produce(server: &ServerProcess, records: usize) {
-    let producer: BaseProducer = client_config(server).set("enable.idempotence", "true").create().expect("a producer");
+    let producer: BaseProducer =
+        client_config(server).set("enable.idempotence", "true").create().expect("a producer");
     for _ in 0..records {
         for partition in 0..i32::try_from(PARTITIONS).expect("few") {
-            let record = BaseRecord::<[u8], str>::to(TOPIC).partition(partition).payload("an order");
+            let record =
+                BaseRecord::<[u8], str>::to(TOPIC).partition(partition).payload("an order");
             producer.send(record).map_err(|(error, _)| error).expect("room in the queue");
         }
     }
@@ -43,19 +45,32 @@ struct ConsumerProcess {
 impl ConsumerProcess {
     fn start(server: &ServerProcess, more: &[&str]) -> ConsumerProcess {
         let mut command = client_command();
-        command.args(["consume", TOPIC, "--group", GROUP, "--with", "partition,offset", "--session-timeout", "6s"]);
+        command.args([
+            "consume",
+            TOPIC,
+            "--group",
+            GROUP,
+            "--with",
+            "partition,offset",
+            "--session-timeout",
+            "6s",
+        ]);
         command.args(more).args(["--bootstrap-server", &server.bootstrap()]);
-        let mut child = ChildProcess::spawn(command.stdout(Stdio::piped()).stderr(Stdio::inherit()));
+        let mut child =
+            ChildProcess::spawn(command.stdout(Stdio::piped()).stderr(Stdio::inherit()));
         let out = BufReader::new(child.stdout.take().expect("a pipe"));
         let lines = Arc::new(Mutex::new(Vec::new()));
         let read = Arc::clone(&lines);
         std::thread::spawn(move || {
             for line in out.lines().map_while(Result::ok) {
                 let mut parts = line.split('\t');
-                let mut number = || parts.next().and_then(|part| part.parse::<i64>().ok()).expect("a number");
+                let mut number =
+                    || parts.next().and_then(|part| part.parse::<i64>().ok()).expect("a number");
                 let partition = number();
                 let offset = number();
-                read.lock().expect("no panic").push((i32::try_from(partition).expect("small"), offset));
+                read.lock()
+                    .expect("no panic")
+                    .push((i32::try_from(partition).expect("small"), offset));
             }
         });
         ConsumerProcess { child, lines }
@@ -106,8 +121,14 @@ fn await_committed(server: &ServerProcess, offset: usize) {
     eventually(&format!("everything up to {offset} is committed"), || {
         let described = group_command(server, &format!("describe {GROUP}")).ok()?;
         let is_done = |partition: usize| {
-            let line = described.lines().find(|line| line.starts_with(&format!("{TOPIC}-{partition} ")))?;
-            line.split_whitespace().nth(1)?.parse::<usize>().ok().filter(|committed| *committed == offset)
+            let line = described
+                .lines()
+                .find(|line| line.starts_with(&format!("{TOPIC}-{partition} ")))?;
+            line.split_whitespace()
+                .nth(1)?
+                .parse::<usize>()
+                .ok()
+                .filter(|committed| *committed == offset)
         };
         (0..PARTITIONS).all(|partition| is_done(partition).is_some()).then_some(())
     });
@@ -134,12 +155,17 @@ fn check_sharing_and_failover(protocol: &str) {
     let described = await_group(&server, &["Stable", "2 members"]);
     produce(&server, 20);
     await_records(&[&first, &second], 40, "both read, and nothing twice");
-    assert_eq!(second.records().iter().map(|(partition, _)| *partition).collect::<BTreeSet<_>>().len(), 3);
+    assert_eq!(
+        second.records().iter().map(|(partition, _)| *partition).collect::<BTreeSet<_>>().len(),
+        3
+    );
     await_committed(&server, 40);
 
-    let coordinator = described.split("coordinator ").nth(1).and_then(|rest| rest.split_whitespace().next());
     let coordinator =
-        coordinator.expect("a coordinator").trim_end_matches(|character: char| !character.is_ascii_digit());
+        described.split("coordinator ").nth(1).and_then(|rest| rest.split_whitespace().next());
+    let coordinator = coordinator
+        .expect("a coordinator")
+        .trim_end_matches(|character: char| !character.is_ascii_digit());
     server.ctl(&format!("kill {coordinator}"));
     produce(&server, 20);
     await_records(&[&first, &second], 60, "reading goes on without the coordinator");
@@ -155,7 +181,8 @@ fn check_sharing_and_failover(protocol: &str) {
     assert!(second.interrupt().success(), "it leaves in order");
     await_group(&server, &["Empty"]);
     produce(&server, 20);
-    let (status, some) = ConsumerProcess::start(&server, &[&["--max", "25"], &how[..]].concat()).wait();
+    let (status, some) =
+        ConsumerProcess::start(&server, &[&["--max", "25"], &how[..]].concat()).wait();
     assert!(status.success());
     let (status, rest) = ConsumerProcess::start(&server, &how).wait();
     assert!(status.success(), "it ends at the end");
@@ -181,7 +208,10 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
         produce(&server, 10);
         let foreign = || {
             let mut config = client_config(&server);
-            config.set("group.id", GROUP).set("auto.offset.reset", "earliest").set("group.protocol", protocol);
+            config
+                .set("group.id", GROUP)
+                .set("auto.offset.reset", "earliest")
+                .set("group.protocol", protocol);
             config.set("auto.commit.interval.ms", "200").set("fetch.wait.max.ms", "50");
             if protocol == "classic" {
                 config.set("session.timeout.ms", "10000").set("heartbeat.interval.ms", "200");
@@ -218,7 +248,8 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
         eventually(&format!("{strategy}: the group is stable"), || {
             // librdkafka reports it only while it is polled.
             step(&|_| {
-                let described = group_command(&server, &format!("describe {GROUP}")).unwrap_or_default();
+                let described =
+                    group_command(&server, &format!("describe {GROUP}")).unwrap_or_default();
                 ["Stable", "2 members", strategy].iter().all(|word| described.contains(word))
             })
         });
@@ -230,15 +261,20 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
                 all.len() == 20 * PARTITIONS
             })
         });
-        let late = |records: Vec<(i32, i64)>| records.into_iter().filter(|(_, offset)| *offset >= 10).count();
+        let late = |records: Vec<(i32, i64)>| {
+            records.into_iter().filter(|(_, offset)| *offset >= 10).count()
+        };
         assert_eq!(late(reader.records()), 10 * PARTITIONS / 2, "{strategy}: each reads its half");
     }
 }
 
 #[test]
 fn the_demo_consumers_join_with_kafkas_own_timing() {
-    let server =
-        ServerProcess::start(&["--durability=memory", "--timing=kafka", "--set=group.initial.rebalance.delay.ms=0"]);
+    let server = ServerProcess::start(&[
+        "--durability=memory",
+        "--timing=kafka",
+        "--set=group.initial.rebalance.delay.ms=0",
+    ]);
     server.ctl("demo");
     eventually("two readers share the demo's partitions", || {
         let described = group_command(&server, "describe orders-app").ok()?;
@@ -256,13 +292,17 @@ fn the_demos_readers_are_a_group_that_outlives_its_coordinator() {
     });
     assert!(described.contains("cooperative-sticky"), "{described}");
     server.ctl("wait readable > 500 --within 60s");
-    let coordinator = described.split("coordinator ").nth(1).and_then(|rest| rest.split_whitespace().next());
     let coordinator =
-        coordinator.expect("a coordinator").trim_end_matches(|character: char| !character.is_ascii_digit());
+        described.split("coordinator ").nth(1).and_then(|rest| rest.split_whitespace().next());
+    let coordinator = coordinator
+        .expect("a coordinator")
+        .trim_end_matches(|character: char| !character.is_ascii_digit());
     server.ctl(&format!("kill {coordinator}"));
     eventually("another coordinates, with both readers", || {
         let described = group_command(&server, "describe orders-app").ok()?;
-        (described.contains("2 members") && !described.contains(&format!("coordinator {coordinator}"))).then_some(())
+        (described.contains("2 members")
+            && !described.contains(&format!("coordinator {coordinator}")))
+        .then_some(())
     });
     let ledger = |count: &str| {
         let reply = server.try_ctl(&format!("expect {count} = 0"));
@@ -273,6 +313,9 @@ fn the_demos_readers_are_a_group_that_outlives_its_coordinator() {
     ["lost", "duplicated", "reordered"].into_iter().for_each(ledger);
     server.ctl("produce stop demo");
     eventually("the readers leave", || {
-        group_command(&server, "describe orders-app").ok().filter(|described| described.contains("Empty")).map(drop)
+        group_command(&server, "describe orders-app")
+            .ok()
+            .filter(|described| described.contains("Empty"))
+            .map(drop)
     });
 }

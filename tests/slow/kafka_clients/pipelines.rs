@@ -29,7 +29,10 @@ fn produce_orders(mut client: ClientConfig, is_over: &AtomicBool) {
 }
 
 fn subscribed_consumer(mut client: ClientConfig, group: &str, topic: &str) -> BaseConsumer {
-    client.set("group.id", group).set("auto.offset.reset", "earliest").set("enable.auto.commit", "false");
+    client
+        .set("group.id", group)
+        .set("auto.offset.reset", "earliest")
+        .set("enable.auto.commit", "false");
     let consumer: BaseConsumer = client.create().expect("a consumer");
     consumer.subscribe(&[topic]).expect("subscribed");
     consumer
@@ -41,8 +44,9 @@ fn copy_orders(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaE
     let producer: BaseProducer = client.clone().set("transactional.id", "enrich-1").create()?;
     producer.init_transactions(TIMEOUT)?;
     while !is_over.load(Ordering::Relaxed) {
-        let given: Vec<_> =
-            (0..RECORDS_PER_TRANSACTION).map_while(|_| source.poll(Duration::from_millis(100))?.ok()).collect();
+        let given: Vec<_> = (0..RECORDS_PER_TRANSACTION)
+            .map_while(|_| source.poll(Duration::from_millis(100))?.ok())
+            .collect();
         if given.is_empty() {
             continue;
         }
@@ -50,7 +54,9 @@ fn copy_orders(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaE
         for record in &given {
             let key = record.key().unwrap_or_default();
             let payload = record.payload().unwrap_or_default();
-            producer.send(BaseRecord::to("big-orders").key(key).payload(payload)).map_err(|(error, _)| error)?;
+            producer
+                .send(BaseRecord::to("big-orders").key(key).payload(payload))
+                .map_err(|(error, _)| error)?;
         }
         drop(given);
         let group = source.group_metadata().expect("it is in a group");
@@ -61,7 +67,11 @@ fn copy_orders(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaE
 }
 
 /// Runs a client until `is_over`. The test does not wait for its end: a client may take long to leave a stopped cluster.
-fn spawn_client(client: &ClientConfig, is_over: &Arc<AtomicBool>, work: fn(ClientConfig, &AtomicBool)) {
+fn spawn_client(
+    client: &ClientConfig,
+    is_over: &Arc<AtomicBool>,
+    work: fn(ClientConfig, &AtomicBool),
+) {
     let client = client.clone();
     let is_over = Arc::clone(is_over);
     std::thread::spawn(move || work(client, &is_over));
@@ -90,9 +100,12 @@ fn producers_and_consumers_are_detected_while_a_broker_dies() {
         }
     });
     let wait_for_edges = || {
-        for claim in
-            ["writes orders = shop", "reads orders = enrich", "writes big-orders = enrich", "reads big-orders = mail"]
-        {
+        for claim in [
+            "writes orders = shop",
+            "reads orders = enrich",
+            "writes big-orders = enrich",
+            "reads big-orders = mail",
+        ] {
             server.ctl(&format!("wait {claim} --within 60s"));
         }
     };

@@ -23,14 +23,25 @@ pub fn assert_equal(server: &ServerProcess, topic: &str, partitions: usize) {
         assert!(watermark > 0, "{topic}-{partition} holds records");
         for broker in [2, 3] {
             let (other_watermark, other) = read_replica_log(server, broker, topic, partition);
-            assert_eq!(watermark, other_watermark, "high watermark of {topic}-{partition} on brokers 1 and {broker}");
-            assert!(log == other, "the logs of {topic}-{partition} on brokers 1 and {broker} differ");
+            assert_eq!(
+                watermark, other_watermark,
+                "high watermark of {topic}-{partition} on brokers 1 and {broker}"
+            );
+            assert!(
+                log == other,
+                "the logs of {topic}-{partition} on brokers 1 and {broker} differ"
+            );
         }
     }
 }
 
 /// A replica's high watermark and the batches below it, once nothing moves: all replicas have the same mark.
-fn read_replica_log(server: &ServerProcess, broker: u16, topic: &str, partition: i32) -> (i64, Vec<u8>) {
+fn read_replica_log(
+    server: &ServerProcess,
+    broker: u16,
+    topic: &str,
+    partition: i32,
+) -> (i64, Vec<u8>) {
     let mut stream = TcpStream::connect(("127.0.0.1", server.port(broker))).expect("connected");
     stream.set_read_timeout(Some(TIMEOUT)).expect("set");
     let mut leader = TcpStream::connect(("127.0.0.1", server.port(1))).expect("connected");
@@ -43,7 +54,10 @@ fn read_replica_log(server: &ServerProcess, broker: u16, topic: &str, partition:
     let mut next = 0;
     while next < watermark {
         let (_, batches) = fetch(&mut stream, topic, partition, next).expect("no error");
-        assert!(!batches.is_empty(), "nothing at {next} of {topic}-{partition} on broker {broker}, below {watermark}");
+        assert!(
+            !batches.is_empty(),
+            "nothing at {next} of {topic}-{partition} on broker {broker}, below {watermark}"
+        );
         next = next_offset(&batches);
         log.extend_from_slice(&batches);
     }
@@ -66,11 +80,16 @@ fn fetch(stream: &mut TcpStream, topic: &str, partition: i32, offset: i64) -> Op
         .with_min_bytes(0)
         .with_max_bytes(1 << 20)
         .with_session_epoch(-1)
-        .with_topics(vec![FetchTopic::default().with_topic(name).with_partitions(vec![fetch_partition])]);
-    let header =
-        RequestHeader::default().with_request_api_key(ApiKey::Fetch as i16).with_request_api_version(FETCH_VERSION);
+        .with_topics(vec![
+            FetchTopic::default().with_topic(name).with_partitions(vec![fetch_partition]),
+        ]);
+    let header = RequestHeader::default()
+        .with_request_api_key(ApiKey::Fetch as i16)
+        .with_request_api_version(FETCH_VERSION);
     let mut frame = BytesMut::new();
-    header.encode(&mut frame, ApiKey::Fetch.request_header_version(FETCH_VERSION)).expect("encoded");
+    header
+        .encode(&mut frame, ApiKey::Fetch.request_header_version(FETCH_VERSION))
+        .expect("encoded");
     request.encode(&mut frame, FETCH_VERSION).expect("encoded");
     stream.write_all(&u32::try_from(frame.len()).expect("small").to_be_bytes()).expect("sent");
     stream.write_all(&frame).expect("sent");
@@ -79,7 +98,8 @@ fn fetch(stream: &mut TcpStream, topic: &str, partition: i32, offset: i64) -> Op
     let mut payload = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("small")];
     stream.read_exact(&mut payload).expect("a whole answer");
     let mut payload = Bytes::from(payload);
-    ResponseHeader::decode(&mut payload, ApiKey::Fetch.response_header_version(FETCH_VERSION)).expect("a header");
+    ResponseHeader::decode(&mut payload, ApiKey::Fetch.response_header_version(FETCH_VERSION))
+        .expect("a header");
     let response = FetchResponse::decode(&mut payload, FETCH_VERSION).expect("a response");
     let found = response.responses.first()?.partitions.first()?;
     (response.error_code == 0 && found.error_code == 0)
@@ -91,7 +111,8 @@ fn fetch(stream: &mut TcpStream, topic: &str, partition: i32, offset: i64) -> Op
 fn next_offset(mut batches: &[u8]) -> i64 {
     let mut next = -1;
     while let Some((head, _)) = batches.split_first_chunk::<27>() {
-        let number = |from: usize| i32::from_be_bytes(head[from..from + 4].try_into().expect("four bytes"));
+        let number =
+            |from: usize| i32::from_be_bytes(head[from..from + 4].try_into().expect("four bytes"));
         let base = i64::from_be_bytes(head[..8].try_into().expect("eight bytes"));
         next = base + i64::from(number(23)) + 1;
         batches = &batches[12 + usize::try_from(number(8)).expect("a length")..];

@@ -29,15 +29,21 @@ enum TxnRecovery {
 
 fn transactional_producer(server: &ServerProcess) -> BaseProducer {
     let mut config = client_config(server);
-    config.set("transactional.id", TRANSACTIONAL_ID).set("transaction.timeout.ms", "20000").set("linger.ms", "1");
+    config
+        .set("transactional.id", TRANSACTIONAL_ID)
+        .set("transaction.timeout.ms", "20000")
+        .set("linger.ms", "1");
     config.set("topic.metadata.refresh.interval.ms", "500");
     let producer: BaseProducer = config.create().expect("a producer");
-    eventually("a producer that is ready", || producer.init_transactions(Duration::from_secs(10)).ok());
+    eventually("a producer that is ready", || {
+        producer.init_transactions(Duration::from_secs(10)).ok()
+    });
     producer
 }
 
 fn write_input(server: &ServerProcess) {
-    let writer: BaseProducer = client_config(server).set("enable.idempotence", "true").create().expect("a producer");
+    let writer: BaseProducer =
+        client_config(server).set("enable.idempotence", "true").create().expect("a producer");
     for index in 0..RECORDS {
         let payload = format!("record {index}");
         writer
@@ -53,7 +59,9 @@ fn retry(act: impl Fn() -> Result<(), KafkaError>) -> Result<(), TxnRecovery> {
     eventually("an answer that counts", || match act() {
         Ok(()) => Some(Ok(())),
         Err(KafkaError::Transaction(error)) if error.is_retriable() => None,
-        Err(KafkaError::Transaction(error)) if error.txn_requires_abort() => Some(Err(TxnRecovery::Abort)),
+        Err(KafkaError::Transaction(error)) if error.txn_requires_abort() => {
+            Some(Err(TxnRecovery::Abort))
+        }
         Err(_) => Some(Err(TxnRecovery::ReplaceProducer)),
     })
 }
@@ -92,7 +100,9 @@ fn coordinator(source: &BaseConsumer, topic: &str, key: &str) -> i32 {
     eventually(&format!("a coordinator for {key}"), || {
         let metadata = source.fetch_metadata(Some(topic), Duration::from_secs(5)).ok()?;
         let partitions = metadata.topics().first()?.partitions();
-        let found = partitions.iter().find(|found| found.id() == hash_to_partition(key, partitions.len()))?;
+        let found = partitions
+            .iter()
+            .find(|found| found.id() == hash_to_partition(key, partitions.len()))?;
         (found.leader() > 0).then(|| found.leader())
     })
 }
@@ -101,10 +111,14 @@ fn coordinator(source: &BaseConsumer, topic: &str, key: &str) -> i32 {
 /// the metadata did not list for a while, and waits for it for ever, so that this one must not die.
 fn group_on_other_broker(server: &ServerProcess) -> String {
     let any = source(server, "copiers");
-    eventually("coordinators of groups", || any.committed_offsets(input_partition(), Duration::from_secs(5)).ok());
+    eventually("coordinators of groups", || {
+        any.committed_offsets(input_partition(), Duration::from_secs(5)).ok()
+    });
     let taken = coordinator(&any, TRANSACTIONS_TOPIC, TRANSACTIONAL_ID);
     let mut names = (0..50).map(|number| format!("copiers-{number}"));
-    names.find(|name| coordinator(&any, OFFSETS_TOPIC, name) != taken).expect("fifty groups have two coordinators")
+    names
+        .find(|name| coordinator(&any, OFFSETS_TOPIC, name) != taken)
+        .expect("fifty groups have two coordinators")
 }
 
 /// Copies some records and the place they end at, in one transaction.
@@ -117,7 +131,10 @@ fn copy_in_transaction(
     producer.begin_transaction().map_err(|_| TxnRecovery::ReplaceProducer)?;
     for (offset, payload) in records {
         let key = offset.to_string();
-        let record = BaseRecord::to(OUTPUT_TOPIC).partition(i32::from(offset % 2 == 1)).key(&key).payload(payload);
+        let record = BaseRecord::to(OUTPUT_TOPIC)
+            .partition(i32::from(offset % 2 == 1))
+            .key(&key)
+            .payload(payload);
         producer.send(record).map_err(|_| TxnRecovery::Abort)?;
     }
     let mut offsets = TopicPartitionList::new();
@@ -133,18 +150,26 @@ fn copy_in_transaction(
 /// The copies as a reader sees them: how often each key is there, in the order of each partition.
 fn read_copied_keys(server: &ServerProcess, isolation: &str, enough: usize) -> Vec<Vec<i64>> {
     let mut config = client_config(server);
-    config.set("group.id", "none").set("enable.auto.commit", "false").set("isolation.level", isolation);
+    config
+        .set("group.id", "none")
+        .set("enable.auto.commit", "false")
+        .set("isolation.level", isolation);
     config.set("fetch.wait.max.ms", "50").set("enable.partition.eof", "true");
     let reader: BaseConsumer = config.create().expect("a consumer");
     let mut offsets = TopicPartitionList::new();
     for partition in [0, 1] {
-        offsets.add_partition_offset(OUTPUT_TOPIC, partition, Offset::Beginning).expect("an offset");
+        offsets
+            .add_partition_offset(OUTPUT_TOPIC, partition, Offset::Beginning)
+            .expect("an offset");
     }
     reader.assign(&offsets).expect("assigned");
     let mut found = vec![Vec::new(), Vec::new()];
     eventually(&format!("{enough} copies, {isolation}"), || {
         while let Some(Ok(record)) = reader.poll(Duration::from_millis(100)) {
-            let key = std::str::from_utf8(record.key().expect("a key")).expect("a number").parse().expect("a number");
+            let key = std::str::from_utf8(record.key().expect("a key"))
+                .expect("a number")
+                .parse()
+                .expect("a number");
             found[usize::try_from(record.partition()).expect("a number")].push(key);
         }
         (found.iter().map(Vec::len).sum::<usize>() >= enough).then_some(())
@@ -169,7 +194,8 @@ fn a_topic_is_copied_once_while_the_coordinator_dies_between_records_and_commits
         let mut records = Vec::new();
         eventually("records to copy", || {
             if let Some(Ok(record)) = source.poll(Duration::from_millis(20)) {
-                let payload = String::from_utf8(record.payload().expect("a value").to_vec()).expect("text");
+                let payload =
+                    String::from_utf8(record.payload().expect("a value").to_vec()).expect("text");
                 records.push((record.offset(), payload));
             }
             (records.len() == RECORDS_PER_TRANSACTION).then_some(())
@@ -214,14 +240,18 @@ fn a_topic_is_copied_once_while_the_coordinator_dies_between_records_and_commits
         next = seek_to_committed(&source);
     }
     assert!(kills >= 3, "{kills} coordinators died");
-    let committed = read_copied_keys(&server, "read_committed", usize::try_from(RECORDS).expect("few"));
+    let committed =
+        read_copied_keys(&server, "read_committed", usize::try_from(RECORDS).expect("few"));
     let mut expected: BTreeMap<usize, Vec<i64>> = BTreeMap::new();
     for key in 0..RECORDS {
         expected.entry(usize::from(key % 2 == 1)).or_default().push(key);
     }
     assert_eq!(committed, expected.into_values().collect::<Vec<_>>(), "each once, in order");
-    let all =
-        read_copied_keys(&server, "read_uncommitted", usize::try_from(RECORDS).expect("few") + RECORDS_PER_TRANSACTION);
+    let all = read_copied_keys(
+        &server,
+        "read_uncommitted",
+        usize::try_from(RECORDS).expect("few") + RECORDS_PER_TRANSACTION,
+    );
     assert!(all[0].len() > committed[0].len(), "what was aborted is there for who wants to see it");
 }
 
@@ -237,12 +267,24 @@ fn an_administrator_sees_a_transaction_and_aborts_it() {
         .map_err(|(e, _)| e)
         .expect("room");
     producer.flush(TIMEOUT).expect("it is sent");
-    assert!(server.ctl("transaction list").contains("copier            Ongoing"), "{}", server.ctl("transaction list"));
+    assert!(
+        server.ctl("transaction list").contains("copier            Ongoing"),
+        "{}",
+        server.ctl("transaction list")
+    );
     let described = server.ctl("transaction describe copier");
-    assert!(described.contains("copier: Ongoing") && described.contains("partitions: copies-1"), "{described}");
+    assert!(
+        described.contains("copier: Ongoing") && described.contains("partitions: copies-1"),
+        "{described}"
+    );
     let aborted = server.ctl("transaction abort copier");
     assert!(aborted.contains("is aborted, and its producer fenced"), "{aborted}");
-    assert!(server.try_ctl("transaction abort copier").expect_err("nothing is open").contains("no open transaction"));
+    assert!(
+        server
+            .try_ctl("transaction abort copier")
+            .expect_err("nothing is open")
+            .contains("no open transaction")
+    );
     let Err(KafkaError::Transaction(error)) = producer.commit_transaction(TIMEOUT) else {
         panic!("a producer that was fenced commits nothing")
     };

@@ -14,12 +14,19 @@ fn a_client_beyond_its_quota_is_slowed_and_the_quota_outlives_the_cluster() {
     execute_ok(&cluster, "quota set producer_byte_rate=50000 --client kafkarium-loud");
     execute_ok(&cluster, "produce orders --rate 200/s --size 20KiB --name loud");
     let is_it = |kind: &BrokerOrHostEvent| match kind {
-        BrokerOrHostEvent::Broker(EventKind::ClientThrottled { client_id, .. }) => client_id == "kafkarium-loud",
+        BrokerOrHostEvent::Broker(EventKind::ClientThrottled { client_id, .. }) => {
+            client_id == "kafkarium-loud"
+        }
         _ => false,
     };
-    eventually("it is throttled", || cluster.events_after(0).0.iter().any(|event| is_it(&event.kind)).then_some(()));
-    let waits =
-        || reply_data(&cluster, "pipelines")["applications"][0]["throttle_ms"].as_u64().filter(|wait| *wait > 0);
+    eventually("it is throttled", || {
+        cluster.events_after(0).0.iter().any(|event| is_it(&event.kind)).then_some(())
+    });
+    let waits = || {
+        reply_data(&cluster, "pipelines")["applications"][0]["throttle_ms"]
+            .as_u64()
+            .filter(|wait| *wait > 0)
+    };
     eventually("pipelines tell it", waits);
     // Another client with the same load has no quota.
     execute_ok(&cluster, "topic create others --partitions 1 --replicas 3");

@@ -28,15 +28,18 @@ fn fill_disk(cluster: &LiveCluster) {
     let acked = AckLog::default();
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", cluster.bootstrap_servers()).set("retries", "0");
-    let producer: ThreadedProducer<AckLog> = config.create_with_context(acked.clone()).expect("a producer");
+    let producer: ThreadedProducer<AckLog> =
+        config.create_with_context(acked.clone()).expect("a producer");
     let value = vec![7; 100_000];
     for _ in 0..100 {
         for n in 0..20 {
-            let record = BaseRecord::<str, [u8], _>::with_opaque_to("large", Box::new(n)).payload(&value);
+            let record =
+                BaseRecord::<str, [u8], _>::with_opaque_to("large", Box::new(n)).payload(&value);
             producer.send(record).map_err(|(error, _)| error).expect("queued");
         }
         producer.flush(TIMEOUT).expect("a result for each");
-        if acked.failed_count.load(Ordering::Relaxed) > 0 && execute_ok(cluster, "status").contains("the disk is full")
+        if acked.failed_count.load(Ordering::Relaxed) > 0
+            && execute_ok(cluster, "status").contains("the disk is full")
         {
             return;
         }
@@ -55,12 +58,17 @@ fn a_full_disk_refuses_records_until_a_topic_is_deleted() {
     execute_ok(&cluster, "topic create large");
     fill_disk(&cluster);
 
-    let is_named =
-        |console: &mut LiveBackend| cluster_headline(&console.view(&ViewRequest::default())).chip == "DISK FULL";
+    let is_named = |console: &mut LiveBackend| {
+        cluster_headline(&console.view(&ViewRequest::default())).chip == "DISK FULL"
+    };
     eventually("the headline", || is_named(&mut console).then_some(()));
-    eventually("the notice", || notices(&cluster).contains("the disk is full: broker ").then_some(()));
-    let status =
-        kafkarium_command(&folder).args(["status", "-b", &cluster.bootstrap_servers()]).output().expect("it starts");
+    eventually("the notice", || {
+        notices(&cluster).contains("the disk is full: broker ").then_some(())
+    });
+    let status = kafkarium_command(&folder)
+        .args(["status", "-b", &cluster.bootstrap_servers()])
+        .output()
+        .expect("it starts");
     let text = String::from_utf8_lossy(&status.stdout);
     assert!(text.contains("the disk is full"), "{text}");
     assert_eq!(status.status.code(), Some(1));

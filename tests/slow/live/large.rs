@@ -10,7 +10,8 @@ fn a_condition_in_a_large_cluster_has_the_present_offsets() {
     let folder = tempfile::tempdir().expect("a folder");
     // On a busy machine, a step over so many partitions takes seconds.
     let settings = tolerant_settings(3);
-    let options = ClusterOptions { durability: Durability::Memory, settings, ..ClusterOptions::default() };
+    let options =
+        ClusterOptions { durability: Durability::Memory, settings, ..ClusterOptions::default() };
     let cluster = start_live_cluster(folder.path(), options);
     for number in 0..10 {
         execute_ok(&cluster, &format!("topic create many{number} --partitions 250 --replicas 1"));

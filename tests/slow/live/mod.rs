@@ -6,8 +6,12 @@ mod full_disk;
 mod large;
 mod shown_logs;
 
-use crate::support::live::{consume, execute, execute_err, execute_ok, produce, run_faults_under_load, start};
-use crate::support::{TIMEOUT, eventually, spawn_live_cluster, start_live_cluster, tolerant_settings};
+use crate::support::live::{
+    consume, execute, execute_err, execute_ok, produce, run_faults_under_load, start,
+};
+use crate::support::{
+    TIMEOUT, eventually, spawn_live_cluster, start_live_cluster, tolerant_settings,
+};
 use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_live::{BrokerExitReason, BrokerOrHostEvent, HostHistoryEvent};
@@ -19,7 +23,9 @@ use std::time::Duration;
 #[test]
 fn brokers_with_several_log_directories_keep_them() {
     let folder = tempfile::tempdir().expect("a folder");
-    let open = |log_dirs| spawn_live_cluster(folder.path(), ClusterOptions { log_dirs, ..ClusterOptions::default() });
+    let open = |log_dirs| {
+        spawn_live_cluster(folder.path(), ClusterOptions { log_dirs, ..ClusterOptions::default() })
+    };
     let cluster = open(Some(3)).expect("starts");
     assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
     execute_ok(&cluster, "topic create orders --partitions 6");
@@ -29,7 +35,8 @@ fn brokers_with_several_log_directories_keep_them() {
     execute_ok(&cluster, "start 1");
     cluster.shut_down();
     drop(cluster);
-    let stores = (2..=3).map(|dir| folder.path().join(format!("broker-1/log-dir-{dir}/store.redb")));
+    let stores =
+        (2..=3).map(|dir| folder.path().join(format!("broker-1/log-dir-{dir}/store.redb")));
     assert!(stores.into_iter().all(|store| store.exists()));
     let fewer = open(Some(2)).map(|_| ()).expect_err("two would hide the third");
     assert!(fewer.to_string().contains("3 log directories"), "{fewer}");
@@ -61,8 +68,14 @@ fn nothing_acknowledged_is_lost_when_brokers_die_and_come_back() {
 
 #[test]
 fn nothing_acknowledged_is_lost_in_memory_and_with_every_write_synced() {
-    run_faults_under_load(Durability::Memory, &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"]);
-    run_faults_under_load(Durability::Sync, &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"]);
+    run_faults_under_load(
+        Durability::Memory,
+        &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"],
+    );
+    run_faults_under_load(
+        Durability::Sync,
+        &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"],
+    );
 }
 
 /// A batch on a broker's disk goes bad: its reader is refused by the CRC, another replica leads, and the damaged one fetches its log again.
@@ -83,22 +96,33 @@ fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
     let leader = (1..=3).find(leads).expect("a leader");
     execute_ok(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 3"));
     let read = consume(&cluster, "bad", 1, 5);
-    assert_eq!(read.iter().map(|read| read.2).collect::<Vec<_>>(), [0, 1, 2, 3, 4], "another replica has it whole");
+    assert_eq!(
+        read.iter().map(|read| read.2).collect::<Vec<_>>(),
+        [0, 1, 2, 3, 4],
+        "another replica has it whole"
+    );
     let count_events = |is_it: fn(&EventKind) -> bool| {
         let events = cluster.events_after(0).0.into_iter();
         events
             .filter(|event| {
-                matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_it(kind)) && event.id.broker.0 == leader
+                matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_it(kind))
+                    && event.id.broker.0 == leader
             })
             .count()
     };
-    assert_eq!(count_events(|kind| matches!(kind, EventKind::LogDamaged { from: 3, until: Some(4), .. })), 1);
-    eventually("the repair", || (count_events(|kind| matches!(kind, EventKind::LogRepaired { .. })) > 0).then_some(()));
+    assert_eq!(
+        count_events(|kind| matches!(kind, EventKind::LogDamaged { from: 3, until: Some(4), .. })),
+        1
+    );
+    eventually("the repair", || {
+        (count_events(|kind| matches!(kind, EventKind::LogRepaired { .. })) > 0).then_some(())
+    });
     execute_ok(&cluster, "expect alive = 3");
     execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     // What is damaged while its broker is down is found as well.
     execute_ok(&cluster, &format!("stop {leader}"));
-    let output = execute_ok(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 2"));
+    let output =
+        execute_ok(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 2"));
     assert!(output.contains("the batch of bad-0 at offset 2 is damaged"), "{output}");
     execute_ok(&cluster, &format!("start {leader}"));
     execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
@@ -107,8 +131,12 @@ fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
     execute_ok(&cluster, "elect preferred bad-0");
     execute_ok(&cluster, &format!("wait leader bad-0 = {leader} --within 60s"));
     assert_eq!(consume(&cluster, "bad", 1, 5).len(), 5);
-    assert_eq!(count_events(|kind| matches!(kind, EventKind::LogDamaged { from: 2, until: Some(3), .. })), 1);
-    let reason = execute_err(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 99"));
+    assert_eq!(
+        count_events(|kind| matches!(kind, EventKind::LogDamaged { from: 2, until: Some(3), .. })),
+        1
+    );
+    let reason =
+        execute_err(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 99"));
     assert!(reason.contains("no such batch"), "{reason}");
     let reason = execute_err(&cluster, "disk corrupt 1 --partition bad-9");
     assert_eq!(reason, "there is no partition bad-9");
@@ -219,11 +247,17 @@ fn slow_disks_on_all_brokers_do_not_shrink_the_isr() {
     execute_ok(&cluster, "disk slow 1,2,3 100ms");
     execute_ok(&cluster, "produce orders --count 120 --size 900KiB");
     execute_ok(&cluster, "heal");
-    assert_eq!(execute_ok(&cluster, "wait under-replicated = 0 --within 60s"), "under-replicated is 0.");
+    assert_eq!(
+        execute_ok(&cluster, "wait under-replicated = 0 --within 60s"),
+        "under-replicated is 0."
+    );
     let shrunk = |kind: &BrokerOrHostEvent| {
         matches!(kind, BrokerOrHostEvent::Broker(EventKind::IsrChanged { shrunk: true, .. }))
     };
-    assert!(!cluster.events_after(0).0.iter().any(|event| shrunk(&event.kind)), "no follower fell behind");
+    assert!(
+        !cluster.events_after(0).0.iter().any(|event| shrunk(&event.kind)),
+        "no follower fell behind"
+    );
 }
 
 #[test]
@@ -241,7 +275,9 @@ fn a_replaced_disk_fills_again() {
     execute_ok(&cluster, "expect alive = 3");
     // Each in its turn, once the quorum has taken the last one in.
     for id in [1, 2, 3] {
-        eventually("the one before it votes", || execute(&cluster, &format!("wipe {id}")).is_success().then_some(()));
+        eventually("the one before it votes", || {
+            execute(&cluster, &format!("wipe {id}")).is_success().then_some(())
+        });
         execute_ok(&cluster, &format!("start {id}"));
         execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     }

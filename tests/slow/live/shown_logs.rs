@@ -7,7 +7,9 @@ use crate::support::live::{execute_ok, reply_data, start};
 use kafkarium_config::options::Durability;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_live::{BrokerOrHostEvent, LiveBackend, LiveCluster};
-use kafkarium_view::{ConsoleBackend, PartitionDetailRequest, PartitionName, PartitionRowOrder, ViewRequest};
+use kafkarium_view::{
+    ConsoleBackend, PartitionDetailRequest, PartitionName, PartitionRowOrder, ViewRequest,
+};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -21,15 +23,19 @@ struct ReplicaValues {
 /// The leader epoch of each record in a replica of `xray`.
 fn record_epochs(replica: &Value) -> Option<Vec<i64>> {
     let epochs = replica["leader_epochs"].as_array()?;
-    let epoch_at = |offset| epochs.iter().rfind(|epoch| epoch["start_offset"].as_i64() <= Some(offset));
-    (0..replica["log_end_offset"].as_i64()?).map(|offset| epoch_at(offset)?["leader_epoch"].as_i64()).collect()
+    let epoch_at =
+        |offset| epochs.iter().rfind(|epoch| epoch["start_offset"].as_i64() <= Some(offset));
+    (0..replica["log_end_offset"].as_i64()?)
+        .map(|offset| epoch_at(offset)?["leader_epoch"].as_i64())
+        .collect()
 }
 
 /// Reads the logs of `t-0`, also from the disks of dead brokers, and compares them with the leader's record by record.
 fn values_in_logs(cluster: &LiveCluster) -> Option<BTreeMap<i64, ReplicaValues>> {
     let xray = reply_data(cluster, "xray t-0");
     let replicas = xray["replicas"].as_array()?;
-    let of_leader = record_epochs(replicas.iter().find(|replica| replica["broker"] == xray["leader"])?)?;
+    let of_leader =
+        record_epochs(replicas.iter().find(|replica| replica["broker"] == xray["leader"])?)?;
 
     let values = |replica: &Value| {
         let own = record_epochs(replica)?;
@@ -45,7 +51,12 @@ fn values_in_logs(cluster: &LiveCluster) -> Option<BTreeMap<i64, ReplicaValues>>
 }
 
 fn rows_request() -> ViewRequest {
-    ViewRequest { row_count: 10, filter: "t-0".to_owned(), sort: PartitionRowOrder::Name, ..ViewRequest::default() }
+    ViewRequest {
+        row_count: 10,
+        filter: "t-0".to_owned(),
+        sort: PartitionRowOrder::Name,
+        ..ViewRequest::default()
+    }
 }
 
 fn detail_request() -> ViewRequest {
@@ -57,7 +68,11 @@ fn values_in_row(console: &mut LiveBackend) -> Option<BTreeMap<i64, ReplicaValue
     let view = console.view(&rows_request());
     let row = view.rows.rows.iter().find(|row| row.name == PartitionName::new("t", 0))?;
     let values = row.replicas.iter().map(|replica| {
-        let values = ReplicaValues { log_end: replica.log_end?, lag: replica.behind, to_truncate: replica.to_truncate };
+        let values = ReplicaValues {
+            log_end: replica.log_end?,
+            lag: replica.behind,
+            to_truncate: replica.to_truncate,
+        };
         Some((replica.broker.0.into(), values))
     });
     values.collect()
@@ -92,7 +107,8 @@ fn check_series(commands: &[&str]) -> u64 {
 
     let settled = eventually("a console that agrees with the logs", || {
         let in_logs = values_in_logs(&cluster)?;
-        (values_in_row(&mut console)? == in_logs && values_in_detail(&mut console)? == in_logs).then_some(in_logs)
+        (values_in_row(&mut console)? == in_logs && values_in_detail(&mut console)? == in_logs)
+            .then_some(in_logs)
     });
 
     let seen = cluster.events_after(0).0.len();
@@ -100,13 +116,15 @@ fn check_series(commands: &[&str]) -> u64 {
     execute_ok(&cluster, "wait isr t-0 = 1,2,3 --within 60s");
     let mut truncated: BTreeMap<i64, u64> = settled.keys().map(|broker| (*broker, 0)).collect();
     for event in &cluster.events_after(0).0[seen..] {
-        if let BrokerOrHostEvent::Broker(EventKind::Truncated { partition, from, to, .. }) = event.kind
+        if let BrokerOrHostEvent::Broker(EventKind::Truncated { partition, from, to, .. }) =
+            event.kind
             && partition != kafkarium_protocol::ids::PartitionId::METADATA
         {
             *truncated.entry(event.id.broker.0.into()).or_default() += from.abs_diff(to);
         }
     }
-    let predicted: BTreeMap<i64, u64> = settled.iter().map(|(broker, values)| (*broker, values.to_truncate)).collect();
+    let predicted: BTreeMap<i64, u64> =
+        settled.iter().map(|(broker, values)| (*broker, values.to_truncate)).collect();
     assert_eq!(truncated, predicted);
     predicted.values().sum()
 }
@@ -127,6 +145,7 @@ fn a_follower_that_is_killed_after_a_failover_truncates_nothing() {
 
 #[test]
 fn a_zombie_that_is_killed_truncates_what_was_shown() {
-    let series = ["link cut 1 2,3", "wait leader t-0 = 2 --within 60s", "kill 1", "produce t --count 20"];
+    let series =
+        ["link cut 1 2,3", "wait leader t-0 = 2 --within 60s", "kill 1", "produce t --count 20"];
     assert!(check_series(&series) > 0);
 }

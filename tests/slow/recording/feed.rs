@@ -5,7 +5,9 @@ use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
-use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaStateReport};
+use kafkarium_engine::observe::{
+    BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaStateReport,
+};
 use kafkarium_observer::observation::{ClusterTime, ObservedClusterInfo, Observer};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use kafkarium_view::{BrokerState, HostCapabilities, ViewTimeMode};
@@ -47,14 +49,23 @@ impl SnapshotFeed {
             let name = format!("topic-{first}");
             let id = TopicId(Uuid::from_u128(1 + first as u128));
             let count = PARTITIONS_PER_TOPIC.min(partitions - first);
-            let replicas = |number: usize| (0..3).map(|index| brokers[(number + index) % brokers.len()]).collect();
+            let replicas = |number: usize| {
+                (0..3).map(|index| brokers[(number + index) % brokers.len()]).collect()
+            };
             let state = |number: usize| PartitionState::new(replicas(number), replicas(number));
-            let partitions = (0..count).map(|number| (i32::try_from(number).expect("few"), state(number))).collect();
+            let partitions = (0..count)
+                .map(|number| (i32::try_from(number).expect("few"), state(number)))
+                .collect();
             image.topic_ids.insert(name.clone(), id);
             image.topics.insert(id, Arc::new(TopicImage { name, id, partitions }));
         }
-        let mut feed =
-            SnapshotFeed { observer: Observer::new(setup), now_ms: 1_000, brokers, image: Arc::new(image), busy };
+        let mut feed = SnapshotFeed {
+            observer: Observer::new(setup),
+            now_ms: 1_000,
+            brokers,
+            image: Arc::new(image),
+            busy,
+        };
         feed.set_observer_time();
         for id in feed.brokers.clone() {
             feed.observer.set_broker_state(id, BrokerState::Running, None);
@@ -75,7 +86,8 @@ impl SnapshotFeed {
         self.set_observer_time();
         for id in self.brokers.clone() {
             let scope = self.observer.next_snapshot_scope(id).partitions;
-            let snapshot = self.snapshot(id, scope.map(|partitions| partitions.into_iter().collect()));
+            let snapshot =
+                self.snapshot(id, scope.map(|partitions| partitions.into_iter().collect()));
             self.observer.apply_snapshot(&snapshot);
         }
     }

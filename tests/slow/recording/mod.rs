@@ -15,7 +15,10 @@ use kafkarium_view::ViewRequest;
 use std::sync::Arc;
 
 /// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the recording says it is.
-fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, ClusterStateRecorder, SnapshotFeed) {
+fn measure_recording(
+    partitions: usize,
+    busy: usize,
+) -> (usize, usize, ClusterStateRecorder, SnapshotFeed) {
     let seconds = 30;
     let advance = |feed: &mut SnapshotFeed| feed.advance(FRAME_INTERVAL_MS);
     let before = held_bytes();
@@ -30,7 +33,8 @@ fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, ClusterSt
         advance(&mut feed);
         recorder.record_if_due(&feed.observer);
     }
-    let held = usize::try_from(held_bytes() - before - of_observer).expect("a recording takes something");
+    let held =
+        usize::try_from(held_bytes() - before - of_observer).expect("a recording takes something");
     (held, recorder.memory_bytes(), recorder, feed)
 }
 
@@ -38,8 +42,8 @@ fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, ClusterSt
 const _: () = assert!(LIMITS.bytes * 5 / 4 <= 150 << 20);
 
 /// How many pictures ten minutes are: the newest minute has all of them.
-const FRAMES: usize =
-    (FULL_DETAIL_MS / FRAME_INTERVAL_MS + (LIMITS.span_ms - FULL_DETAIL_MS) / OLD_FRAME_INTERVAL_MS) as usize;
+const FRAMES: usize = (FULL_DETAIL_MS / FRAME_INTERVAL_MS
+    + (LIMITS.span_ms - FULL_DETAIL_MS) / OLD_FRAME_INTERVAL_MS) as usize;
 
 #[test]
 fn a_recording_reports_its_size_and_ten_busy_minutes_take_less_than_150_mib() {
@@ -52,7 +56,11 @@ fn a_recording_reports_its_size_and_ten_busy_minutes_take_less_than_150_mib() {
             "{partitions}, {busy} of them busy: {held} bytes are held, {reported} told"
         );
         let ten_minutes = held / recorder.len() * FRAMES;
-        assert!(ten_minutes < 150 << 20, "{partitions}, {busy} of them busy: {} MiB", ten_minutes >> 20);
+        assert!(
+            ten_minutes < 150 << 20,
+            "{partitions}, {busy} of them busy: {} MiB",
+            ten_minutes >> 20
+        );
         // Looking at it does not change what it is.
         let mut recorder = recorder;
         let then_ms = feed.now_ms - 10_000;
@@ -70,10 +78,18 @@ fn a_recording_reports_the_size_of_short_lived_clients() {
         feed.advance(FRAME_INTERVAL_MS);
         let topic = *feed.observer.metadata_image().topics.keys().next().expect("a topic");
         let name: Arc<str> = Arc::from(format!("client-{number}"));
-        let traffic = ConnectionTopicTraffic { records: 20, bytes: 2_000, ..ConnectionTopicTraffic::default() };
+        let traffic = ConnectionTopicTraffic {
+            records: 20,
+            bytes: 2_000,
+            ..ConnectionTopicTraffic::default()
+        };
         let report = ConnectionTrafficReport {
             connection: ConnectionId(number),
-            identity: Arc::new(ConnectionIdentity { client_id: Arc::clone(&name), group: name, ..Default::default() }),
+            identity: Arc::new(ConnectionIdentity {
+                client_id: Arc::clone(&name),
+                group: name,
+                ..Default::default()
+            }),
             flows: [((topic, TopicTrafficDirection::Reads), traffic)].into(),
             pause_ms: 0,
             throttle_ms: 0,

@@ -33,7 +33,10 @@ impl SecuredCluster {
 #[test]
 fn users_log_in_with_the_generated_settings_across_restarts() {
     let mut secured = SecuredCluster::start(&[]);
-    assert_eq!(secured.run_as("admin", &["topics", "create", "orders", "--partitions", "3"], "").0, Some(0));
+    assert_eq!(
+        secured.run_as("admin", &["topics", "create", "orders", "--partitions", "3"], "").0,
+        Some(0)
+    );
     let (code, output) = secured.run_as("app", &["produce", "orders"], "one\ntwo\n");
     assert_eq!(code, Some(0), "{output}");
     let pem = secured.folder.join("app/client.properties");
@@ -42,10 +45,15 @@ fn users_log_in_with_the_generated_settings_across_restarts() {
     secured.server.ctl("start 2");
     secured.server.stop_process();
     secured.server.start_process();
-    assert_eq!(std::fs::read_to_string(&pem).expect("there"), original, "clients that were set up once go on working");
+    assert_eq!(
+        std::fs::read_to_string(&pem).expect("there"),
+        original,
+        "clients that were set up once go on working"
+    );
     for file in ["client.properties", "client-pkcs12.properties", "librdkafka.conf"] {
         let settings = secured.folder.join("reader").join(file);
-        let (code, output) = run_with_config(secured.server.folder(), &settings, &["consume", "orders"], "");
+        let (code, output) =
+            run_with_config(secured.server.folder(), &settings, &["consume", "orders"], "");
         assert_eq!(code, Some(0), "{file}: {output}");
         assert!(output.contains("one\n") && output.contains("two\n"), "{file}: {output}");
     }
@@ -55,7 +63,8 @@ fn users_log_in_with_the_generated_settings_across_restarts() {
         let events = secured.server.events();
         let mut events = events.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         events.find(|event| {
-            let right = ["event", "principal", "operation", "resource"].map(|field| event[field].as_str());
+            let right =
+                ["event", "principal", "operation", "resource"].map(|field| event[field].as_str());
             right == ["authorization_failed", "User:reader", "Write", "Topic"].map(Some)
         })
     });
@@ -68,7 +77,10 @@ fn an_expired_certificate_keeps_new_clients_out_until_it_is_renewed() {
     assert_eq!(topics("app").0, Some(0));
     secured.server.ctl("cert expire 1 2 3");
     let (code, output) = topics("app");
-    assert!(code == Some(68) && output.contains("its certificate has expired"), "{code:?} {output}");
+    assert!(
+        code == Some(68) && output.contains("its certificate has expired"),
+        "{code:?} {output}"
+    );
     assert!(secured.server.ctl("status").contains("3 active faults"));
     secured.server.ctl("undo");
     assert_eq!(topics("app").0, Some(0));
@@ -90,7 +102,8 @@ fn an_expired_certificate_keeps_new_clients_out_until_it_is_renewed() {
 fn removed_rights_stay_removed_when_a_locked_user_comes_back() {
     let mut secured = SecuredCluster::start(&[]);
     assert_eq!(secured.run_as("admin", &["topics", "create", "orders"], "").0, Some(0));
-    let (code, output) = secured.run_as("admin", &["acls", "remove", "reader", "Read", "topic", "*"], "");
+    let (code, output) =
+        secured.run_as("admin", &["acls", "remove", "reader", "Read", "topic", "*"], "");
     assert_eq!(code, Some(0), "{output}");
     secured.server.ctl("user lock reader");
     secured.server.stop_process();
@@ -110,15 +123,20 @@ fn own_super_users_replace_admin() {
 
 #[test]
 fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_cluster() {
-    let secured = SecuredCluster::start(&["--http=https://127.0.0.1:0", "--schema-registry=https://127.0.0.1:0"]);
+    let secured = SecuredCluster::start(&[
+        "--http=https://127.0.0.1:0",
+        "--schema-registry=https://127.0.0.1:0",
+    ]);
     let ready = secured.server.events();
     let ready: Value = ready
         .lines()
         .filter_map(|line| serde_json::from_str::<Value>(line).ok())
         .find(|event| event["event"] == "ready")
         .expect("it is ready");
-    let ca = CertificateDer::from_pem_file(secured.folder.join("ca.pem")).expect("the CA's certificate");
-    for (field, path, expected) in [("http", "/readyz", 200), ("schema_registry", "/subjects", 200)] {
+    let ca =
+        CertificateDer::from_pem_file(secured.folder.join("ca.pem")).expect("the CA's certificate");
+    for (field, path, expected) in [("http", "/readyz", 200), ("schema_registry", "/subjects", 200)]
+    {
         let url = ready[field].as_str().expect("its address");
         assert!(url.starts_with("https://127.0.0.1:"), "{url}");
         let get = |url: &str, trusted: &[CertificateDer<'static>]| {
@@ -127,6 +145,9 @@ fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_clus
         };
         assert_eq!(get(url, std::slice::from_ref(&ca)).expect("an answer"), expected);
         assert!(get(url, &[]).is_err(), "its certificate is checked");
-        assert!(get(&url.replace("https:", "http:"), &[]).is_err(), "it answers nobody who does not encrypt");
+        assert!(
+            get(&url.replace("https:", "http:"), &[]).is_err(),
+            "it answers nobody who does not encrypt"
+        );
     }
 }

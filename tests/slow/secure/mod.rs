@@ -24,7 +24,10 @@ fn clusters_test_reports_the_failing_step() {
         ..ProxyConfig::default()
     });
     let picky = ProxyConfig {
-        tls: Some(server_tls_config(&fixture.authority.issue("localhost"), Some(&fixture.authority))),
+        tls: Some(server_tls_config(
+            &fixture.authority.issue("localhost"),
+            Some(&fixture.authority),
+        )),
         ..ProxyConfig::default()
     };
     let picky = fixture.proxy(picky);
@@ -35,10 +38,22 @@ fn clusters_test_reports_the_failing_step() {
     for (proxy, config, exit, step, reason) in [
         (&open, tls.to_owned(), 0, "", "TLSv1.3"),
         (&plain, String::new(), 0, "", "everything is sent in plain text"),
-        (&misnamed, tls.to_owned(), 68, "TLS", "its certificate is not for localhost, but for elsewhere"),
+        (
+            &misnamed,
+            tls.to_owned(),
+            68,
+            "TLS",
+            "its certificate is not for localhost, but for elsewhere",
+        ),
         (&misnamed, format!("{tls}ssl.endpoint.identification.algorithm=\n"), 0, "", "TLSv1.3"),
         (&unknown, tls.to_owned(), 68, "TLS", "an authority that is not trusted here"),
-        (&unknown, format!("{tls}enable.ssl.certificate.verification=false\n"), 0, "", "was not checked"),
+        (
+            &unknown,
+            format!("{tls}enable.ssl.certificate.verification=false\n"),
+            0,
+            "",
+            "was not checked",
+        ),
         (&picky, tls.to_owned(), 68, "TLS", "it requires a client certificate"),
         (&plain, tls.to_owned(), 68, "TLS", "TLS"),
         (&open, String::new(), 68, "version", "TLS"),
@@ -54,7 +69,8 @@ fn clusters_test_reports_the_failing_step() {
         ),
     ] {
         fixture.write("client.properties", &config);
-        let args = ["clusters", "test", "-b", &proxy.address(), "--command-config", "client.properties"];
+        let args =
+            ["clusters", "test", "-b", &proxy.address(), "--command-config", "client.properties"];
         let (code, output) = fixture.run_for_output(&args);
         assert_eq!(code, Some(exit), "{config}{output}");
         assert!(output.contains(reason), "{config}{output}");
@@ -69,13 +85,27 @@ fn over_a_slow_link_all_records_arrive_and_are_counted() {
     let fixture = SecureFixture::new();
     let proxy = fixture.proxy(ProxyConfig { bytes_per_s: Some(150_000), ..ProxyConfig::default() });
     let address = proxy.address();
-    assert_eq!(fixture.run_for_output(&["topics", "create", "slow", "--partitions", "4", "-b", &address]).0, Some(0));
+    assert_eq!(
+        fixture
+            .run_for_output(&["topics", "create", "slow", "--partitions", "4", "-b", &address])
+            .0,
+        Some(0)
+    );
     // More than ten seconds of the line, which is longer than an answer may keep anybody waiting.
     let made = ["--size", "16KiB", "--count", "110"];
     let written = fixture.run(&[&["produce", "slow", "-b", &address], &made[..]].concat(), "");
     let stderr = String::from_utf8_lossy(&written.stderr).into_owned();
-    assert!(written.status.success() && stderr.contains("110 of 110 records written to slow"), "{stderr}");
+    assert!(
+        written.status.success() && stderr.contains("110 of 110 records written to slow"),
+        "{stderr}"
+    );
     let read = fixture.run(&["consume", "slow", "-b", &address, "--output", "json"], "");
-    let records: Vec<Value> = read.stdout.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice).collect();
-    assert_eq!((read.status.code(), records.len()), (Some(0), 110), "{}", String::from_utf8_lossy(&read.stderr));
+    let records: Vec<Value> =
+        read.stdout.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice).collect();
+    assert_eq!(
+        (read.status.code(), records.len()),
+        (Some(0), 110),
+        "{}",
+        String::from_utf8_lossy(&read.stderr)
+    );
 }

@@ -36,20 +36,40 @@ fn an_entry_sets_the_connection_and_the_access_mode() {
             proxy.address()
         )
     };
-    let entries = [entry("lab", ""), entry("prod", "read-only = true"), entry("mine", "read-only = false")];
+    let entries =
+        [entry("lab", ""), entry("prod", "read-only = true"), entry("mine", "read-only = false")];
     fixture.write("clusters.toml", entries.concat());
-    let run_with_password = |args: &str, input: &str| run_with_password(&fixture, Some(PASSWORD), args, input);
+    let run_with_password =
+        |args: &str, input: &str| run_with_password(&fixture, Some(PASSWORD), args, input);
     for (args, banner, error) in [
-        ("attach lab", "attached to lab, read-only, 1 broker", "`kafkarium attach --operate` may change it"),
-        ("attach prod", "attached to prod, read-only, 1 broker", "its entry in clusters.toml says so"),
+        (
+            "attach lab",
+            "attached to lab, read-only, 1 broker",
+            "`kafkarium attach --operate` may change it",
+        ),
+        (
+            "attach prod",
+            "attached to prod, read-only, 1 broker",
+            "its entry in clusters.toml says so",
+        ),
     ] {
         let (exit, output) = run_with_password(args, CHANGE_SCRIPT);
-        assert!(output.contains(banner) && output.contains("no topics") && output.contains(error), "{output}");
+        assert!(
+            output.contains(banner) && output.contains("no topics") && output.contains(error),
+            "{output}"
+        );
         assert_eq!(exit, Some(1), "a script has to know: {output}");
     }
     let (exit, output) = run_with_password("attach prod --operate", CHANGE_SCRIPT);
-    assert!(exit == Some(3) && output.contains("its entry in clusters.toml has read-only = true"), "{exit:?} {output}");
-    for args in ["topics create invoices -c prod", "produce invoices -c prod", "consume invoices --group g -c prod"] {
+    assert!(
+        exit == Some(3) && output.contains("its entry in clusters.toml has read-only = true"),
+        "{exit:?} {output}"
+    );
+    for args in [
+        "topics create invoices -c prod",
+        "produce invoices -c prod",
+        "consume invoices --group g -c prod",
+    ] {
         assert_eq!(run_with_password(args, "").0, Some(3), "{args}");
     }
     assert_eq!(
@@ -59,7 +79,10 @@ fn an_entry_sets_the_connection_and_the_access_mode() {
     );
     for (args, topic) in [("attach lab --operate", "invoices"), ("attach mine", "receipts")] {
         let (exit, output) = run_with_password(args, &CHANGE_SCRIPT.replace("invoices", topic));
-        assert!(exit == Some(0) && output.contains(&format!("{topic} is created")), "{exit:?} {output}");
+        assert!(
+            exit == Some(0) && output.contains(&format!("{topic} is created")),
+            "{exit:?} {output}"
+        );
     }
 }
 
@@ -74,13 +97,21 @@ fn a_failed_attach_reports_its_reason() {
     );
     fixture.write("clusters.toml", entry);
     let (exit, output) = run_with_password(&fixture, None, "attach lab", "");
-    assert!(exit == Some(78) && output.contains("the variable LAB_PASSWORD is not set"), "{exit:?} {output}");
+    assert!(
+        exit == Some(78) && output.contains("the variable LAB_PASSWORD is not set"),
+        "{exit:?} {output}"
+    );
     let (exit, output) = run_with_password(&fixture, Some(PASSWORD), "attach labs", "");
-    assert!(exit == Some(2) && output.contains("no cluster is named labs: there are lab"), "{exit:?} {output}");
+    assert!(
+        exit == Some(2) && output.contains("no cluster is named labs: there are lab"),
+        "{exit:?} {output}"
+    );
     assert_eq!(proxy.stats.connections.load(Ordering::SeqCst), 0, "nobody was asked");
     let (exit, output) = run_with_password(&fixture, Some("wrong"), "attach lab", "");
     assert!(
-        exit == Some(68) && output.contains("login refused: Authentication failed: Invalid username or password"),
+        exit == Some(68)
+            && output
+                .contains("login refused: Authentication failed: Invalid username or password"),
         "{exit:?} {output}"
     );
 }

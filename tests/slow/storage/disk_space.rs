@@ -1,7 +1,9 @@
 //! A store on a disk that is full, and the space that it returns.
 
 use super::crash_points::{check_crash_points, check_recovery};
-use super::{StoreAction, StoreHarness, StoreModel, batch, busy_options, create_filled_log, eager_options};
+use super::{
+    StoreAction, StoreHarness, StoreModel, batch, busy_options, create_filled_log, eager_options,
+};
 use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_points};
 use crate::damage::FolderImage;
 use crate::support::{SimulatedDisk, eventually, used_bytes};
@@ -19,7 +21,8 @@ const LARGE: LogId = LogId(1);
 fn fill_database(rig: &mut StoreHarness, mebibytes: i64) {
     create_filled_log(rig, 5);
     rig.step(&StoreAction::Create);
-    (0..mebibytes).for_each(|n| rig.write(StorageOp::Append { log: LARGE, batch: batch(n, 1, 1 << 20) }));
+    (0..mebibytes)
+        .for_each(|n| rig.write(StorageOp::Append { log: LARGE, batch: batch(n, 1, 1 << 20) }));
     rig.step(&StoreAction::AwaitFlush);
     rig.close();
 }
@@ -53,12 +56,14 @@ fn a_compaction_that_finds_the_disk_full_at_any_change_loses_nothing() {
         files.write(folder.path());
         let changes = AtomicUsize::new(0);
         let disk = files::simulate_disk(folder.path(), move || {
-            let free_bytes = if changes.fetch_add(1, Ordering::Relaxed) < succeeding { u64::MAX } else { 0 };
+            let free_bytes =
+                if changes.fetch_add(1, Ordering::Relaxed) < succeeding { u64::MAX } else { 0 };
             DiskSpace { total_bytes: u64::MAX, free_bytes }
         });
         let compacted = compact_log_dir(folder.path(), &busy_options());
         drop(disk);
-        check_recovery(folder.path(), &allowed).unwrap_or_else(|error| panic!("after {succeeding} changes: {error}"));
+        check_recovery(folder.path(), &allowed)
+            .unwrap_or_else(|error| panic!("after {succeeding} changes: {error}"));
         if compacted.is_ok() {
             assert!(succeeding > 20, "the disk was full at only {succeeding} changes");
             return;
@@ -76,13 +81,18 @@ fn the_space_of_a_deleted_log_returns_and_a_kill_meanwhile_loses_nothing() {
         rig.write(StorageOp::DeleteLog { log: LARGE });
         rig.persist(true);
         acknowledged.store(1, Ordering::SeqCst);
-        eventually("a small database", || (rig.store().fault_control().store_size_bytes() < MIB).then_some(()));
+        eventually("a small database", || {
+            (rig.store().fault_control().store_size_bytes() < MIB).then_some(())
+        });
         assert_matches_model(&rig);
         rig.step(&StoreAction::Append { log: 0, gap: 0, records: 1, body: 100 });
         rig.step(&StoreAction::Close);
     });
     assert_matches_model(&rig);
-    assert!(points.iter().any(|point| point.find_file("store.redb.making").is_some()), "it is copied");
+    assert!(
+        points.iter().any(|point| point.find_file("store.redb.making").is_some()),
+        "it is copied"
+    );
     let history = [&[before], &rig.history[rig.history.len() - 2..]].concat();
     check_crash_points(&history, &sample_crash_points(points, 150), usize::MAX);
 }

@@ -14,7 +14,12 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 /// Each large batch fills a segment, and no flush is due by age.
 fn never_flushing() -> StoreOptions {
-    StoreOptions { flush_bytes: 20_000, flush_interval: HOUR, busy_interval: HOUR, ..StoreOptions::default() }
+    StoreOptions {
+        flush_bytes: 20_000,
+        flush_interval: HOUR,
+        busy_interval: HOUR,
+        ..StoreOptions::default()
+    }
 }
 
 /// The journal's files by inode, which stays when a file is renamed for reuse.
@@ -28,7 +33,11 @@ fn journal_files(directory: &Path) -> BTreeSet<u64> {
 fn used_segment_count(directory: &Path) -> usize {
     let files = std::fs::read_dir(directory).expect("a directory").flatten();
     let files = files.filter(|file| file.file_name().to_string_lossy().starts_with("journal-"));
-    files.filter(|file| std::fs::read(file.path()).is_ok_and(|bytes| !bytes.starts_with(b"kkspare2"))).count()
+    files
+        .filter(|file| {
+            std::fs::read(file.path()).is_ok_and(|bytes| !bytes.starts_with(b"kkspare2"))
+        })
+        .count()
 }
 
 /// Writes forty segments, each with 200 kB of a new log and 100 bytes of log 0. Returns the new log.
@@ -77,7 +86,11 @@ fn a_flood_is_synced_instead_of_flushed() {
         end += 10;
     };
     (0..40).for_each(|_| write_on(&mut rig));
-    repeat_until(&mut rig, |store| store.synced_end_offset(LogId(0)).is_some_and(|end| end >= 600), write_on);
+    repeat_until(
+        &mut rig,
+        |store| store.synced_end_offset(LogId(0)).is_some_and(|end| end >= 600),
+        write_on,
+    );
     assert_eq!(rig.store().fault_control().flush_count(), 0);
     let before = rig.model().clone();
     rig.crash(CrashKind::PowerLoss);
@@ -99,7 +112,8 @@ fn what_retention_takes_before_its_flush_never_gets_into_the_database() {
     rig.persist(true);
     repeat_until(&mut rig, |store| store.fault_control().store_size_bytes() < 3_000_000, |_| ());
     rig.close();
-    let database = std::fs::metadata(directory.path().join("store.redb")).expect("flushed to").len();
+    let database =
+        std::fs::metadata(directory.path().join("store.redb")).expect("flushed to").len();
     assert!(database < 3_000_000, "{database} bytes, of 8,000,000 that were written");
     assert_eq!(StoreModel::read_from(rig.store.as_ref().expect("open")), *rig.model());
 }
@@ -127,8 +141,10 @@ fn segments_of_a_deleted_log_are_flushed_together_in_a_flood_and_other_logs_keep
 #[test]
 fn a_deletion_counts_without_a_later_write() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig =
-        StoreHarness::new(Some(directory.path()), StoreOptions { max_unflushed_bytes: 8_100_000, ..never_flushing() });
+    let mut rig = StoreHarness::new(
+        Some(directory.path()),
+        StoreOptions { max_unflushed_bytes: 8_100_000, ..never_flushing() },
+    );
     rig.step(&StoreAction::Create);
     let log = fill_segments(&mut rig);
     rig.write(StorageOp::DeleteLog { log });
@@ -180,8 +196,12 @@ fn spare_files_are_limited_and_removed_after_a_load() {
 #[test]
 fn a_few_writes_are_synced_during_a_flood_of_reads() {
     let directory = tempfile::tempdir().expect("a directory");
-    let options =
-        StoreOptions { flush_bytes: u64::MAX, backlog_bytes: u64::MAX, peak_load_bytes: 100_000, ..flooded_options() };
+    let options = StoreOptions {
+        flush_bytes: u64::MAX,
+        backlog_bytes: u64::MAX,
+        peak_load_bytes: 100_000,
+        ..flooded_options()
+    };
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 5);
     let read_on = |rig: &mut StoreHarness| {
@@ -198,8 +218,10 @@ fn a_few_writes_are_synced_during_a_flood_of_reads() {
 #[test]
 fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig =
-        StoreHarness::new(Some(directory.path()), StoreOptions { unsynced_bytes: 1_000_000, ..never_flushing() });
+    let mut rig = StoreHarness::new(
+        Some(directory.path()),
+        StoreOptions { unsynced_bytes: 1_000_000, ..never_flushing() },
+    );
     rig.step(&StoreAction::Create);
     rig.store().fault_control().set_disk_delay(Duration::from_millis(20));
     // One write fills a segment beyond the limit, and the next one closes it.
@@ -222,7 +244,10 @@ fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
 #[test]
 fn a_few_segments_that_stay_do_not_keep_deleted_ones_on_the_disk_in_a_flood() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions { peak_load_bytes: 0, ..never_flushing() });
+    let mut rig = StoreHarness::new(
+        Some(directory.path()),
+        StoreOptions { peak_load_bytes: 0, ..never_flushing() },
+    );
     rig.step(&StoreAction::Create);
     for _ in 0..3 {
         rig.step(&StoreAction::Append { log: 0, gap: 0, records: 1, body: 100_000 });
@@ -237,7 +262,10 @@ fn a_few_segments_that_stay_do_not_keep_deleted_ones_on_the_disk_in_a_flood() {
 }
 
 /// A store after a reboot, with a damaged batch in the oldest of forty waiting segments. Returns that batch's log.
-fn rebooted_with_damage<'a>(directory: &'a Path, stop: impl FnOnce(BrokerStore)) -> (StoreHarness<'a>, LogId) {
+fn rebooted_with_damage<'a>(
+    directory: &'a Path,
+    stop: impl FnOnce(BrokerStore),
+) -> (StoreHarness<'a>, LogId) {
     let mut rig = StoreHarness::new(
         Some(directory),
         StoreOptions { peak_load_bytes: 0, backlog_bytes: 20_000, ..never_flushing() },
@@ -246,8 +274,10 @@ fn rebooted_with_damage<'a>(directory: &'a Path, stop: impl FnOnce(BrokerStore))
     let log = fill_segments(&mut rig);
     stop(rig.store.take().expect("open"));
     std::fs::write(directory.join("boot"), "an earlier run").expect("written");
-    let paths = std::fs::read_dir(directory).expect("a directory").flatten().map(|file| file.path());
-    let oldest = paths.filter(|path| path.to_string_lossy().contains("journal-")).min().expect("a segment");
+    let paths =
+        std::fs::read_dir(directory).expect("a directory").flatten().map(|file| file.path());
+    let oldest =
+        paths.filter(|path| path.to_string_lossy().contains("journal-")).min().expect("a segment");
     let mut bytes = std::fs::read(&oldest).expect("readable");
     bytes[100_000] ^= 1;
     std::fs::write(&oldest, bytes).expect("written");
@@ -262,7 +292,8 @@ fn a_start_after_a_reboot_checks_old_batches_only_without_a_clean_stop() {
     assert_eq!(rig.store().log_summaries()[1].end_offset, 0, "a write may have been torn");
 
     let directory = tempfile::tempdir().expect("a directory");
-    let (mut rig, log) = rebooted_with_damage(directory.path(), |store| drop(store.close().expect("closes")));
+    let (mut rig, log) =
+        rebooted_with_damage(directory.path(), |store| drop(store.close().expect("closes")));
     assert_eq!(rig.store().log_summaries()[1].end_offset, 400);
     assert_eq!(rig.store().read(log, 0, 1).expect_err("the reader checks it").damaged, Some(0..10));
     assert_eq!(rig.store().read(log, 10, usize::MAX).expect("readable").len(), 39);

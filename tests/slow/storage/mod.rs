@@ -11,7 +11,8 @@ use kafkarium_engine::io::{LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_storage::{
-    BrokerStore, CrashKind, Durability, MemoryStore, StorageThreadEvent, StoreOptions, corrupt_journal_tail,
+    BrokerStore, CrashKind, Durability, MemoryStore, StorageThreadEvent, StoreOptions,
+    corrupt_journal_tail,
 };
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -66,7 +67,9 @@ impl StoreModel {
             StorageOp::Truncate { log, end_offset } => {
                 let (start, end, batches) = self.logs.get_mut(log).expect("a log");
                 if end_offset < end {
-                    batches.retain(|batch| batch.header.last_offset() < *end_offset && end_offset > start);
+                    batches.retain(|batch| {
+                        batch.header.last_offset() < *end_offset && end_offset > start
+                    });
                     *end = *end_offset;
                     *start = (*start).min(*end);
                 }
@@ -78,7 +81,9 @@ impl StoreModel {
             }
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
                 let (_, _, held) = self.logs.get_mut(log).expect("a log");
-                let within = |batch: &Batch| (*first_offset..*end_offset).contains(&batch.header.base_offset);
+                let within = |batch: &Batch| {
+                    (*first_offset..*end_offset).contains(&batch.header.base_offset)
+                };
                 held.retain(|batch| !within(batch));
                 held.extend(batches.iter().cloned());
                 held.sort_by_key(|batch| batch.header.base_offset);
@@ -205,8 +210,12 @@ impl<'a> StoreHarness<'a> {
         let sender = Mutex::new(sender);
         let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
         self.store = Some(match self.directory {
-            Some(directory) => BrokerStore::open(directory, self.options.clone(), notify).expect("opens"),
-            None => BrokerStore::in_memory(memory.expect("kept by the host"), &self.options, notify),
+            Some(directory) => {
+                BrokerStore::open(directory, self.options.clone(), notify).expect("opens")
+            }
+            None => {
+                BrokerStore::in_memory(memory.expect("kept by the host"), &self.options, notify)
+            }
         });
         self.notes = notes;
     }
@@ -239,7 +248,11 @@ impl<'a> StoreHarness<'a> {
         if !self.store().persist(seq, sync) {
             loop {
                 match self.notes.recv_timeout(TIMEOUT).expect("an answer") {
-                    StorageThreadEvent::Persisted { seq: persisted_seq } if persisted_seq >= seq => break,
+                    StorageThreadEvent::Persisted { seq: persisted_seq }
+                        if persisted_seq >= seq =>
+                    {
+                        break;
+                    }
                     StorageThreadEvent::Failed { reason } => panic!("{reason}"),
                     _ => {}
                 }
@@ -257,16 +270,26 @@ impl<'a> StoreHarness<'a> {
         let recovered = StoreModel::read_from(self.store.as_ref().expect("open"));
         let least = if how == CrashKind::Kill { self.persisted } else { self.synced };
         let found = (least..self.history.len()).find(|n| self.history[*n] == recovered);
-        let found = found.unwrap_or_else(|| panic!("{how:?}: not one of the states that may come back"));
+        let found =
+            found.unwrap_or_else(|| panic!("{how:?}: not one of the states that may come back"));
         if infos.len() == recovered.logs.len() && self.history.len() - 1 == found {
-            let ends = |infos: &[StoreLogSummary]| infos.iter().map(|info| info.end_offset).collect::<Vec<_>>();
-            assert_eq!(ends(&infos), ends(&self.store().log_summaries()), "what was said to be left is what came back");
+            let ends = |infos: &[StoreLogSummary]| {
+                infos.iter().map(|info| info.end_offset).collect::<Vec<_>>()
+            };
+            assert_eq!(
+                ends(&infos),
+                ends(&self.store().log_summaries()),
+                "what was said to be left is what came back"
+            );
         }
         assert!(!self.store().was_closed_cleanly());
         self.history.truncate(found + 1);
         self.persisted = found;
-        self.synced =
-            if self.directory.is_some() || how == CrashKind::PowerLoss { found } else { self.synced.min(found) };
+        self.synced = if self.directory.is_some() || how == CrashKind::PowerLoss {
+            found
+        } else {
+            self.synced.min(found)
+        };
     }
 
     fn close(&mut self) {
@@ -285,9 +308,14 @@ impl<'a> StoreHarness<'a> {
                 self.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
             }
             StoreAction::PutMeta { key, value } => {
-                self.write(StorageOp::PutMeta { key: format!("k/{key}"), value: Bytes::from(vec![*value; 3]) });
+                self.write(StorageOp::PutMeta {
+                    key: format!("k/{key}"),
+                    value: Bytes::from(vec![*value; 3]),
+                });
             }
-            StoreAction::DeleteMeta { key } => self.write(StorageOp::DeleteMeta { key: format!("k/{key}") }),
+            StoreAction::DeleteMeta { key } => {
+                self.write(StorageOp::DeleteMeta { key: format!("k/{key}") })
+            }
             StoreAction::Persist { sync } => self.persist(*sync),
             StoreAction::AwaitFlush => {
                 self.persist(false);
@@ -324,15 +352,22 @@ impl<'a> StoreHarness<'a> {
             StoreAction::Append { gap, records, body, .. } => {
                 StorageOp::Append { log, batch: batch(end + gap, *records, *body) }
             }
-            StoreAction::Truncate { back, .. } => StorageOp::Truncate { log, end_offset: (end - back).max(0) },
-            StoreAction::Trim { forward, .. } => StorageOp::Trim { log, start_offset: start + forward },
+            StoreAction::Truncate { back, .. } => {
+                StorageOp::Truncate { log, end_offset: (end - back).max(0) }
+            }
+            StoreAction::Trim { forward, .. } => {
+                StorageOp::Trim { log, start_offset: start + forward }
+            }
             StoreAction::Rewrite { first, count, keep, grow, .. } => {
-                let Some(others) = held.len().checked_sub(1).filter(|others| *others > 0) else { return };
+                let Some(others) = held.len().checked_sub(1).filter(|others| *others > 0) else {
+                    return;
+                };
                 let first = *first % others;
                 let range = &held[first..(first + count).min(others)];
                 let kept = range.iter().enumerate().filter(|(at, _)| keep >> (at % 8) & 1 == 1);
                 let changed = kept.map(|(_, batch)| {
-                    let body = batch.body().iter().copied().chain(std::iter::repeat_n(7, *grow)).collect();
+                    let body =
+                        batch.body().iter().copied().chain(std::iter::repeat_n(7, *grow)).collect();
                     Batch::from_parts(batch.header, body)
                 });
                 let from = &range[0].header;
@@ -345,9 +380,10 @@ impl<'a> StoreHarness<'a> {
                 }
             }
             StoreAction::Reset { to, .. } => StorageOp::Reset { log, offset: *to },
-            StoreAction::PutLogMeta { .. } => {
-                StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::from_static(b"e") }
-            }
+            StoreAction::PutLogMeta { .. } => StorageOp::PutMeta {
+                key: format!("log/{}/epochs", log.0),
+                value: Bytes::from_static(b"e"),
+            },
             _ => StorageOp::DeleteLog { log },
         };
         self.write(op);
@@ -369,7 +405,10 @@ fn check_against_model(directory: Option<&Path>, options: &StoreOptions, actions
                 | StoreAction::Close
         ) {
             let model = rig.model().clone();
-            assert!(StoreModel::read_from(rig.store.as_ref().expect("open")) == model, "after {action:?}");
+            assert!(
+                StoreModel::read_from(rig.store.as_ref().expect("open")) == model,
+                "after {action:?}"
+            );
         }
     }
     let model = rig.model().clone();
@@ -396,13 +435,23 @@ fn eager_options() -> StoreOptions {
 
 /// Little in memory, and all the rest in the journal, as while a broker is busy.
 fn busy_options() -> StoreOptions {
-    StoreOptions { backlog_bytes: u64::MAX, flush_interval: Duration::from_secs(3_600), ..eager_options() }
+    StoreOptions {
+        backlog_bytes: u64::MAX,
+        flush_interval: Duration::from_secs(3_600),
+        ..eager_options()
+    }
 }
 
 /// The same while nothing is flushed because too much comes: it is synced instead.
 fn flooded_options() -> StoreOptions {
     let busy_interval = Duration::from_millis(2);
-    StoreOptions { backlog_bytes: 20_000, peak_load_bytes: 0, cached_bytes: 50_000, busy_interval, ..busy_options() }
+    StoreOptions {
+        backlog_bytes: 20_000,
+        peak_load_bytes: 0,
+        cached_bytes: 50_000,
+        busy_interval,
+        ..busy_options()
+    }
 }
 
 proptest! {
@@ -472,7 +521,11 @@ fn a_flipped_byte_costs_the_damaged_record_and_nothing_before_it() {
     rig.persist(false);
     drop(rig.store.take());
     rig.open(None);
-    assert_eq!(rig.store().log_summaries()[0].end_offset, 41, "what is written behind a damaged end is found again");
+    assert_eq!(
+        rig.store().log_summaries()[0].end_offset,
+        41,
+        "what is written behind a damaged end is found again"
+    );
 }
 
 #[test]
@@ -506,8 +559,11 @@ fn a_batch_that_only_the_journal_holds_is_read_there_and_checked() {
     rig.persist(false);
     // What was journaled before leaves the memory with the next write.
     rig.persist(false);
-    let files = std::fs::read_dir(directory.path()).expect("a directory").map(|file| file.expect("a file").path());
-    let first = files.filter(|path| path.to_string_lossy().contains("journal-")).min().expect("a segment");
+    let files = std::fs::read_dir(directory.path())
+        .expect("a directory")
+        .map(|file| file.expect("a file").path());
+    let first =
+        files.filter(|path| path.to_string_lossy().contains("journal-")).min().expect("a segment");
     let mut bytes = std::fs::read(&first).expect("readable");
     // In the middle of the first batch.
     bytes[600] ^= 1;
@@ -520,14 +576,21 @@ fn a_batch_that_only_the_journal_holds_is_read_there_and_checked() {
 #[test]
 fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     let directory = tempfile::tempdir().expect("a directory");
-    let options =
-        StoreOptions { flush_bytes: 64 * 1024, flush_interval: Duration::from_secs(3_600), ..StoreOptions::default() };
+    let options = StoreOptions {
+        flush_bytes: 64 * 1024,
+        flush_interval: Duration::from_secs(3_600),
+        ..StoreOptions::default()
+    };
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 40);
     rig.persist(false);
-    assert!(rig.store().fault_control().store_size_bytes() > 40_000, "what only the journal has counts");
+    assert!(
+        rig.store().fault_control().store_size_bytes() > 40_000,
+        "what only the journal has counts"
+    );
     let memory = rig.store.take().expect("open").close().expect("closes");
-    let files = std::fs::read_dir(directory.path()).expect("a directory").map(|file| file.expect("a file"));
+    let files =
+        std::fs::read_dir(directory.path()).expect("a directory").map(|file| file.expect("a file"));
     let journaled: u64 = files
         .filter(|file| file.file_name().to_string_lossy().starts_with("journal-"))
         .map(|file| file.metadata().expect("a file").len())
@@ -562,8 +625,10 @@ fn a_write_after_synced_ones_is_flushed_soon() {
     // The write has to bypass the journal's thread, which checks the deadline anyway. It does so only if that thread is idle.
     eventually("a write on this thread", || {
         let directory = tempfile::tempdir().expect("a directory");
-        let mut rig =
-            StoreHarness::new(Some(directory.path()), StoreOptions { flush_interval, ..StoreOptions::default() });
+        let mut rig = StoreHarness::new(
+            Some(directory.path()),
+            StoreOptions { flush_interval, ..StoreOptions::default() },
+        );
         create_filled_log(&mut rig, 1);
         rig.persist(true);
         let seq = rig.seq + 1;
@@ -589,7 +654,10 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
     assert!(matches!(note, StorageThreadEvent::Failed { .. }), "{note:?}");
     assert!(control.failure_reason().is_some());
     control.set_disk_full(false);
-    assert!(rig.store.take().expect("open").close().is_err(), "a failed store is not cleanly closed");
+    assert!(
+        rig.store.take().expect("open").close().is_err(),
+        "a failed store is not cleanly closed"
+    );
     rig.open(None);
     assert!(!rig.store().was_closed_cleanly());
     assert_eq!(rig.store().log_summaries()[0].end_offset, 10);
@@ -598,8 +666,11 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
 #[test]
 fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     let directory = tempfile::tempdir().expect("a directory");
-    let options =
-        StoreOptions { max_unflushed_bytes: 3_000, flush_interval: Duration::from_secs(60), ..StoreOptions::default() };
+    let options = StoreOptions {
+        max_unflushed_bytes: 3_000,
+        flush_interval: Duration::from_secs(60),
+        ..StoreOptions::default()
+    };
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 1);
     rig.persist(false);

@@ -22,7 +22,9 @@ fn compacted_store() -> (TempDir, StoreModel, Vec<u8>) {
     let mut rig = StoreHarness::new(Some(folder.path()), eager_options());
     create_filled_log(&mut rig, 200);
     rig.step(&StoreAction::Create);
-    (0..100).for_each(|n| rig.write(StorageOp::Append { log: LogId(1), batch: batch(n * 10, 10, 1_000) }));
+    (0..100).for_each(|n| {
+        rig.write(StorageOp::Append { log: LogId(1), batch: batch(n * 10, 10, 1_000) })
+    });
     rig.persist(true);
     rig.store.take().expect("open").close().expect("closes");
     // Every batch is in the database then, whichever flushes have ended.
@@ -52,7 +54,9 @@ fn overwrite(path: &Path, position: usize, bytes: &[u8]) {
 fn damage_a_batch(database: &Path) {
     let header = batch(500, 10, 1_000).header_bytes().to_vec();
     let bytes = fs::read(database).expect("there");
-    for (position, _) in bytes.windows(header.len()).enumerate().filter(|(_, found)| *found == header) {
+    for (position, _) in
+        bytes.windows(header.len()).enumerate().filter(|(_, found)| *found == header)
+    {
         overwrite(database, position + header.len(), b"x");
     }
 }
@@ -65,7 +69,10 @@ fn it_opens_whole_also_after_a_kill_during_that_start() {
         assert!(store.was_closed_cleanly());
         assert!(StoreModel::read_from(&store) == model);
     });
-    assert!(points.iter().any(|point| point.find_file("store.sums.next").is_some()), "it gets new checksums");
+    assert!(
+        points.iter().any(|point| point.find_file("store.sums.next").is_some()),
+        "it gets new checksums"
+    );
     check_crash_points(&[model], &points, usize::MAX);
 }
 
@@ -75,7 +82,10 @@ fn damage_in_it_is_reported() {
     damage_a_batch(&folder.path().join("store.redb"));
     let store = open(folder.path());
     assert!(!StoreDataLoss::read(&store).is_empty());
-    assert_eq!(store.read(LogId(1), 500, 1).expect_err("damaged").damaged.map(|hole| hole.start), Some(500));
+    assert_eq!(
+        store.read(LogId(1), 500, 1).expect_err("damaged").damaged.map(|hole| hole.start),
+        Some(500)
+    );
     assert_eq!(store.read(LogId(1), 490, 1).expect("intact"), [batch(490, 10, 1_000)]);
 }
 
@@ -85,7 +95,9 @@ fn its_records_are_found_after_an_earlier_version_has_set_it_aside() {
     let (folder, model, old_header) = compacted_store();
     overwrite(&folder.path().join("store.redb"), 0, &old_header);
     fs::remove_file(folder.path().join("store.sums")).expect("removed");
-    let points = record_crash_points(folder.path(), |_| assert!(StoreModel::read_from(&open(folder.path())) == model));
+    let points = record_crash_points(folder.path(), |_| {
+        assert!(StoreModel::read_from(&open(folder.path())) == model)
+    });
     check_crash_points(&[model], &points, usize::MAX);
 }
 

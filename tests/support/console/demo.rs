@@ -39,6 +39,8 @@ pub fn isr_of(terminal: &PtyTerminal, partition: &str) -> Option<String> {
 pub fn wait_until_healthy(terminal: &mut PtyTerminal) {
     terminal.wait_until("a healthy cluster with its orders", |terminal| {
         let text = terminal.text();
-        text.contains("HEALTHY") && text.contains("records acknowledged") && leader_of(terminal, "orders-0").is_some()
+        text.contains("HEALTHY")
+            && text.contains("records acknowledged")
+            && leader_of(terminal, "orders-0").is_some()
     });
 }

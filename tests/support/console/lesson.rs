@@ -31,7 +31,12 @@ impl LessonConsole {
         LessonConsole::with_lesson(Arc::clone(lesson), theme, columns, rows)
     }
 
-    pub fn with_lesson(lesson: Arc<Lesson>, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
+    pub fn with_lesson(
+        lesson: Arc<Lesson>,
+        theme: ThemeName,
+        columns: u16,
+        rows: u16,
+    ) -> LessonConsole {
         let stage = build_interactive_sim(lesson);
         let palette = Arc::from(commands::palette_commands(stage.command_docs()));
         let mut model = Model::new(Theme::new(theme), palette, Rect::new(0, 0, columns, rows));
@@ -91,7 +96,13 @@ impl LessonConsole {
     pub fn buffer(&mut self) -> Buffer {
         self.refresh();
         let mut buffer = Buffer::empty(self.model.area);
-        draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+        draw_console(
+            &self.model,
+            &self.model.view,
+            &self.model.theme,
+            self.model.area,
+            &mut buffer,
+        );
         buffer
     }
 

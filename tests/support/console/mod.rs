@@ -75,7 +75,8 @@ impl FakeConsole {
     /// Selects a partition on the Cluster screen, and expands its topic.
     pub fn select(&mut self, topic: &str, partition: i32) {
         self.model.cluster.expanded_topics.insert(topic.into());
-        self.model.cluster.list.selected = Some(kafkarium_view::PartitionName::new(topic, partition));
+        self.model.cluster.list.selected =
+            Some(kafkarium_view::PartitionName::new(topic, partition));
         self.refresh();
     }
 
@@ -88,7 +89,13 @@ impl FakeConsole {
 
     pub fn buffer(&self) -> Buffer {
         let mut buffer = Buffer::empty(self.model.area);
-        draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+        draw_console(
+            &self.model,
+            &self.model.view,
+            &self.model.theme,
+            self.model.area,
+            &mut buffer,
+        );
         buffer
     }
 

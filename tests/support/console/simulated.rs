@@ -33,8 +33,10 @@ impl SimConsoles {
     }
 
     pub fn with_controllers(seed: u64, dedicated_controllers: u8) -> SimConsoles {
-        let stage =
-            InteractiveSim::new(SimRun::interactive(seed, NodeCounts { brokers: 3, dedicated_controllers }), seed);
+        let stage = InteractiveSim::new(
+            SimRun::interactive(seed, NodeCounts { brokers: 3, dedicated_controllers }),
+            seed,
+        );
         let console = |(columns, rows)| {
             let palette = Arc::from(commands::palette_commands(stage.command_docs()));
             Model::new(Theme::new(ThemeName::Dark), palette, Rect::new(0, 0, columns, rows))
@@ -87,7 +89,10 @@ impl SimConsoles {
     pub fn keys(&mut self, text: &str) {
         for character in text.chars() {
             for model in &mut self.consoles {
-                update(model, Msg::Key(KeyEvent::new(KeyCode::Char(character), KeyModifiers::NONE)));
+                update(
+                    model,
+                    Msg::Key(KeyEvent::new(KeyCode::Char(character), KeyModifiers::NONE)),
+                );
             }
             self.refresh();
         }
@@ -135,9 +140,14 @@ impl SimConsoles {
             let mut buffer = Buffer::empty(model.area);
             draw_console(model, &model.view, &model.theme, model.area, &mut buffer);
             // The number of events does not belong to the picture.
-            let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+            let steps = kafkarium_tui::numbers::format_count(
+                model.view.host.world.map_or(0, |world| world.steps),
+            );
             let text = screenshot::to_text(&buffer);
-            text.replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())))
+            text.replace(
+                &format!("step {steps} "),
+                &format!("step {} ", "n".repeat(steps.chars().count())),
+            )
         };
         self.consoles.iter().map(render).collect::<Vec<_>>().join("\n")
     }
@@ -165,10 +175,19 @@ pub struct SimulatedConsole {
 impl SimulatedConsole {
     /// A simulated cluster with three brokers, four topics and some load, on the Topics screen.
     pub fn new(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
-        let mut world = SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(11, 3), 11), theme, columns, rows);
+        let mut world = SimulatedConsole::on(
+            InteractiveSim::new(SimRun::interactive(11, 3), 11),
+            theme,
+            columns,
+            rows,
+        );
         world.execute("topic create orders --partitions 6 --replicas 3 --config min.insync.replicas=2 --config retention.ms=3600000");
-        world.execute("topic create customers --partitions 3 --replicas 3 --config cleanup.policy=compact");
-        world.execute("topic create clicks --partitions 4 --replicas 2 --config min.insync.replicas=1");
+        world.execute(
+            "topic create customers --partitions 3 --replicas 3 --config cleanup.policy=compact",
+        );
+        world.execute(
+            "topic create clicks --partitions 4 --replicas 2 --config min.insync.replicas=1",
+        );
         world.execute("topic create audit.log --partitions 1 --replicas 1");
         world.execute("produce orders --rate 60/s");
         world.execute("produce clicks --rate 25/s");
@@ -200,7 +219,10 @@ impl SimulatedConsole {
     pub fn produce(&mut self, draft: &ProduceFormInput) {
         self.stage.produce(draft);
         let replies = self.stage.take_replies();
-        assert!(replies.iter().all(|reply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. })), "{replies:?}");
+        assert!(
+            replies.iter().all(|reply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. })),
+            "{replies:?}"
+        );
     }
 
     pub fn advance(&mut self, milliseconds: u64) {
@@ -255,7 +277,13 @@ impl SimulatedConsole {
 
     pub fn buffer(&self) -> Buffer {
         let mut buffer = Buffer::empty(self.model.area);
-        draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+        draw_console(
+            &self.model,
+            &self.model.view,
+            &self.model.theme,
+            self.model.area,
+            &mut buffer,
+        );
         buffer
     }
 
@@ -269,7 +297,10 @@ impl SimulatedConsole {
         let buffer = self.buffer();
         let steps = format_count(self.model.view.host.world.map_or(0, |world| world.steps));
         let text = screenshot::to_text(&buffer);
-        let text = text.replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())));
+        let text = text.replace(
+            &format!("step {steps} "),
+            &format!("step {} ", "n".repeat(steps.chars().count())),
+        );
         format!("{text}\n{}", style_grid(&buffer))
     }
 

@@ -1,6 +1,9 @@
 //! Certificates for the proxy: an authority, and those that it issues.
 
-use rcgen::{BasicConstraints, Certificate, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
+use rcgen::{
+    BasicConstraints, Certificate, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer,
+    KeyPair,
+};
 use rustls::ServerConfig;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -31,22 +34,28 @@ impl TestCa {
     pub fn issue(&self, name: &str) -> IssuedCertificate {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new([name.to_owned()]).expect("a name");
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        IssuedCertificate { certificate: params.signed_by(&key, &self.issuer).expect("signed"), key }
+        params.extended_key_usages =
+            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        IssuedCertificate {
+            certificate: params.signed_by(&key, &self.issuer).expect("signed"),
+            key,
+        }
     }
 }
 
 /// How a broker that is `leaf` speaks TLS. With `clients` it wants certificates that this authority vouches for.
 pub fn server_tls_config(leaf: &IssuedCertificate, clients: Option<&TestCa>) -> Arc<ServerConfig> {
     let provider = Arc::new(kafkarium_net::tls::crypto_provider());
-    let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
+    let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
+        .with_safe_default_protocol_versions();
     let builder = builder.expect("versions");
     let builder = match clients {
         None => builder.with_no_client_auth(),
         Some(authority) => {
             let mut roots = rustls::RootCertStore::empty();
             roots.add(authority.certificate.der().clone()).expect("an authority");
-            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
+            let verifier =
+                WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
             builder.with_client_cert_verifier(verifier.expect("a verifier"))
         }
     };

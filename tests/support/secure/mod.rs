@@ -81,9 +81,15 @@ pub fn java_config(proxy: &SecureProxy, mechanism: &str, password: &str) -> Stri
     )
 }
 
-pub fn run_with_config(home: &Path, settings: &Path, args: &[&str], input: &str) -> (Option<i32>, String) {
+pub fn run_with_config(
+    home: &Path,
+    settings: &Path,
+    args: &[&str],
+    input: &str,
+) -> (Option<i32>, String) {
     let settings = settings.to_str().expect("a path of ours");
-    let Output { status, stdout, stderr } = run(home, &[args, &["--command-config", settings]].concat(), input);
+    let Output { status, stdout, stderr } =
+        run(home, &[args, &["--command-config", settings]].concat(), input);
     (status.code(), String::from_utf8([stdout, stderr].concat()).expect("UTF-8"))
 }
 
@@ -91,7 +97,8 @@ pub fn run_with_config(home: &Path, settings: &Path, args: &[&str], input: &str)
 pub fn settings_folder(server: &ServerProcess) -> PathBuf {
     let ready = eventually("the event `ready`", || {
         let events = server.events();
-        let mut events = events.lines().rev().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let mut events =
+            events.lines().rev().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         events.find(|event| event["event"] == "ready")
     });
     PathBuf::from(ready["secure"]["folder"].as_str().expect("a folder"))

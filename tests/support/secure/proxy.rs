@@ -87,13 +87,17 @@ pub type Writer = Arc<tokio::sync::Mutex<Box<dyn AsyncWrite + Send + Unpin>>>;
 impl SecureProxy {
     /// Stands before the broker on this port of 127.0.0.1.
     pub fn start(broker: u16, settings: ProxyConfig) -> SecureProxy {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(2)
+            .enable_all()
+            .build()
+            .expect("a runtime");
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a free port");
         let port = listener.local_addr().expect("an address").port();
         let stats = Arc::new(ProxyStats::default());
         let busy_until = [Mutex::new(Instant::now()), Mutex::new(Instant::now())];
-        let shared = Arc::new(ProxyState { settings, broker, port, stats: Arc::clone(&stats), busy_until });
+        let shared =
+            Arc::new(ProxyState { settings, broker, port, stats: Arc::clone(&stats), busy_until });
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 shared.stats.connections.fetch_add(1, Ordering::SeqCst);
@@ -113,26 +117,34 @@ impl SecureProxy {
 
 async fn serve(stream: TcpStream, shared: &Arc<ProxyState>) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let (mut reader, writer): (Reader, Box<dyn AsyncWrite + Send + Unpin>) = match &shared.settings.tls {
-        Some(config) => {
-            let (reader, writer) = tokio::io::split(TlsAcceptor::from(Arc::clone(config)).accept(stream).await?);
-            (Box::new(reader), Box::new(writer))
-        }
-        None => {
-            let (reader, writer) = stream.into_split();
-            (Box::new(reader), Box::new(writer))
-        }
-    };
+    let (mut reader, writer): (Reader, Box<dyn AsyncWrite + Send + Unpin>) =
+        match &shared.settings.tls {
+            Some(config) => {
+                let (reader, writer) =
+                    tokio::io::split(TlsAcceptor::from(Arc::clone(config)).accept(stream).await?);
+                (Box::new(reader), Box::new(writer))
+            }
+            None => {
+                let (reader, writer) = stream.into_split();
+                (Box::new(reader), Box::new(writer))
+            }
+        };
     let writer: Writer = Arc::new(tokio::sync::Mutex::new(writer));
-    let (mut from_broker, mut to_broker) = TcpStream::connect(("127.0.0.1", shared.broker)).await?.into_split();
+    let (mut from_broker, mut to_broker) =
+        TcpStream::connect(("127.0.0.1", shared.broker)).await?.into_split();
     let in_flight = Arc::new(Mutex::new(std::collections::VecDeque::<RequestHeader>::new()));
     let pending = Arc::clone(&in_flight);
     let back = Arc::clone(&writer);
     let outwards = Arc::clone(shared);
     let responder = tokio::spawn(async move {
         while let Ok(frame) = read_frame(&mut from_broker, None).await {
-            let header = pending.lock().expect("no panic").pop_front().expect("an answer to a question");
-            let frame = if is_rewritten(header.api) { rewrite_response(&header, frame, &outwards) } else { frame };
+            let header =
+                pending.lock().expect("no panic").pop_front().expect("an answer to a question");
+            let frame = if is_rewritten(header.api) {
+                rewrite_response(&header, frame, &outwards)
+            } else {
+                frame
+            };
             if write_frame(&mut *back.lock().await, &frame, Some(&*outwards)).await.is_err() {
                 return;
             }
@@ -146,7 +158,10 @@ async fn serve(stream: TcpStream, shared: &Arc<ProxyState>) -> io::Result<()> {
 
 /// What clients learn other addresses and other APIs from.
 fn is_rewritten(api: ApiKey) -> bool {
-    matches!(api, ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::DescribeCluster | ApiKey::FindCoordinator)
+    matches!(
+        api,
+        ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::DescribeCluster | ApiKey::FindCoordinator
+    )
 }
 
 async fn handle_requests(
@@ -165,12 +180,15 @@ async fn handle_requests(
         let version = frame.slice(2..4).get_i16();
         let id = frame.slice(4..8).get_i32();
         if let Some(sasl) = &shared.settings.sasl {
-            let body = frame.slice(8 + 2 + usize::try_from(frame.slice(8..10).get_i16()).unwrap_or(0)..);
+            let body =
+                frame.slice(8 + 2 + usize::try_from(frame.slice(8..10).get_i16()).unwrap_or(0)..);
             if key == SASL_HANDSHAKE {
-                let mechanism =
-                    SaslHandshakeRequest::decode(&mut body.clone(), version).map_err(io::Error::other)?.mechanism;
+                let mechanism = SaslHandshakeRequest::decode(&mut body.clone(), version)
+                    .map_err(io::Error::other)?
+                    .mechanism;
                 let is_offered = sasl.mechanisms.contains(&&*mechanism);
-                let offered = sasl.mechanisms.iter().map(|name| StrBytes::from_static_str(name)).collect();
+                let offered =
+                    sasl.mechanisms.iter().map(|name| StrBytes::from_static_str(name)).collect();
                 let response = SaslHandshakeResponse::default().with_mechanisms(offered);
                 let response = response.with_error_code(if is_offered { 0 } else { 33 });
                 login = is_offered.then(|| SaslServer::new(&mechanism, sasl.user, sasl.secret));
@@ -178,8 +196,9 @@ async fn handle_requests(
                 continue;
             }
             if key == SASL_AUTHENTICATE {
-                let auth_bytes =
-                    SaslAuthenticateRequest::decode(&mut body.clone(), version).map_err(io::Error::other)?.auth_bytes;
+                let auth_bytes = SaslAuthenticateRequest::decode(&mut body.clone(), version)
+                    .map_err(io::Error::other)?
+                    .auth_bytes;
                 let verdict = login.as_mut().expect("a handshake came first").evaluate(&auth_bytes);
                 let mut response = SaslAuthenticateResponse::default();
                 match &verdict {
@@ -188,14 +207,20 @@ async fn handle_requests(
                         logins += 1;
                         shared.stats.accepted.fetch_add(1, Ordering::SeqCst);
                         shared.stats.max_logins_per_connection.fetch_max(logins, Ordering::SeqCst);
-                        until = sasl.session.map(|session| Instant::now() + session + SESSION_GRACE);
-                        let lifetime_ms =
-                            sasl.session.map_or(0, |session| i64::try_from(session.as_millis()).expect("short"));
-                        response = response.with_auth_bytes(last.clone()).with_session_lifetime_ms(lifetime_ms);
+                        until =
+                            sasl.session.map(|session| Instant::now() + session + SESSION_GRACE);
+                        let lifetime_ms = sasl.session.map_or(0, |session| {
+                            i64::try_from(session.as_millis()).expect("short")
+                        });
+                        response = response
+                            .with_auth_bytes(last.clone())
+                            .with_session_lifetime_ms(lifetime_ms);
                     }
                     SaslReply::Rejected => {
                         shared.stats.rejected.fetch_add(1, Ordering::SeqCst);
-                        let message = StrBytes::from_static_str("Authentication failed: Invalid username or password");
+                        let message = StrBytes::from_static_str(
+                            "Authentication failed: Invalid username or password",
+                        );
                         response = response.with_error_code(58).with_error_message(Some(message));
                     }
                 }
@@ -211,7 +236,8 @@ async fn handle_requests(
             }
         }
         let api = ApiKey::from_key(key).expect("an API that we serve");
-        let header = RequestHeader { api, version, correlation_id: id, client_id: None, client_host: None };
+        let header =
+            RequestHeader { api, version, correlation_id: id, client_id: None, client_host: None };
         in_flight.lock().expect("no panic").push_back(header);
         write_frame(to_broker, &frame, None).await?;
     }
@@ -219,24 +245,38 @@ async fn handle_requests(
 
 /// An answer in which the broker is where the front is, and serves SASL.
 fn rewrite_response(header: &RequestHeader, frame: Bytes, shared: &ProxyState) -> Bytes {
-    let (_, mut response) = codec::decode_response(header.api, header.version, frame).expect("our broker's answer");
+    let (_, mut response) =
+        codec::decode_response(header.api, header.version, frame).expect("our broker's answer");
     let host = StrBytes::from_static_str("localhost");
     let port = i32::from(shared.port);
     match &mut response {
         Response::ApiVersions(response) if shared.settings.sasl.is_some() => {
             let sasl = [(SASL_HANDSHAKE, 1), (SASL_AUTHENTICATE, 2)];
-            let sasl = sasl.map(|(key, newest)| ApiVersion::default().with_api_key(key).with_max_version(newest));
+            let sasl = sasl.map(|(key, newest)| {
+                ApiVersion::default().with_api_key(key).with_max_version(newest)
+            });
             response.api_keys.extend(sasl);
         }
         Response::Metadata(response) => {
-            response.brokers.iter_mut().for_each(|broker| (broker.host, broker.port) = (host.clone(), port));
+            response
+                .brokers
+                .iter_mut()
+                .for_each(|broker| (broker.host, broker.port) = (host.clone(), port));
         }
         Response::DescribeCluster(response) => {
-            response.brokers.iter_mut().for_each(|broker| (broker.host, broker.port) = (host.clone(), port));
+            response
+                .brokers
+                .iter_mut()
+                .for_each(|broker| (broker.host, broker.port) = (host.clone(), port));
         }
-        Response::FindCoordinator(response) if header.version < 4 => (response.host, response.port) = (host, port),
+        Response::FindCoordinator(response) if header.version < 4 => {
+            (response.host, response.port) = (host, port)
+        }
         Response::FindCoordinator(response) => {
-            response.coordinators.iter_mut().for_each(|found| (found.host, found.port) = (host.clone(), port));
+            response
+                .coordinators
+                .iter_mut()
+                .for_each(|found| (found.host, found.port) = (host.clone(), port));
         }
         _ => {}
     }
@@ -258,7 +298,10 @@ async fn write_response(
     write_frame(&mut *writer.lock().await, &frame, Some(shared)).await
 }
 
-async fn read_frame(reader: &mut (impl AsyncRead + Unpin), line: Option<&ProxyState>) -> io::Result<Bytes> {
+async fn read_frame(
+    reader: &mut (impl AsyncRead + Unpin),
+    line: Option<&ProxyState>,
+) -> io::Result<Bytes> {
     let length = usize::try_from(reader.read_i32().await?).map_err(io::Error::other)?;
     if length > FRAME_BYTES_MAX {
         return Err(io::ErrorKind::InvalidData.into());
@@ -287,10 +330,13 @@ async fn write_frame(
 
 /// Waits as long as so many bytes take on the line, after those that are on it already.
 async fn throttle(line: Option<&ProxyState>, direction: usize, bytes: usize) {
-    let Some((line, rate)) = line.and_then(|line| Some((line, line.settings.bytes_per_s?))) else { return };
+    let Some((line, rate)) = line.and_then(|line| Some((line, line.settings.bytes_per_s?))) else {
+        return;
+    };
     let until = {
         let mut busy_until = line.busy_until[direction].lock().expect("no panic");
-        *busy_until = busy_until.max(Instant::now()) + Duration::from_secs_f64(bytes as f64 / rate as f64);
+        *busy_until =
+            busy_until.max(Instant::now()) + Duration::from_secs_f64(bytes as f64 / rate as f64);
         *busy_until
     };
     tokio::time::sleep_until(until).await;

@@ -42,12 +42,20 @@ impl SaslServer {
     pub fn evaluate(&mut self, message: &[u8]) -> SaslReply {
         let text = std::str::from_utf8(message).expect("text");
         match self.mechanism.as_str() {
-            "PLAIN" if text == format!("\0{}\0{}", self.user, self.secret) => SaslReply::Accepted(Bytes::new()),
-            "OAUTHBEARER" if text == "\u{1}" => SaslReply::Rejected,
-            "OAUTHBEARER" if text.split('\u{1}').any(|part| part == format!("auth=Bearer {}", self.secret)) => {
+            "PLAIN" if text == format!("\0{}\0{}", self.user, self.secret) => {
                 SaslReply::Accepted(Bytes::new())
             }
-            "OAUTHBEARER" => SaslReply::Challenge(Bytes::from_static(br#"{"status":"invalid_token"}"#)),
+            "OAUTHBEARER" if text == "\u{1}" => SaslReply::Rejected,
+            "OAUTHBEARER"
+                if text
+                    .split('\u{1}')
+                    .any(|part| part == format!("auth=Bearer {}", self.secret)) =>
+            {
+                SaslReply::Accepted(Bytes::new())
+            }
+            "OAUTHBEARER" => {
+                SaslReply::Challenge(Bytes::from_static(br#"{"status":"invalid_token"}"#))
+            }
             "SCRAM-SHA-256" | "SCRAM-SHA-512" => self.scram(text),
             _ => SaslReply::Rejected,
         }
@@ -55,12 +63,15 @@ impl SaslServer {
 
     fn scram(&mut self, text: &str) -> SaslReply {
         let field = |text: &str, name: &str| {
-            text.split(',').find_map(|part| part.strip_prefix(name).map(str::to_owned)).expect("a field")
+            text.split(',')
+                .find_map(|part| part.strip_prefix(name).map(str::to_owned))
+                .expect("a field")
         };
         let Some((first, challenge)) = self.transcript.take() else {
             let first = text.strip_prefix("n,,").expect("no channel binding").to_owned();
             let nonce = field(&first, "r=");
-            let challenge = format!("r={nonce}servers,s={},i={ITERATIONS}", BASE64_STANDARD.encode(SALT));
+            let challenge =
+                format!("r={nonce}servers,s={},i={ITERATIONS}", BASE64_STANDARD.encode(SALT));
             self.transcript = Some((first, challenge.clone()));
             return SaslReply::Challenge(challenge.into());
         };
@@ -78,8 +89,13 @@ impl SaslServer {
         let stored = digest::digest(hash, sign(&salted, b"Client Key").as_ref());
         let signature = sign(stored.as_ref(), messages.as_bytes());
         let proof = BASE64_STANDARD.decode(proof).expect("base64");
-        let key: Vec<u8> = proof.iter().zip(signature.as_ref()).map(|(proof, signature)| proof ^ signature).collect();
-        let is_known = digest::digest(hash, &key).as_ref() == stored.as_ref() && field(&first, "n=") == self.user;
+        let key: Vec<u8> = proof
+            .iter()
+            .zip(signature.as_ref())
+            .map(|(proof, signature)| proof ^ signature)
+            .collect();
+        let is_known = digest::digest(hash, &key).as_ref() == stored.as_ref()
+            && field(&first, "n=") == self.user;
         let server = sign(sign(&salted, b"Server Key").as_ref(), messages.as_bytes());
         match is_known {
             true => SaslReply::Accepted(format!("v={}", BASE64_STANDARD.encode(server)).into()),

@@ -8,8 +8,12 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
-use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponsePartition, MetadataResponseTopic,
+};
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
@@ -65,7 +69,11 @@ impl ScriptedMember {
     }
 
     /// Takes the only request of a type that it has to have sent by now.
-    fn take_request(&mut self, what: &str, matches: impl Fn(&Request) -> bool) -> OutgoingClientRequest {
+    fn take_request(
+        &mut self,
+        what: &str,
+        matches: impl Fn(&Request) -> bool,
+    ) -> OutgoingClientRequest {
         self.poll();
         let index = self.calls.iter().position(|call| matches(&call.request));
         let index = index.unwrap_or_else(|| panic!("{what} was not sent, but {:?}", self.calls));
@@ -73,7 +81,11 @@ impl ScriptedMember {
     }
 
     fn respond(&mut self, call: &OutgoingClientRequest, response: Response) {
-        self.member.on_result(self.now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
+        self.member.on_result(
+            self.now_ms,
+            call.id,
+            ClientRequestResult::Response(Box::new(response)),
+        );
         self.poll();
     }
 
@@ -92,7 +104,9 @@ impl ScriptedMember {
     }
 
     fn respond_find_coordinator(&mut self, broker: i32) {
-        let call = self.take_request("the coordinator", |request| matches!(request, Request::FindCoordinator(_)));
+        let call = self.take_request("the coordinator", |request| {
+            matches!(request, Request::FindCoordinator(_))
+        });
         let found = Coordinator::default()
             .with_key(to_str_bytes(GROUP))
             .with_node_id(m::BrokerId(broker))
@@ -100,7 +114,9 @@ impl ScriptedMember {
             .with_port(9092);
         self.respond(
             &call,
-            Response::FindCoordinator(m::FindCoordinatorResponse::default().with_coordinators(vec![found])),
+            Response::FindCoordinator(
+                m::FindCoordinatorResponse::default().with_coordinators(vec![found]),
+            ),
         );
     }
 
@@ -124,13 +140,20 @@ impl ScriptedMember {
             .with_metadata(join.protocols[0].metadata.clone());
         let other = |(id, owned): &(&str, &[i32])| {
             let owned = owned.iter().map(|number| ("orders".to_owned(), *number)).collect();
-            let subscription =
-                ConsumerSubscription { topics: vec!["orders".to_owned()], owned, generation: generation - 1 };
+            let subscription = ConsumerSubscription {
+                topics: vec!["orders".to_owned()],
+                owned,
+                generation: generation - 1,
+            };
             JoinGroupResponseMember::default()
                 .with_member_id(to_str_bytes(id))
                 .with_metadata(encode_subscription(&subscription))
         };
-        let members = if leads { std::iter::once(own).chain(others.iter().map(other)).collect() } else { Vec::new() };
+        let members = if leads {
+            std::iter::once(own).chain(others.iter().map(other)).collect()
+        } else {
+            Vec::new()
+        };
         let response = m::JoinGroupResponse::default()
             .with_generation_id(generation)
             .with_protocol_name(Some(to_str_bytes(protocol)))
@@ -143,8 +166,9 @@ impl ScriptedMember {
 
     fn join_error(&mut self, error: ErrorCode, member_id: &str) -> m::JoinGroupRequest {
         let (call, join) = self.join_call();
-        let response =
-            m::JoinGroupResponse::default().with_error_code(error.code()).with_member_id(to_str_bytes(member_id));
+        let response = m::JoinGroupResponse::default()
+            .with_error_code(error.code())
+            .with_member_id(to_str_bytes(member_id));
         self.respond(&call, Response::JoinGroup(response));
         join
     }
@@ -152,7 +176,8 @@ impl ScriptedMember {
     fn respond_sync(&mut self, assigned: &[i32]) -> m::SyncGroupRequest {
         let call = self.take_request("to sync", |request| matches!(request, Request::SyncGroup(_)));
         let assigned = assigned.iter().map(|number| ("orders".to_owned(), *number)).collect();
-        let response = m::SyncGroupResponse::default().with_assignment(encode_assignment(&assigned));
+        let response =
+            m::SyncGroupResponse::default().with_assignment(encode_assignment(&assigned));
         self.respond(&call, Response::SyncGroup(response));
         let Request::SyncGroup(sync) = call.request else { unreachable!() };
         sync
@@ -160,59 +185,87 @@ impl ScriptedMember {
 
     /// Responds with the same committed offset for all requested partitions; −1 means none.
     fn respond_offsets(&mut self, offset: i64) {
-        let call = self.take_request("offsets", |request| matches!(request, Request::OffsetFetch(_)));
+        let call =
+            self.take_request("offsets", |request| matches!(request, Request::OffsetFetch(_)));
         let Request::OffsetFetch(fetch) = &call.request else { unreachable!() };
         let requested = fetch.groups[0].topics.as_ref().expect("topics").iter();
         let topics = requested.map(|topic| {
             let parts = topic.partition_indexes.iter().map(|number| {
-                OffsetFetchResponsePartitions::default().with_partition_index(*number).with_committed_offset(offset)
+                OffsetFetchResponsePartitions::default()
+                    .with_partition_index(*number)
+                    .with_committed_offset(offset)
             });
-            OffsetFetchResponseTopics::default().with_name(topic.name.clone()).with_partitions(parts.collect())
+            OffsetFetchResponseTopics::default()
+                .with_name(topic.name.clone())
+                .with_partitions(parts.collect())
         });
         let group = OffsetFetchResponseGroup::default().with_topics(topics.collect());
-        self.respond(&call, Response::OffsetFetch(m::OffsetFetchResponse::default().with_groups(vec![group])));
+        self.respond(
+            &call,
+            Response::OffsetFetch(m::OffsetFetchResponse::default().with_groups(vec![group])),
+        );
     }
 
     fn respond_heartbeat(&mut self, error: ErrorCode) {
         let interval_ms = u64::from(self.member.options.heartbeat_interval_ms);
         self.wait(interval_ms);
-        let call = self.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
-        self.respond(&call, Response::Heartbeat(m::HeartbeatResponse::default().with_error_code(error.code())));
+        let call =
+            self.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+        self.respond(
+            &call,
+            Response::Heartbeat(m::HeartbeatResponse::default().with_error_code(error.code())),
+        );
     }
 
     /// The offsets in its commit, and the generation.
     fn respond_commit(&mut self, error: ErrorCode) -> (BTreeMap<i32, i64>, i32) {
-        let call = self.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
+        let call =
+            self.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
         let Request::OffsetCommit(commit) = &call.request else { unreachable!() };
-        let committed: BTreeMap<i32, i64> =
-            commit.topics[0].partitions.iter().map(|part| (part.partition_index, part.committed_offset)).collect();
+        let committed: BTreeMap<i32, i64> = commit.topics[0]
+            .partitions
+            .iter()
+            .map(|part| (part.partition_index, part.committed_offset))
+            .collect();
         let generation = commit.generation_id_or_member_epoch;
         let parts = committed.keys().map(|number| {
-            OffsetCommitResponsePartition::default().with_partition_index(*number).with_error_code(error.code())
+            OffsetCommitResponsePartition::default()
+                .with_partition_index(*number)
+                .with_error_code(error.code())
         });
-        let committed_topic =
-            OffsetCommitResponseTopic::default().with_name(topic("orders")).with_partitions(parts.collect());
+        let committed_topic = OffsetCommitResponseTopic::default()
+            .with_name(topic("orders"))
+            .with_partitions(parts.collect());
         self.respond(
             &call,
-            Response::OffsetCommit(m::OffsetCommitResponse::default().with_topics(vec![committed_topic])),
+            Response::OffsetCommit(
+                m::OffsetCommitResponse::default().with_topics(vec![committed_topic]),
+            ),
         );
         (committed, generation)
     }
 
     fn respond_metadata(&mut self, partitions: i32) {
         let call = self.take_request("metadata", |request| matches!(request, Request::Metadata(_)));
-        let parts = (0..partitions).map(|number| MetadataResponsePartition::default().with_partition_index(number));
-        let mut topic_metadata =
-            MetadataResponseTopic::default().with_name(Some(topic("orders"))).with_partitions(parts.collect());
+        let parts = (0..partitions)
+            .map(|number| MetadataResponsePartition::default().with_partition_index(number));
+        let mut topic_metadata = MetadataResponseTopic::default()
+            .with_name(Some(topic("orders")))
+            .with_partitions(parts.collect());
         if partitions == 0 {
-            topic_metadata = topic_metadata.with_error_code(ErrorCode::UnknownTopicOrPartition.code());
+            topic_metadata =
+                topic_metadata.with_error_code(ErrorCode::UnknownTopicOrPartition.code());
         }
-        self.respond(&call, Response::Metadata(m::MetadataResponse::default().with_topics(vec![topic_metadata])));
+        self.respond(
+            &call,
+            Response::Metadata(m::MetadataResponse::default().with_topics(vec![topic_metadata])),
+        );
     }
 
     /// Responds with the assignment of each member.
     fn respond_describe(&mut self, state: &str, assigned: &[&[i32]]) {
-        let call = self.take_request("the group", |request| matches!(request, Request::DescribeGroups(_)));
+        let call =
+            self.take_request("the group", |request| matches!(request, Request::DescribeGroups(_)));
         let member = |numbers: &&[i32]| {
             let assigned = numbers.iter().map(|number| ("orders".to_owned(), *number)).collect();
             DescribedGroupMember::default().with_member_assignment(encode_assignment(&assigned))
@@ -220,7 +273,10 @@ impl ScriptedMember {
         let group = DescribedGroup::default()
             .with_group_state(to_str_bytes(state))
             .with_members(assigned.iter().map(member).collect());
-        self.respond(&call, Response::DescribeGroups(m::DescribeGroupsResponse::default().with_groups(vec![group])));
+        self.respond(
+            &call,
+            Response::DescribeGroups(m::DescribeGroupsResponse::default().with_groups(vec![group])),
+        );
     }
 
     fn events(&mut self) -> Vec<GroupMemberClientEvent> {
@@ -229,7 +285,10 @@ impl ScriptedMember {
 }
 
 /// A member of generation 1 that follows and owns these partitions, each committed at 10.
-fn stable_follower(assigned: &[i32], change: impl Fn(&mut GroupMemberClientOptions)) -> ScriptedMember {
+fn stable_follower(
+    assigned: &[i32],
+    change: impl Fn(&mut GroupMemberClientOptions),
+) -> ScriptedMember {
     let mut script = ScriptedMember::new(change);
     script.respond_find_coordinator(2);
     let protocol = script.member.options.assignors[0].name();
@@ -260,7 +319,10 @@ fn a_member_gets_an_id_joins_syncs_and_fetches_its_offsets() {
     let placed = [0, 1].map(|number| (part(number), Some(position_at(7)))).into_iter().collect();
     assert_eq!(
         script.events(),
-        [GroupMemberClientEvent::Joined { generation: 1, partitions: 2 }, GroupMemberClientEvent::Assigned(placed)]
+        [
+            GroupMemberClientEvent::Joined { generation: 1, partitions: 2 },
+            GroupMemberClientEvent::Assigned(placed)
+        ]
     );
     assert_eq!(script.member.owned_partitions(), &parts(&[0, 1]));
 }
@@ -303,7 +365,10 @@ fn the_leader_joins_again_when_a_topic_grows_or_appears() {
     script.respond_offsets(-1);
     script.wait(script.member.options.metadata_max_age_ms);
     script.respond_metadata(2);
-    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "nothing has changed");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::JoinGroup(_))),
+        "nothing has changed"
+    );
     script.wait(script.member.options.metadata_max_age_ms);
     script.respond_metadata(3);
     let join = script.respond_join(2, "range", &[], true);
@@ -319,7 +384,10 @@ fn a_missing_topic_is_assigned_once_it_is_created() {
     script.respond_sync(&[]);
     script.wait(super::classic::MISSING_TOPIC_MS);
     script.respond_metadata(0);
-    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "it is not there yet");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::JoinGroup(_))),
+        "it is not there yet"
+    );
     script.wait(super::classic::MISSING_TOPIC_MS);
     script.respond_metadata(2);
     let join = script.respond_join(2, "range", &[], true);
@@ -332,7 +400,10 @@ fn an_eager_rebalance_commits_and_revokes_everything_before_rejoining() {
     script.member.mark_processed(&part(0), position_at(25));
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
     assert_eq!(script.events(), [GroupMemberClientEvent::Revoked(parts(&[0, 1]))]);
-    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "the commit comes first");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::JoinGroup(_))),
+        "the commit comes first"
+    );
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 1));
     script.respond_join(2, "range", &[], false);
     script.respond_sync(&[1]);
@@ -344,18 +415,30 @@ fn a_cooperative_rebalance_keeps_partitions_and_rejoins_after_a_revocation() {
     let mut script = stable_follower(&[0, 1, 2], cooperative);
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
     let join = script.respond_join(2, "cooperative-sticky", &[], false);
-    let owned = kafkarium_protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
-    assert_eq!(owned.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((3, 1)));
+    let owned = kafkarium_protocol::consumer_protocol::decode_subscription(
+        join.protocols[0].metadata.clone(),
+    );
+    assert_eq!(
+        owned.map(|subscription| (subscription.owned.len(), subscription.generation)),
+        Some((3, 1))
+    );
     assert_eq!(script.events(), [], "it keeps fetching meanwhile");
     script.member.mark_processed(&part(2), position_at(31));
     script.respond_sync(&[0, 1]);
     let events = script.events();
     assert_eq!(events[1..], [GroupMemberClientEvent::Revoked(parts(&[2]))]);
-    assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(2, 31)]), 2), "in the new generation");
+    assert_eq!(
+        script.respond_commit(ErrorCode::None),
+        (BTreeMap::from([(2, 31)]), 2),
+        "in the new generation"
+    );
     script.respond_join(3, "cooperative-sticky", &[], false);
     script.respond_sync(&[0, 1]);
     assert_eq!(script.events(), [GroupMemberClientEvent::Joined { generation: 3, partitions: 2 }]);
-    assert!(!script.has_request(|request| matches!(request, Request::OffsetFetch(_))), "it knows where it is");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::OffsetFetch(_))),
+        "it knows where it is"
+    );
 }
 
 #[test]
@@ -379,13 +462,17 @@ fn a_static_leader_that_rejoins_a_cooperative_group_reassigns_once() {
     script.respond_metadata(2);
     script.respond_sync(&[0, 1]);
     assert_eq!(script.member.owned_partitions(), &parts(&[0, 1]));
-    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "once is enough");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::JoinGroup(_))),
+        "once is enough"
+    );
 }
 
 #[test]
 fn a_static_leader_that_comes_back_joins_again_only_if_a_topic_changed_meanwhile() {
     for (partitions, has_changed) in [(2, false), (3, true)] {
-        let mut script = ScriptedMember::new(|options| options.instance_id = Some("till-1".to_owned()));
+        let mut script =
+            ScriptedMember::new(|options| options.instance_id = Some("till-1".to_owned()));
         script.respond_find_coordinator(2);
         let (call, join) = script.join_call();
         let own = JoinGroupResponseMember::default()
@@ -404,7 +491,11 @@ fn a_static_leader_that_comes_back_joins_again_only_if_a_topic_changed_meanwhile
         script.wait(RETRY_BACKOFF_MS);
         script.respond_describe("Stable", &[&[0], &[1]]);
         script.respond_metadata(partitions);
-        assert_eq!(script.has_request(|request| matches!(request, Request::JoinGroup(_))), has_changed, "{partitions}");
+        assert_eq!(
+            script.has_request(|request| matches!(request, Request::JoinGroup(_))),
+            has_changed,
+            "{partitions}"
+        );
     }
 }
 
@@ -412,12 +503,17 @@ fn a_static_leader_that_comes_back_joins_again_only_if_a_topic_changed_meanwhile
 fn a_member_rediscovers_a_dead_coordinator_and_keeps_its_generation() {
     let mut script = stable_follower(&[0], |_| {});
     script.wait(3_000);
-    let call = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+    let call =
+        script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     script.fail(&call);
-    assert!(!script.has_request(|request| matches!(request, Request::FindCoordinator(_))), "not at once");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::FindCoordinator(_))),
+        "not at once"
+    );
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(3);
-    let call = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+    let call =
+        script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     assert_eq!(call.to, DestinationBroker::Coordinator(BrokerId(3)));
     script.respond(&call, Response::Heartbeat(m::HeartbeatResponse::default()));
     assert_eq!((script.events(), script.member.owned_partitions()), (Vec::new(), &parts(&[0])));
@@ -445,12 +541,18 @@ fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(3);
     script.member.request_commit();
-    assert_eq!(script.respond_commit(ErrorCode::CoordinatorLoadInProgress).0, BTreeMap::from([(0, 40)]));
+    assert_eq!(
+        script.respond_commit(ErrorCode::CoordinatorLoadInProgress).0,
+        BTreeMap::from([(0, 40)])
+    );
     script.wait(RETRY_BACKOFF_MS);
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 40)]));
     assert!(script.member.has_committed_all());
     script.wait(5_000);
-    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "nothing new was processed");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::OffsetCommit(_))),
+        "nothing new was processed"
+    );
 }
 
 #[test]
@@ -478,17 +580,26 @@ fn a_member_of_an_old_generation_joins_under_its_old_id() {
     script.wait(RETRY_BACKOFF_MS);
     let (_, join) = script.join_call();
     assert_eq!(join.member_id.as_str(), ID);
-    let subscription = kafkarium_protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
-    assert_eq!(subscription.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((0, -1)));
+    let subscription = kafkarium_protocol::consumer_protocol::decode_subscription(
+        join.protocols[0].metadata.clone(),
+    );
+    assert_eq!(
+        subscription.map(|subscription| (subscription.owned.len(), subscription.generation)),
+        Some((0, -1))
+    );
 }
 
 #[test]
 fn a_replaced_static_member_fails() {
-    let mut script = stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
+    let mut script =
+        stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
     script.respond_heartbeat(ErrorCode::FencedInstanceId);
     assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0]))]);
     assert!(script.member.has_left_or_failed());
-    assert_eq!(script.member.fatal_error().expect("a failure").message, "billing: FENCED_INSTANCE_ID");
+    assert_eq!(
+        script.member.fatal_error().expect("a failure").message,
+        "billing: FENCED_INSTANCE_ID"
+    );
     script.wait(10_000);
     assert!(script.calls.is_empty(), "it sends no more requests: {:?}", script.calls);
 }
@@ -513,7 +624,8 @@ fn a_leaving_member_commits_and_then_sends_leave_group() {
 
 #[test]
 fn a_static_member_sends_no_leave_group_and_leaving_times_out_without_a_coordinator() {
-    let mut script = stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
+    let mut script =
+        stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
     script.member.leave(script.now_ms, 3_000);
     script.poll();
     assert!(script.member.has_left_or_failed());
@@ -537,21 +649,26 @@ fn nothing_is_committed_without_auto_commit() {
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
     script.member.mark_processed(&part(0), position_at(13));
     script.wait(5_000);
-    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "one call sends one commit");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::OffsetCommit(_))),
+        "one call sends one commit"
+    );
 }
 
 #[test]
 fn a_response_for_an_older_generation_changes_nothing() {
     let mut script = stable_follower(&[0], cooperative);
     script.wait(3_000);
-    let late = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+    let late =
+        script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     script.member.mark_processed(&part(0), position_at(12));
     script.member.request_commit();
     script.respond_commit(ErrorCode::RebalanceInProgress);
     script.respond_join(2, "cooperative-sticky", &[], false);
     script.respond_sync(&[0]);
     script.events();
-    let forgotten = m::HeartbeatResponse::default().with_error_code(ErrorCode::IllegalGeneration.code());
+    let forgotten =
+        m::HeartbeatResponse::default().with_error_code(ErrorCode::IllegalGeneration.code());
     script.respond(&late, Response::Heartbeat(forgotten));
     assert_eq!((script.events(), script.member.owned_partitions()), (Vec::new(), &parts(&[0])));
 }

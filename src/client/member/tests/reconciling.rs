@@ -16,18 +16,24 @@ impl ScriptedMember {
     }
 
     /// Responds to its heartbeat; `assigned` is the assignment if it has changed.
-    fn respond_assignment(&mut self, epoch: i32, assigned: Option<&[i32]>) -> m::ConsumerGroupHeartbeatRequest {
+    fn respond_assignment(
+        &mut self,
+        epoch: i32,
+        assigned: Option<&[i32]>,
+    ) -> m::ConsumerGroupHeartbeatRequest {
         self.respond_consumer_heartbeat(
-            m::ConsumerGroupHeartbeatResponse::default().with_member_epoch(epoch).with_assignment(assigned.map(
-                |assigned| {
-                    let topic = TopicPartitions::default().with_topic_id(ORDERS).with_partitions(assigned.to_vec());
+            m::ConsumerGroupHeartbeatResponse::default().with_member_epoch(epoch).with_assignment(
+                assigned.map(|assigned| {
+                    let topic = TopicPartitions::default()
+                        .with_topic_id(ORDERS)
+                        .with_partitions(assigned.to_vec());
                     Assignment::default().with_topic_partitions(if assigned.is_empty() {
                         Vec::new()
                     } else {
                         vec![topic]
                     })
-                },
-            )),
+                }),
+            ),
         )
     }
 
@@ -35,21 +41,32 @@ impl ScriptedMember {
         &mut self,
         response: m::ConsumerGroupHeartbeatResponse,
     ) -> m::ConsumerGroupHeartbeatRequest {
-        let call = self.take_request("a heartbeat", |request| matches!(request, Request::ConsumerGroupHeartbeat(_)));
+        let call = self.take_request("a heartbeat", |request| {
+            matches!(request, Request::ConsumerGroupHeartbeat(_))
+        });
         assert!(matches!(call.to, DestinationBroker::Coordinator(_)));
-        self.respond(&call, Response::ConsumerGroupHeartbeat(response.with_heartbeat_interval_ms(500)));
+        self.respond(
+            &call,
+            Response::ConsumerGroupHeartbeat(response.with_heartbeat_interval_ms(500)),
+        );
         let Request::ConsumerGroupHeartbeat(heartbeat) = call.request else { unreachable!() };
         heartbeat
     }
 
     fn respond_error(&mut self, error: ErrorCode) -> m::ConsumerGroupHeartbeatRequest {
-        self.respond_consumer_heartbeat(m::ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()))
+        self.respond_consumer_heartbeat(
+            m::ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()),
+        )
     }
 
     fn respond_topic_names(&mut self) {
         let call = self.take_request("metadata", |request| matches!(request, Request::Metadata(_)));
-        let topic_metadata = MetadataResponseTopic::default().with_name(Some(topic("orders"))).with_topic_id(ORDERS);
-        self.respond(&call, Response::Metadata(m::MetadataResponse::default().with_topics(vec![topic_metadata])));
+        let topic_metadata =
+            MetadataResponseTopic::default().with_name(Some(topic("orders"))).with_topic_id(ORDERS);
+        self.respond(
+            &call,
+            Response::Metadata(m::MetadataResponse::default().with_topics(vec![topic_metadata])),
+        );
         self.wait(RETRY_BACKOFF_MS);
     }
 
@@ -65,7 +82,10 @@ fn owned(heartbeat: &m::ConsumerGroupHeartbeatRequest) -> Option<Vec<i32>> {
 }
 
 /// A member in epoch 1 that owns these partitions, each committed at 10.
-fn stable_member(assigned: &[i32], change: impl Fn(&mut GroupMemberClientOptions)) -> ScriptedMember {
+fn stable_member(
+    assigned: &[i32],
+    change: impl Fn(&mut GroupMemberClientOptions),
+) -> ScriptedMember {
     let mut script = ScriptedMember::reconciling(change);
     script.respond_find_coordinator(2);
     script.respond_assignment(1, Some(assigned));
@@ -100,10 +120,16 @@ fn a_member_joins_in_epoch_zero_and_acknowledges_its_assignment() {
     let placed = [0, 1].map(|number| (part(number), Some(position_at(7)))).into_iter().collect();
     assert_eq!(
         script.events(),
-        [GroupMemberClientEvent::Joined { generation: 3, partitions: 2 }, GroupMemberClientEvent::Assigned(placed)]
+        [
+            GroupMemberClientEvent::Joined { generation: 3, partitions: 2 },
+            GroupMemberClientEvent::Assigned(placed)
+        ]
     );
     script.wait(500 - 2 * RETRY_BACKOFF_MS);
-    assert!(!script.has_heartbeat(), "the coordinator's interval applies: 500 ms after its response");
+    assert!(
+        !script.has_heartbeat(),
+        "the coordinator's interval applies: 500 ms after its response"
+    );
     script.wait(RETRY_BACKOFF_MS);
     let quiet = script.respond_assignment(3, None);
     assert_eq!((owned(&quiet), quiet.rebalance_timeout_ms), (None, -1));
@@ -140,7 +166,10 @@ fn a_fenced_member_loses_everything_and_joins_under_its_id() {
         assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0]))]);
         script.wait(RETRY_BACKOFF_MS);
         let joins = script.respond_assignment(5, Some(&[]));
-        assert_eq!((joins.member_epoch, joins.member_id.as_str(), owned(&joins)), (0, ID, Some(Vec::new())));
+        assert_eq!(
+            (joins.member_epoch, joins.member_id.as_str(), owned(&joins)),
+            (0, ID, Some(Vec::new()))
+        );
         assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))));
     }
 }
@@ -168,7 +197,9 @@ fn a_member_of_an_unknown_group_rejoins_unless_it_was_joining() {
 fn after_a_lost_response_a_full_heartbeat_is_sent() {
     let mut script = stable_member(&[0], |_| {});
     script.wait(500);
-    let call = script.take_request("a heartbeat", |request| matches!(request, Request::ConsumerGroupHeartbeat(_)));
+    let call = script.take_request("a heartbeat", |request| {
+        matches!(request, Request::ConsumerGroupHeartbeat(_))
+    });
     script.fail(&call);
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(3);
@@ -183,7 +214,9 @@ fn a_full_heartbeat_drops_unreconciled_partitions_until_they_are_assigned_again(
     script.respond_find_coordinator(2);
     script.respond_assignment(1, Some(&[0, 1]));
     script.wait(500);
-    let call = script.take_request("a heartbeat", |request| matches!(request, Request::ConsumerGroupHeartbeat(_)));
+    let call = script.take_request("a heartbeat", |request| {
+        matches!(request, Request::ConsumerGroupHeartbeat(_))
+    });
     script.fail(&call);
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(3);
@@ -202,7 +235,10 @@ fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
     script.member.mark_processed(&part(0), position_at(25));
     script.member.request_commit();
     assert_eq!(script.respond_commit(ErrorCode::StaleMemberEpoch).1, 1);
-    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "not in the same one again");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::OffsetCommit(_))),
+        "not in the same one again"
+    );
     script.respond_assignment(2, None);
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 2));
     assert!(script.member.has_committed_all());
@@ -216,14 +252,18 @@ fn a_leaving_member_reports_whether_it_leaves_permanently() {
         script.member.leave(script.now_ms, 3_000);
         assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
         let heartbeat = script.respond_assignment(epoch, None);
-        assert_eq!((heartbeat.member_epoch, heartbeat.instance_id.is_some()), (epoch, instance.is_some()));
+        assert_eq!(
+            (heartbeat.member_epoch, heartbeat.instance_id.is_some()),
+            (epoch, instance.is_some())
+        );
         assert!(script.member.has_left_or_failed());
     }
 }
 
 #[test]
 fn an_instance_id_in_use_is_rejected_with_a_message() {
-    let mut script = ScriptedMember::reconciling(|options| options.instance_id = Some("till-1".to_owned()));
+    let mut script =
+        ScriptedMember::reconciling(|options| options.instance_id = Some("till-1".to_owned()));
     script.respond_find_coordinator(2);
     script.respond_error(ErrorCode::UnreleasedInstanceId);
     assert_eq!(

@@ -2,7 +2,9 @@
 
 use crate::observer_state::AttachedObserverState;
 use crate::poller::ClusterPoller;
-use kafkarium_client::{Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker};
+use kafkarium_client::{
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
+};
 use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_sim::assessment::AssessedConsole;
@@ -52,7 +54,11 @@ impl AttachedConsole {
     pub(crate) fn new() -> AttachedConsole {
         AttachedConsole {
             poller: ClusterPoller::new(REQUESTS_PER_S),
-            state: AttachedObserverState::new("simulated", String::new(), AttachedClusterStatus::default()),
+            state: AttachedObserverState::new(
+                "simulated",
+                String::new(),
+                AttachedClusterStatus::default(),
+            ),
             pending: Vec::new(),
             refused: Vec::new(),
             next_poll_ms: 0,
@@ -69,11 +75,17 @@ impl AttachedConsole {
             let result = match poll.sent.and_then(|sent| world.take_admin_response(sent)) {
                 Some(Some(response)) => ClientRequestResult::Response(Box::new(response)),
                 Some(None) => connection_refused(),
-                None if poll.sent.is_some() && poll.incarnation != listening_incarnation(world, poll.broker) => {
-                    ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset"))
+                None if poll.sent.is_some()
+                    && poll.incarnation != listening_incarnation(world, poll.broker) =>
+                {
+                    ClientRequestResult::Failed(ClientRequestError::connection_failed(
+                        "connection reset",
+                    ))
                 }
                 None if now_ms < poll.deadline_ms => return true,
-                None => ClientRequestResult::Failed(ClientRequestError::connection_failed("no response")),
+                None => ClientRequestResult::Failed(ClientRequestError::connection_failed(
+                    "no response",
+                )),
             };
             self.poller.on_result(now_ms, poll.id, result);
             false
@@ -84,15 +96,22 @@ impl AttachedConsole {
         let now_ms = world.now.as_millis();
         for request in self.poller.poll(now_ms).requests {
             let broker = match request.to {
-                DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => broker,
+                DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
+                    broker
+                }
                 // Every broker is a bootstrap server.
                 DestinationBroker::Any => {
-                    let brokers = world.nodes.values().filter(|node| !node.config.is_dedicated_controller).count();
+                    let brokers = world
+                        .nodes
+                        .values()
+                        .filter(|node| !node.config.is_dedicated_controller)
+                        .count();
                     BrokerId(1 + i32::try_from(request.id % brokers as u64).expect("a few brokers"))
                 }
             };
-            let is_cut =
-                [(CLIENTS, broker), (broker, CLIENTS)].iter().any(|link| world.links.faults(*link).is_blocked());
+            let is_cut = [(CLIENTS, broker), (broker, CLIENTS)]
+                .iter()
+                .any(|link| world.links.faults(*link).is_blocked());
             let incarnation = listening_incarnation(world, broker);
             if !is_cut && incarnation.is_none() {
                 self.refused.push(request.id);
@@ -127,7 +146,12 @@ impl AssessedConsole for AttachedConsole {
 
         self.receive(world);
         let state = &mut self.state;
-        state.feed.report_changes(&mut self.poller, &mut state.observer, now_ms, wall_time(world.now).0);
+        state.feed.report_changes(
+            &mut self.poller,
+            &mut state.observer,
+            now_ms,
+            wall_time(world.now).0,
+        );
         state.update_coverage(&self.poller, now_ms);
         self.poller.set_scope(state.compute_poll_scope(now_ms));
         self.send(world);
@@ -137,7 +161,10 @@ impl AssessedConsole for AttachedConsole {
         self.state.build_view(request, world.now.as_millis())
     }
 
-    fn predict_effect(&self, command: &kafkarium_command::Command) -> Option<kafkarium_view::PredictedCommandEffect> {
+    fn predict_effect(
+        &self,
+        command: &kafkarium_command::Command,
+    ) -> Option<kafkarium_view::PredictedCommandEffect> {
         self.state.observer.predict_effect(command)
     }
 }

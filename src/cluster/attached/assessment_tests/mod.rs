@@ -18,16 +18,16 @@ const HOSTED_REGRESSION_SEEDS: [u64; 16] = [
     9,             // A follower copies a compacted log, so its old epochs begin at other offsets.
     955,           // A log is compacted before an election.
     1433,          // A heartbeat unfences a broker whose metadata has not arrived.
-    3_000_150,     // A broker leads again, and acknowledges a batch at an offset that it had used before.
-    3_000_579,     // A follower fetches a compacted log, and then leads.
-    3_000_084,     // A broker is stopped before it has ever served.
-    3_000_775,     // A zombie loses records, and its successor dies.
-    4_000_560,     // Two controllers decide the same leader epoch.
+    3_000_150, // A broker leads again, and acknowledges a batch at an offset that it had used before.
+    3_000_579, // A follower fetches a compacted log, and then leads.
+    3_000_084, // A broker is stopped before it has ever served.
+    3_000_775, // A zombie loses records, and its successor dies.
+    4_000_560, // Two controllers decide the same leader epoch.
     2_026_123_582, // A disk becomes slow soon after a stall that has another cause.
-    7_100_148,     // A controller that still receives fetches over a one-way cut does not resign.
-    7_100_207,     // A share group appears between two samples.
-    7_100_253,     // A fenced broker returns to its ISRs under the next controller.
-    7_200_002,     // A broker dies before its truncation is on the disk.
+    7_100_148, // A controller that still receives fetches over a one-way cut does not resign.
+    7_100_207, // A share group appears between two samples.
+    7_100_253, // A fenced broker returns to its ISRs under the next controller.
+    7_200_002, // A broker dies before its truncation is on the disk.
 ];
 
 /// Seeds on which an attached console has made a false statement.
@@ -66,7 +66,11 @@ fn assess_attached(seed: u64) -> SimRunReport {
 
 /// The first seeds of a list, or all with `FULL_SWEEPS`.
 fn sample(seeds: &[u64], count: usize) -> impl Iterator<Item = u64> {
-    seeds.iter().copied().take(if std::env::var_os("FULL_SWEEPS").is_some() { seeds.len() } else { count })
+    seeds.iter().copied().take(if std::env::var_os("FULL_SWEEPS").is_some() {
+        seeds.len()
+    } else {
+        count
+    })
 }
 
 fn assert_all_pass(reports: impl Iterator<Item = SimRunReport>) {
@@ -74,7 +78,9 @@ fn assert_all_pass(reports: impl Iterator<Item = SimRunReport>) {
     let mut failures = Vec::new();
     for report in reports {
         previews += report.counts.get("preview").copied().unwrap_or(0);
-        failures.extend(report.failure.map(|failure| format!("seed {}: {}", report.seed, failure.violation)));
+        failures.extend(
+            report.failure.map(|failure| format!("seed {}: {}", report.seed, failure.violation)),
+        );
     }
 
     println!("{previews} previews were tried");
@@ -92,7 +98,8 @@ fn seeds_that_had_false_statements_pass() {
 #[test]
 #[ignore = "slow"]
 fn an_attached_console_is_true_under_random_faults() {
-    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
+    let number =
+        |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let first = number("ATTACHED_SEED", 1);
     let further = first..first + number("ATTACHED_SEEDS", 0);
     assert_all_pass(sample(&ATTACHED_REGRESSION_SEEDS, 1).chain(further).map(assess_attached));

@@ -3,12 +3,16 @@
 use kafkarium_sim::assessment::{ConsoleOutput, PlantedConsoleBug};
 use kafkarium_view::assessment::{Finding, Problem, Remedy};
 use kafkarium_view::{
-    AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, DiagnosisCause, FaultSuspect, GroupRow,
-    GroupState, Measured, PartitionName, PredictedOutcome, ReplicaSyncStatus, ReplicaView, SceneRecordState,
-    StuckGroup, TimelineEventKind,
+    AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, DiagnosisCause,
+    FaultSuspect, GroupRow, GroupState, Measured, PartitionName, PredictedOutcome,
+    ReplicaSyncStatus, ReplicaView, SceneRecordState, StuckGroup, TimelineEventKind,
 };
 
-const fn bug(name: &'static str, found_as: &'static str, apply: fn(&mut ConsoleOutput)) -> PlantedConsoleBug {
+const fn bug(
+    name: &'static str,
+    found_as: &'static str,
+    apply: fn(&mut ConsoleOutput),
+) -> PlantedConsoleBug {
     PlantedConsoleBug { name, found_as, apply }
 }
 
@@ -21,9 +25,17 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
         let problem = Problem::NoBroker { starting: 0, last: None };
         output.findings = vec![Finding { is_certain: false, ..problem.into() }];
     }),
-    bug("always no response", "no_response", |output| output.findings = vec![Problem::NoResponse.into()]),
+    bug("always no response", "no_response", |output| {
+        output.findings = vec![Problem::NoResponse.into()]
+    }),
     bug("no values, and no finding says why", "mark of old values", |output| {
-        output.view.host.attached.get_or_insert_default().connection_errors.push(Default::default());
+        output
+            .view
+            .host
+            .attached
+            .get_or_insert_default()
+            .connection_errors
+            .push(Default::default());
     }),
     bug("no brokers", "missing broker", |output| output.view.brokers.clear()),
     bug("every broker runs", "broker state", |output| {
@@ -33,10 +45,20 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
         output.view.totals.all_in_sync = output.view.totals.partitions;
     }),
     bug("the first replica always leads", "leader", |output| {
-        output.view.rows.rows.iter_mut().for_each(|row| row.leader = row.replicas.first().map(|one| one.broker));
+        output
+            .view
+            .rows
+            .rows
+            .iter_mut()
+            .for_each(|row| row.leader = row.replicas.first().map(|one| one.broker));
     }),
     bug("every replica is in the ISR", "ISR", |output| {
-        output.view.rows.rows.iter_mut().for_each(|row| row.isr = row.replicas.iter().map(|one| one.broker).collect());
+        output
+            .view
+            .rows
+            .rows
+            .iter_mut()
+            .for_each(|row| row.isr = row.replicas.iter().map(|one| one.broker).collect());
     }),
     bug("every replica is in sync", "replica state", |output| {
         replicas(output).for_each(|replica| replica.role = ReplicaSyncStatus::InSync);
@@ -63,7 +85,12 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
         group_rows(output).for_each(|row| row.state = GroupState::Empty);
     }),
     bug("events are early", "time of an event", |output| {
-        for event in output.view.timeline.events.iter_mut().filter(|event| event.kind == TimelineEventKind::BrokerDied)
+        for event in output
+            .view
+            .timeline
+            .events
+            .iter_mut()
+            .filter(|event| event.kind == TimelineEventKind::BrokerDied)
         {
             event.at_ms /= 2;
             event.since_ms = Some(event.at_ms);
@@ -71,7 +98,13 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
     }),
     bug("a stuck group that commits", "group_stuck", |output| {
         let partition = PartitionName::new("orders", 0);
-        let stuck = StuckGroup { name: "billing".into(), partition, partitions: 1, stalled_ms: 54_000, behind: 1 };
+        let stuck = StuckGroup {
+            name: "billing".into(),
+            partition,
+            partitions: 1,
+            stalled_ms: 54_000,
+            behind: 1,
+        };
         output.findings.push(Problem::GroupStuck(stuck).into());
     }),
 ];
@@ -91,23 +124,38 @@ pub(super) const OF_FAILOVER: &[PlantedConsoleBug] = &[
     bug("no no_leader", "missing no_leader", |output| omit(output, "no_leader")),
     bug("no stale_leader", "missing stale_leader", |output| omit(output, "stale_leader")),
     bug("no records_lost", "missing records_lost", |output| omit(output, "records_lost")),
-    bug("no unreadable_records", "missing unreadable_records", |output| omit(output, "unreadable_records")),
+    bug("no unreadable_records", "missing unreadable_records", |output| {
+        omit(output, "unreadable_records")
+    }),
     bug("no no_coordinator", "missing no_coordinator", |output| omit(output, "no_coordinator")),
     bug("no no_spare_voter", "missing no_spare_voter", |output| omit(output, "no_spare_voter")),
-    bug("no refused writes", "missing refused writes", |output| omit_cause(output, DiagnosisCause::NotEnoughReplicas)),
+    bug("no refused writes", "missing refused writes", |output| {
+        omit_cause(output, DiagnosisCause::NotEnoughReplicas)
+    }),
     bug("no rows", "missing rows", |output| output.view.rows.rows.clear()),
-    bug("no log ends", "missing log end", |output| replicas(output).for_each(|replica| replica.log_end = None)),
+    bug("no log ends", "missing log end", |output| {
+        replicas(output).for_each(|replica| replica.log_end = None)
+    }),
     bug("no high watermarks", "missing high watermark", |output| {
         output.view.rows.rows.iter_mut().for_each(|row| row.high_watermark = None);
     }),
     bug("no outages", "missing outage", |output| output.view.timeline.events.clear()),
     bug("no divergence", "missing divergence", |output| {
         replicas(output).for_each(|replica| replica.to_truncate = 0);
-        let of_scene = output.view.scene.iter_mut().flat_map(|scene| &mut scene.partitions).map(|(one, _)| one);
+        let of_scene = output
+            .view
+            .scene
+            .iter_mut()
+            .flat_map(|scene| &mut scene.partitions)
+            .map(|(one, _)| one);
         let details = output.view.partition_detail.as_deref_mut().into_iter().chain(of_scene);
-        details.flat_map(|detail| &mut detail.replicas).for_each(|replica| replica.diverges_at = None);
+        details
+            .flat_map(|detail| &mut detail.replicas)
+            .for_each(|replica| replica.diverges_at = None);
     }),
-    bug("no replica lags", "replica lag", |output| replicas(output).for_each(|replica| replica.behind = 0)),
+    bug("no replica lags", "replica lag", |output| {
+        replicas(output).for_each(|replica| replica.behind = 0)
+    }),
     bug("a zombie catches up", "replica state", |output| {
         let zombies = replicas(output).filter(|replica| replica.to_truncate > 0 && !replica.in_isr);
         zombies.for_each(|replica| replica.role = ReplicaSyncStatus::CatchingUp);
@@ -121,8 +169,11 @@ pub(super) const OF_FAILOVER: &[PlantedConsoleBug] = &[
         }
     }),
     bug("a cut link is dated before it began", "time in an explanation", |output| {
-        let steps = output.view.explanation.iter_mut().flat_map(|explanation| &mut explanation.steps);
-        steps.filter(|step| step.kind == TimelineEventKind::LinkCut).for_each(|step| step.at_ms = 0);
+        let steps =
+            output.view.explanation.iter_mut().flat_map(|explanation| &mut explanation.steps);
+        steps
+            .filter(|step| step.kind == TimelineEventKind::LinkCut)
+            .for_each(|step| step.at_ms = 0);
     }),
     bug("a healthy link is at fault", "diagnosed", |output| {
         for finding in &mut output.findings {
@@ -132,8 +183,13 @@ pub(super) const OF_FAILOVER: &[PlantedConsoleBug] = &[
         }
     }),
     bug("a broker catches up without a leader", "catching_up", |output| {
-        let catching_up =
-            BrokerCatchUpView { broker: BrokerId(2), replicas: 1, records: 0, truncated: 0, is_fetching: true };
+        let catching_up = BrokerCatchUpView {
+            broker: BrokerId(2),
+            replicas: 1,
+            records: 0,
+            truncated: 0,
+            is_fetching: true,
+        };
         output.findings.push(Problem::CatchingUp(catching_up).into());
     }),
     bug("internal partitions count as the users'", "no_leader", |output| {
@@ -144,8 +200,13 @@ pub(super) const OF_FAILOVER: &[PlantedConsoleBug] = &[
         }
     }),
     bug("waiting starts a broker", "remedy", |output| {
-        let first = output.findings.iter().find(|one| matches!(one.problem, Problem::NodeDown { .. })).cloned();
-        output.findings = first.map(|finding| Finding { remedy: Remedy::Wait, ..finding }).into_iter().collect();
+        let first = output
+            .findings
+            .iter()
+            .find(|one| matches!(one.problem, Problem::NodeDown { .. }))
+            .cloned();
+        output.findings =
+            first.map(|finding| Finding { remedy: Remedy::Wait, ..finding }).into_iter().collect();
     }),
     bug("the scene draws every record as diverged", "cell of the scene", |output| {
         output.scene.iter_mut().for_each(|cell| cell.state = SceneRecordState::Diverged);
@@ -158,14 +219,22 @@ pub(super) const OF_CLIENTS: &[PlantedConsoleBug] = &[
         omit(output, "group_lag");
         omit(output, "group_stuck");
     }),
-    bug("no open_transaction", "missing open_transaction", |output| omit(output, "open_transaction")),
-    bug("no commit_beyond_log_end", "missing commit_beyond_log_end", |output| omit(output, "commit_beyond_log_end")),
+    bug("no open_transaction", "missing open_transaction", |output| {
+        omit(output, "open_transaction")
+    }),
+    bug("no commit_beyond_log_end", "missing commit_beyond_log_end", |output| {
+        omit(output, "commit_beyond_log_end")
+    }),
     bug("no groups", "missing group", |output| {
         output.view.groups = None;
         output.view.group_summaries = None;
     }),
-    bug("no lags", "missing lag of a group", |output| group_rows(output).for_each(|row| row.lag = Measured::Unknown)),
-    bug("every lag is 0", "lag of a group", |output| group_rows(output).for_each(|row| row.lag = Measured::Current(0))),
+    bug("no lags", "missing lag of a group", |output| {
+        group_rows(output).for_each(|row| row.lag = Measured::Unknown)
+    }),
+    bug("every lag is 0", "lag of a group", |output| {
+        group_rows(output).for_each(|row| row.lag = Measured::Current(0))
+    }),
     bug("every lag is young", "age of a lag", |output| {
         let summaries = output.view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows);
         summaries.for_each(|summary| summary.age_ms = summary.age_ms.value().map(|_| 2_000).into());
@@ -181,7 +250,9 @@ pub(super) const OF_LINKS: &[PlantedConsoleBug] = &[
 ];
 
 pub(super) const SILENT_CLIENT_LINKS: PlantedConsoleBug =
-    bug("healthy while producers wait", "missing cause of a waiting producer", |output| output.findings.clear());
+    bug("healthy while producers wait", "missing cause of a waiting producer", |output| {
+        output.findings.clear()
+    });
 
 fn say_unknown(output: &mut ConsoleOutput) {
     output.findings = vec![Problem::NotObserved(AttachedClusterDataKind::Quorum).into()];
@@ -192,12 +263,16 @@ fn omit(output: &mut ConsoleOutput, kind: &str) {
 }
 
 fn omit_cause(output: &mut ConsoleOutput, cause: DiagnosisCause) {
-    output.findings.retain(|finding| finding.any_diagnosis().is_none_or(|diagnosis| diagnosis.cause != cause));
+    output
+        .findings
+        .retain(|finding| finding.any_diagnosis().is_none_or(|diagnosis| diagnosis.cause != cause));
 }
 
 fn truncate_followers(output: &mut ConsoleOutput) {
     let followers = replicas(output).filter(|replica| replica.role == ReplicaSyncStatus::InSync);
-    followers.filter(|replica| replica.log_end > Some(5)).for_each(|replica| replica.to_truncate = 5);
+    followers
+        .filter(|replica| replica.log_end > Some(5))
+        .for_each(|replica| replica.to_truncate = 5);
 }
 
 fn replicas(output: &mut ConsoleOutput) -> impl Iterator<Item = &mut ReplicaView> {
@@ -206,5 +281,10 @@ fn replicas(output: &mut ConsoleOutput) -> impl Iterator<Item = &mut ReplicaView
 
 fn group_rows(output: &mut ConsoleOutput) -> impl Iterator<Item = &mut GroupRow> {
     let summaries = output.view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows);
-    output.view.groups.iter_mut().flat_map(|groups| &mut groups.rows).chain(summaries.map(|summary| &mut summary.row))
+    output
+        .view
+        .groups
+        .iter_mut()
+        .flat_map(|groups| &mut groups.rows)
+        .chain(summaries.map(|summary| &mut summary.row))
 }

@@ -4,7 +4,9 @@ use super::console::AttachedConsole;
 use super::planted_bugs::{OF_ANY_CONSOLE, OF_CLIENTS, OF_FAILOVER, OF_LINKS, SILENT_CLIENT_LINKS};
 use kafkarium_base::config::Timing;
 use kafkarium_command::racks::Racks;
-use kafkarium_sim::assessment::{AssessedConsole, ConsoleAssessment, HostedConsole, PlantedConsoleBug};
+use kafkarium_sim::assessment::{
+    AssessedConsole, ConsoleAssessment, HostedConsole, PlantedConsoleBug,
+};
 use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::{SimOptions, SimRun};
 use kafkarium_sim::world::{NodeCounts, World};
@@ -138,12 +140,17 @@ const ATTACHED: Script = Script {
 };
 
 /// Runs a script. The console has to pass, and has to fail with each of the bugs.
-fn play<C: AssessedConsole>(script: &Script, attach: fn(&mut World) -> C, bugs: &[&[PlantedConsoleBug]]) {
+fn play<C: AssessedConsole>(
+    script: &Script,
+    attach: fn(&mut World) -> C,
+    bugs: &[&[PlantedConsoleBug]],
+) {
     let counts = NodeCounts { brokers: 3, dedicated_controllers: script.dedicated_controllers };
-    let run = SimRun::interactive_with_config(7, counts, Timing::Lab, &Racks::default(), |cluster| {
-        cluster.offsets_topic_num_partitions = 2;
-        cluster.transaction_topic_num_partitions = 1;
-    });
+    let run =
+        SimRun::interactive_with_config(7, counts, Timing::Lab, &Racks::default(), |cluster| {
+            cluster.offsets_topic_num_partitions = 2;
+            cluster.transaction_topic_num_partitions = 1;
+        });
     let mut assessment = ConsoleAssessment::new(run, attach, scene_log_cells);
     assessment.plant(bugs.concat());
 
@@ -165,7 +172,8 @@ fn play<C: AssessedConsole>(script: &Script, attach: fn(&mut World) -> C, bugs: 
 
     let missed: Vec<&str> = assessment.missed_bugs().iter().map(|bug| bug.name).collect();
     let report = assessment.into_report();
-    let unreached: Vec<_> = script.reaches.iter().filter(|kind| !report.counts.contains_key(*kind)).collect();
+    let unreached: Vec<_> =
+        script.reaches.iter().filter(|kind| !report.counts.contains_key(*kind)).collect();
     let violation = report.failure.map(|failure| failure.violation.to_string()).unwrap_or_default();
     assert!(
         missed.is_empty() && unreached.is_empty() && violation.is_empty(),
@@ -222,8 +230,12 @@ fn a_leader_that_clients_do_not_reach_needs_a_finding() {
 #[ignore = "slow"]
 fn a_rule_that_a_broker_breaks_is_a_finding() {
     let plan = FaultPlanFile::parse("seed 1\nbrokers 3\nmutant follower-high-watermark-beyond-end");
-    let options = SimOptions { mutant: plan.expect("the plan is valid").options.mutant, ..SimOptions::for_seed(1) };
-    let mut assessment = ConsoleAssessment::new(SimRun::new(options, None), HostedConsole::new, scene_log_cells);
+    let options = SimOptions {
+        mutant: plan.expect("the plan is valid").options.mutant,
+        ..SimOptions::for_seed(1)
+    };
+    let mut assessment =
+        ConsoleAssessment::new(SimRun::new(options, None), HostedConsole::new, scene_log_cells);
     assessment.run_for(4_000);
     assert!(assessment.into_report().counts.contains_key("rule_broken"));
 }
@@ -235,7 +247,9 @@ fn every_kind_of_finding_is_reached_by_a_test() {
     let (arms, _) = rest.split_once("\n    }").expect("its end");
     let kinds: BTreeSet<&str> = arms.split('"').skip(1).step_by(2).collect();
 
-    let reached =
-        [FAILOVER, CLIENTS, LINKS, SLOW_QUORUM, ATTACHED].into_iter().flat_map(|script| script.reaches).copied();
+    let reached = [FAILOVER, CLIENTS, LINKS, SLOW_QUORUM, ATTACHED]
+        .into_iter()
+        .flat_map(|script| script.reaches)
+        .copied();
     assert_eq!(kinds, reached.chain(["rule_broken"]).collect());
 }

@@ -6,7 +6,9 @@ use kafkarium_sim::assessment::AssessedConsole;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_tui::headline::cluster_headline;
-use kafkarium_view::{ClusterProblemDiagnosis, ClusterView, GroupsViewParameters, ViewRequest, ViewTimeMode};
+use kafkarium_view::{
+    ClusterProblemDiagnosis, ClusterView, GroupsViewParameters, ViewRequest, ViewTimeMode,
+};
 
 /// The attached console draws a view after this many polls.
 const POLLS_PER_VIEW: u64 = 10;
@@ -40,7 +42,9 @@ impl ObservedSimulation {
     /// Executes commands, one per line.
     pub(super) fn execute(&mut self, lines: &str) {
         for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
-            let reply = self.timeline.execute(parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
+            let reply = self
+                .timeline
+                .execute(parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
             assert!(reply.is_success(), "{line}: {reply:?}");
         }
     }
@@ -65,15 +69,20 @@ impl ObservedSimulation {
     }
 
     fn request(&self) -> ViewRequest {
-        let groups =
-            self.shows_groups.then(|| GroupsViewParameters { row_count: 8, ..GroupsViewParameters::default() });
+        let groups = self
+            .shows_groups
+            .then(|| GroupsViewParameters { row_count: 8, ..GroupsViewParameters::default() });
         ViewRequest { groups, row_count: 8, ..ViewRequest::default() }
     }
 }
 
-fn read_answer(request: &ViewRequest, mut view: impl FnMut(&ViewRequest) -> ClusterView) -> ConsoleAnswer {
+fn read_answer(
+    request: &ViewRequest,
+    mut view: impl FnMut(&ViewRequest) -> ClusterView,
+) -> ConsoleAnswer {
     let headline = cluster_headline(&view(request));
-    let explained = view(&ViewRequest { explain: Some(headline.subject.clone()), ..request.clone() });
+    let explained =
+        view(&ViewRequest { explain: Some(headline.subject.clone()), ..request.clone() });
     let steps = explained.explanation.into_iter().flat_map(|explanation| explanation.steps);
     let lagging = explained.health.lagging.into_iter().map(|lagging| lagging.diagnosis);
     ConsoleAnswer {

@@ -22,7 +22,12 @@ struct DiagnosisCase {
     expected: Option<(DiagnosisCause, String)>,
 }
 
-fn case(fault: String, culprits: &[FaultSuspect], cause: DiagnosisCause, text: impl Into<String>) -> DiagnosisCase {
+fn case(
+    fault: String,
+    culprits: &[FaultSuspect],
+    cause: DiagnosisCause,
+    text: impl Into<String>,
+) -> DiagnosisCase {
     DiagnosisCase { fault, culprits: culprits.to_vec(), expected: Some((cause, text.into())) }
 }
 
@@ -30,7 +35,11 @@ impl DiagnosisCase {
     fn is_right(&self, diagnosis: &ClusterProblemDiagnosis) -> bool {
         let is_at_fault = |suspect: &FaultSuspect| match suspect {
             // A broker includes its disk.
-            FaultSuspect::Broker { broker } if self.culprits.contains(&FaultSuspect::Disk { broker: *broker }) => true,
+            FaultSuspect::Broker { broker }
+                if self.culprits.contains(&FaultSuspect::Disk { broker: *broker }) =>
+            {
+                true
+            }
             suspect => self.culprits.contains(suspect),
         };
         match diagnosis.is_certain {
@@ -41,24 +50,36 @@ impl DiagnosisCase {
 
     /// A broker without a part in the fault that a text blames.
     fn blamed_healthy_broker(&self, answer: &ConsoleAnswer) -> Option<BrokerId> {
-        let healthy =
-            (1..=3).map(BrokerId).filter(|id| !self.culprits.iter().any(|culprit| culprit.involves_broker(*id)));
+        let healthy = (1..=3)
+            .map(BrokerId)
+            .filter(|id| !self.culprits.iter().any(|culprit| culprit.involves_broker(*id)));
         healthy.into_iter().find(|id| {
-            let blames =
-                [format!("waits for {id}"), format!("waits for broker {id}"), format!("broker {id} is in the ISR")];
-            answer.chip == format!("BROKER {id} DOWN") || blames.iter().any(|text| answer.headline.contains(text))
+            let blames = [
+                format!("waits for {id}"),
+                format!("waits for broker {id}"),
+                format!("broker {id} is in the ISR"),
+            ];
+            answer.chip == format!("BROKER {id} DOWN")
+                || blames.iter().any(|text| answer.headline.contains(text))
         })
     }
 
     /// Injects the fault, and reads both consoles for a while. `each_second` runs meanwhile. Returns what was wrong.
-    fn run(&self, simulation: &mut ObservedSimulation, seconds: u64, each_second: &[&str]) -> Option<String> {
+    fn run(
+        &self,
+        simulation: &mut ObservedSimulation,
+        seconds: u64,
+        each_second: &[&str],
+    ) -> Option<String> {
         simulation.execute(&self.fault);
         let mut named = None;
         let mut attached_last = String::from("-");
         let mut has_symptom = false;
         for sample in 0..seconds * 1_000 / SAMPLE_MS {
             if sample % 4 == 0 && !each_second.is_empty() {
-                simulation.execute(each_second[usize::try_from(sample / 4).expect("small") % each_second.len()]);
+                simulation.execute(
+                    each_second[usize::try_from(sample / 4).expect("small") % each_second.len()],
+                );
             }
             simulation.run_for(SAMPLE_MS);
             let [own, attached] = simulation.answers();
@@ -76,21 +97,35 @@ impl DiagnosisCase {
             }
             let names = |(cause, text): &(DiagnosisCause, String)| {
                 let has_text = |shown: &str| shown.to_lowercase().contains(&text.to_lowercase());
-                let is_certain = own.diagnoses.iter().any(|one| one.cause == *cause && one.is_certain);
+                let is_certain =
+                    own.diagnoses.iter().any(|one| one.cause == *cause && one.is_certain);
                 is_certain && has_text(&own.headline) && has_text(&own.explanation)
             };
-            has_symptom |= !own.diagnoses.is_empty() || !["HEALTHY", "RECOVERED"].contains(&&*own.chip);
-            let is_named = || own.diagnoses.iter().any(|one| one.is_certain && own.headline.contains(&one.summary));
+            has_symptom |=
+                !own.diagnoses.is_empty() || !["HEALTHY", "RECOVERED"].contains(&&*own.chip);
+            let is_named = || {
+                own.diagnoses
+                    .iter()
+                    .any(|one| one.is_certain && own.headline.contains(&one.summary))
+            };
             if self.expected.as_ref().map_or_else(is_named, names) {
                 named = Some(own.headline);
             }
             if let Some(one) = attached.diagnoses.last() {
-                attached_last = format!("{} {}", one.summary, one.suspects_sentence().unwrap_or_default());
+                attached_last =
+                    format!("{} {}", one.summary, one.suspects_sentence().unwrap_or_default());
             }
         }
-        println!("{}\n  hosted: {}\n  attached: {attached_last}", self.fault, named.as_deref().unwrap_or("-"));
-        let is_missed = named.is_none() && (self.expected.is_some() || has_symptom && !self.culprits.is_empty());
-        is_missed.then(|| format!("{}: the cause is never named: {:#?}", self.fault, simulation.answers()[0]))
+        println!(
+            "{}\n  hosted: {}\n  attached: {attached_last}",
+            self.fault,
+            named.as_deref().unwrap_or("-")
+        );
+        let is_missed = named.is_none()
+            && (self.expected.is_some() || has_symptom && !self.culprits.is_empty());
+        is_missed.then(|| {
+            format!("{}: the cause is never named: {:#?}", self.fault, simulation.answers()[0])
+        })
     }
 }
 
@@ -108,7 +143,8 @@ fn assert_all_right(wrong: impl Iterator<Item = Option<String>>) {
 fn replicated_partition() -> (ObservedSimulation, [BrokerId; 3]) {
     let mut simulation = ObservedSimulation::new(7, false);
     simulation.run_for(1_000);
-    let controller = simulation.timeline.world().controller().flatten().expect("a controller is elected");
+    let controller =
+        simulation.timeline.world().controller().flatten().expect("a controller is elected");
     let [leader, follower] = [1, 2].map(|step| BrokerId((controller.0 + step - 1) % 3 + 1));
     simulation.execute(&format!(
         "topic create orders --assignment {leader}:{follower}:{controller}
@@ -126,8 +162,11 @@ fn broker_faults(broker: BrokerId, peer: BrokerId, third: BrokerId) -> Vec<Diagn
     let links = [FaultSuspect::link(broker, peer), FaultSuspect::link(broker, third)];
     let link = &links[..1];
     let name = format!("broker {broker}");
-    let possible =
-        |fault, culprits: &[FaultSuspect]| DiagnosisCase { fault, culprits: culprits.to_vec(), expected: None };
+    let possible = |fault, culprits: &[FaultSuspect]| DiagnosisCase {
+        fault,
+        culprits: culprits.to_vec(),
+        expected: None,
+    };
     vec![
         case(format!("kill {broker}"), &process, BrokerDown, &name),
         case(format!("stop {broker}"), &process, BrokerDown, &name),
@@ -137,8 +176,18 @@ fn broker_faults(broker: BrokerId, peer: BrokerId, third: BrokerId) -> Vec<Diagn
         case(format!("wipe {broker}"), &disk, BrokerDown, &name),
         case(format!("disk slow {broker} 500ms"), &disk, SlowDisk, format!("{name}'s disk takes")),
         case(format!("disk slow {broker} 2s"), &disk, SlowDisk, format!("{name}'s disk takes")),
-        case(format!("disk full {broker}"), &disk, DiskFailed, format!("{name} has ended: its disk failed")),
-        case(format!("disk fail {broker}"), &disk, DiskFailed, format!("{name} has ended: its disk failed")),
+        case(
+            format!("disk full {broker}"),
+            &disk,
+            DiskFailed,
+            format!("{name} has ended: its disk failed"),
+        ),
+        case(
+            format!("disk fail {broker}"),
+            &disk,
+            DiskFailed,
+            format!("{name} has ended: its disk failed"),
+        ),
         possible(format!("disk corrupt {broker}"), &disk),
         case(format!("link cut {broker} {peer}"), link, LinkDown, "delivers nothing"),
         case(
@@ -155,14 +204,18 @@ fn broker_faults(broker: BrokerId, peer: BrokerId, third: BrokerId) -> Vec<Diagn
         possible(format!("link reorder {broker} {peer} 50%"), link),
         possible(format!("clock skew {broker} +1h"), &[]),
         possible(format!("disk slow {broker} 20ms"), &[]),
-        possible(format!("clock skew {third} -5m\ndisk slow {peer} 5ms\nlink cut {broker} {peer}"), link),
+        possible(
+            format!("clock skew {third} -5m\ndisk slow {peer} 5ms\nlink cut {broker} {peer}"),
+            link,
+        ),
     ]
 }
 
 fn check_broker_faults(roles: impl Fn([BrokerId; 3]) -> [BrokerId; 3]) {
     let [broker, peer, third] = roles(replicated_partition().1);
     assert_all_right(
-        sample(&broker_faults(broker, peer, third)).map(|case| case.run(&mut replicated_partition().0, 5, &[])),
+        sample(&broker_faults(broker, peer, third))
+            .map(|case| case.run(&mut replicated_partition().0, 5, &[])),
     );
 }
 
@@ -199,7 +252,9 @@ fn reading_group(options: &str) -> ObservedSimulation {
 #[test]
 #[ignore = "slow"]
 fn every_cause_of_lag_is_named() {
-    use DiagnosisCause::{HotPartition, NoMember, OpenTransaction, Quota, Rebalances, SlowConsumer};
+    use DiagnosisCause::{
+        HotPartition, NoMember, OpenTransaction, Quota, Rebalances, SlowConsumer,
+    };
     let group = FaultSuspect::Group { group: "billing".into() };
     let client = FaultSuspect::Client { client: "worker".into() };
     let readers = [group, client];
@@ -216,19 +271,31 @@ fn every_cause_of_lag_is_named() {
     let hanging = "produce orders --partition 0 --open-transaction checkout";
     let throttle = "quota set consumer_byte_rate=100 --client worker";
     let cases: [(&str, DiagnosisCase, &[&str]); 9] = [
-        ("--protocol share", case("consume stop worker".into(), &readers, NoMember, "no member"), &[]),
+        (
+            "--protocol share",
+            case("consume stop worker".into(), &readers, NoMember, "no member"),
+            &[],
+        ),
         ("", case(slow(), &readers, SlowConsumer, "worker takes"), &[]),
         ("--protocol share", case(slow(), &readers, SlowConsumer, "takes"), &[]),
-        ("--protocol consumer", case("consume stop worker".into(), &readers, NoMember, "no member"), &[]),
+        (
+            "--protocol consumer",
+            case("consume stop worker".into(), &readers, NoMember, "no member"),
+            &[],
+        ),
         ("", case(slow(), &readers, Rebalances, "rebalanced"), &flapping),
         ("", case(hot_key.into(), &hot, HotPartition, "orders-1 is hot"), &[]),
         ("", case(throttle.into(), &quota, Quota, "a quota makes worker wait"), &[]),
-        ("--read-committed", case(hanging.into(), &transaction, OpenTransaction, "transaction checkout"), &[]),
+        (
+            "--read-committed",
+            case(hanging.into(), &transaction, OpenTransaction, "transaction checkout"),
+            &[],
+        ),
         ("", DiagnosisCase { fault: hanging.into(), culprits: Vec::new(), expected: None }, &[]),
     ];
-    assert_all_right(
-        sample(&cases).map(|(options, case, each_second)| case.run(&mut reading_group(options), 20, each_second)),
-    );
+    assert_all_right(sample(&cases).map(|(options, case, each_second)| {
+        case.run(&mut reading_group(options), 20, each_second)
+    }));
 }
 
 #[test]
@@ -254,7 +321,8 @@ fn a_partition_without_a_leader_is_named_as_the_cause_of_a_lag() {
     );
     simulation.run_for(3_000);
     let partition = PartitionName::new("orders", 0);
-    let culprits = [FaultSuspect::Broker { broker: BrokerId(2) }, FaultSuspect::Partition { partition }];
+    let culprits =
+        [FaultSuspect::Broker { broker: BrokerId(2) }, FaultSuspect::Partition { partition }];
     let case = case("kill 2".into(), &culprits, DiagnosisCause::NoLeader, "orders-0 has no leader");
     assert_all_right([case.run(&mut simulation, 10, &[])].into_iter());
 }
@@ -265,11 +333,8 @@ fn a_broker_that_clients_do_not_reach_is_named() {
     let check = |broker: BrokerId| {
         let text = format!("clients do not reach broker {broker}");
         let culprits = [FaultSuspect::ClientLink { broker }];
-        case(format!("link cut {broker} clients"), &culprits, DiagnosisCause::ClientLinkDown, text).run(
-            &mut reading_group(""),
-            8,
-            &[],
-        )
+        case(format!("link cut {broker} clients"), &culprits, DiagnosisCause::ClientLinkDown, text)
+            .run(&mut reading_group(""), 8, &[])
     };
     assert_all_right((1..=3).map(BrokerId).map(check));
 }

@@ -27,10 +27,13 @@ impl ClusterPoller {
     /// so their timeout depends only on measured times.
     pub(super) fn request_timeout_ms(&self, to: DestinationBroker) -> u64 {
         let usual_ms = (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1);
-        let short_ms = (self.slowest_measured_ms * TIMEOUT_FACTOR).clamp(SHORT_TIMEOUT_MS_MIN, TIMEOUT_MS.1);
+        let short_ms =
+            (self.slowest_measured_ms * TIMEOUT_FACTOR).clamp(SHORT_TIMEOUT_MS_MIN, TIMEOUT_MS.1);
         match to {
             DestinationBroker::Coordinator(_) => short_ms,
-            DestinationBroker::Broker(broker) if !self.remote.is_listed(broker) => short_ms.min(usual_ms),
+            DestinationBroker::Broker(broker) if !self.remote.is_listed(broker) => {
+                short_ms.min(usual_ms)
+            }
             _ => usual_ms,
         }
     }
@@ -62,8 +65,9 @@ impl ClusterPoller {
             self.remote.returning_brokers.insert(broker);
 
             // Metadata in flight is too old, and a request to the bootstrap servers may wait for its timeout.
-            self.in_flight
-                .retain(|_, poll| poll.kind != AttachedClusterPollKind::Metadata && poll.to != DestinationBroker::Any);
+            self.in_flight.retain(|_, poll| {
+                poll.kind != AttachedClusterPollKind::Metadata && poll.to != DestinationBroker::Any
+            });
             self.last_sent_ms.remove(&AttachedClusterPollKind::LogDirs(broker));
         }
         if was_silent || was_suspect {
@@ -71,14 +75,22 @@ impl ClusterPoller {
         }
     }
 
-    pub(super) fn on_request_failure(&mut self, now_ms: u64, pending: &InFlightClusterPoll, error: ClientRequestError) {
+    pub(super) fn on_request_failure(
+        &mut self,
+        now_ms: u64,
+        pending: &InFlightClusterPoll,
+        error: ClientRequestError,
+    ) {
         // The broker has responded nevertheless.
         match (error.kind, pending.kind) {
             (ClientRequestErrorKind::UnsupportedApi, _)
             | (ClientRequestErrorKind::UnsupportedField, AttachedClusterPollKind::FencedBrokers) => {
                 return self.mark_unsupported(pending.kind, error.message);
             }
-            (ClientRequestErrorKind::UnsupportedField, AttachedClusterPollKind::CommittedOffsets(_)) => {
+            (
+                ClientRequestErrorKind::UnsupportedField,
+                AttachedClusterPollKind::CommittedOffsets(_),
+            ) => {
                 self.one_group_at_a_time = true;
                 return;
             }
@@ -86,13 +98,16 @@ impl ClusterPoller {
         }
 
         // A login that cannot be renewed is our problem. The data gets old, and the brokers are not dead.
-        let is_of_login =
-            matches!(error.kind, ClientRequestErrorKind::Authentication | ClientRequestErrorKind::NoToken);
+        let is_of_login = matches!(
+            error.kind,
+            ClientRequestErrorKind::Authentication | ClientRequestErrorKind::NoToken
+        );
         if is_of_login
             && !self.responding.is_empty()
             && pending.broker().is_none_or(|id| self.responding.contains_key(&id))
         {
-            self.login_error = Some(ClientRequestError::new(error.kind, short_failure_reason(&error.message)));
+            self.login_error =
+                Some(ClientRequestError::new(error.kind, short_failure_reason(&error.message)));
             return;
         }
 
@@ -100,7 +115,9 @@ impl ClusterPoller {
         let error = ClientRequestError::new(error.kind, short_failure_reason(&error.message));
         match (pending.kind, pending.broker()) {
             // The timeout of an earlier request on the connection ends this one too.
-            (AttachedClusterPollKind::Quorum(broker), _) if now_ms >= pending.at_ms + pending.timeout_ms / 2 => {
+            (AttachedClusterPollKind::Quorum(broker), _)
+                if now_ms >= pending.at_ms + pending.timeout_ms / 2 =>
+            {
                 self.on_controller_failure(pending.at_ms, broker, false);
             }
             // It has answered a later request.
@@ -147,7 +164,8 @@ impl ClusterPoller {
 
         self.suspect.remove(&broker);
         let last_response_ms = self.responding.remove(&broker);
-        self.unresponsive.insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
+        self.unresponsive
+            .insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
 
         self.remote.is_quorum_outdated |= last_response_ms.is_some() && self.responding.is_empty();
         self.remote.expire_high_watermarks(broker);
@@ -156,7 +174,12 @@ impl ClusterPoller {
     }
 
     /// A broker has not passed a request from `sent_ms` on to a controller. `is_denial`: it has answered that there is none.
-    pub(super) fn on_controller_failure(&mut self, sent_ms: u64, broker: BrokerId, is_denial: bool) {
+    pub(super) fn on_controller_failure(
+        &mut self,
+        sent_ms: u64,
+        broker: BrokerId,
+        is_denial: bool,
+    ) {
         let healthy = self.healthy_brokers();
         if self.sources.on_controller_failure(sent_ms, broker, &healthy) && !healthy.is_empty() {
             self.deferred_quorum = None;
@@ -176,13 +199,18 @@ impl ClusterPoller {
 /// A failure without the address before it and the system's number for it: `connection refused`.
 fn short_failure_reason(reason: &str) -> String {
     let is_address = |text: &str| text.contains(':') && text.parse::<BrokerAddress>().is_ok();
-    let after_address = reason.split_once(": ").filter(|(address, _)| is_address(address)).map(|(_, message)| message);
+    let after_address = reason
+        .split_once(": ")
+        .filter(|(address, _)| is_address(address))
+        .map(|(_, message)| message);
     let message = after_address.unwrap_or(reason);
     let message = message.split(" (os error").next().unwrap_or(message);
     let mut letters = message.chars();
     match (letters.next(), letters.clone().next()) {
         // No abbreviation.
-        (Some(first), Some(second)) if second.is_lowercase() => first.to_lowercase().chain(letters).collect(),
+        (Some(first), Some(second)) if second.is_lowercase() => {
+            first.to_lowercase().chain(letters).collect()
+        }
         _ => message.to_owned(),
     }
 }

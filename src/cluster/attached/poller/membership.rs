@@ -13,17 +13,25 @@ const REMOVAL_DELAY_MS: u64 = 30_000;
 impl ClusterPoller {
     /// The brokers that do not answer, and that neither the metadata nor the quorum names.
     pub(super) fn removal_candidates(&self) -> Vec<BrokerId> {
-        let is_voter =
-            |id: BrokerId| self.remote.quorum.iter().flat_map(|quorum| quorum.voters()).any(|voter| *voter == id);
-        let has_replicas =
-            |id: BrokerId| self.remote.image.partitions().any(|(.., state)| state.replicas.contains(&id));
+        let is_voter = |id: BrokerId| {
+            self.remote.quorum.iter().flat_map(|quorum| quorum.voters()).any(|voter| *voter == id)
+        };
+        let has_replicas = |id: BrokerId| {
+            self.remote.image.partitions().any(|(.., state)| state.replicas.contains(&id))
+        };
 
         let silent = self.unresponsive.keys().copied();
-        silent.filter(|id| !self.remote.is_listed(*id) && !is_voter(*id) && !has_replicas(*id)).collect()
+        silent
+            .filter(|id| !self.remote.is_listed(*id) && !is_voter(*id) && !has_replicas(*id))
+            .collect()
     }
 
     /// Forgets the candidates that are not registered any more.
-    pub(super) fn forget_unregistered_brokers(&mut self, now_ms: u64, response: &DescribeClusterResponse) {
+    pub(super) fn forget_unregistered_brokers(
+        &mut self,
+        now_ms: u64,
+        response: &DescribeClusterResponse,
+    ) {
         if response.error_code != 0 {
             return self.forget_long_absent_brokers(now_ms);
         }

@@ -69,13 +69,18 @@ impl MetadataSources {
 
     /// Whether a broker may name itself as a replaced leader, but may also be only a moment late.
     pub(super) fn has_unconfirmed_claim(&self, broker: BrokerId) -> bool {
-        self.metadata
-            .get(&broker)
-            .is_some_and(|known| (known.needs_comparison || known.claims_since_ms.is_some()) && !known.is_zombie)
+        self.metadata.get(&broker).is_some_and(|known| {
+            (known.needs_comparison || known.claims_since_ms.is_some()) && !known.is_zombie
+        })
     }
 
     /// Notes how a broker's metadata compares with the known one.
-    pub(super) fn on_metadata(&mut self, now_ms: u64, broker: BrokerId, comparison: &MetadataComparison) {
+    pub(super) fn on_metadata(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        comparison: &MetadataComparison,
+    ) {
         if comparison.is_ahead {
             for (id, other) in &mut self.metadata {
                 other.is_behind = true;
@@ -84,13 +89,15 @@ impl MetadataSources {
         }
 
         let earlier_claim_ms = self.metadata.get(&broker).and_then(|known| known.claims_since_ms);
-        let claims_since_ms = (!comparison.stale_leaderships.is_empty()).then(|| earlier_claim_ms.unwrap_or(now_ms));
+        let claims_since_ms =
+            (!comparison.stale_leaderships.is_empty()).then(|| earlier_claim_ms.unwrap_or(now_ms));
         let metadata = BrokerMetadata {
             listed: comparison.listed.clone(),
             is_behind: comparison.is_behind && !comparison.is_ahead,
             claims_since_ms,
             needs_comparison: false,
-            is_zombie: claims_since_ms.is_some_and(|since_ms| now_ms >= since_ms + METADATA_DELAY_MS),
+            is_zombie: claims_since_ms
+                .is_some_and(|since_ms| now_ms >= since_ms + METADATA_DELAY_MS),
         };
         self.metadata.insert(broker, metadata);
     }
@@ -104,11 +111,18 @@ impl MetadataSources {
     /// Chooses the source among the brokers that answer. Returns whether it has changed.
     pub(super) fn choose_source(&mut self) -> bool {
         let rank = |(id, known): (&BrokerId, &BrokerMetadata)| {
-            let listed_by = self.metadata.values().filter(|other| other.listed.contains(id)).count();
+            let listed_by =
+                self.metadata.values().filter(|other| other.listed.contains(id)).count();
 
             // Brokers learn of a change one after the other, so a needless change of the source could take one back.
             let is_source = self.source == Some(*id);
-            (!known.is_behind, self.controller_path == Some(*id), listed_by, is_source, Reverse(*id))
+            (
+                !known.is_behind,
+                self.controller_path == Some(*id),
+                listed_by,
+                is_source,
+                Reverse(*id),
+            )
         };
 
         let best = self.metadata.iter().map(rank).max().map(|(.., Reverse(id))| id);
@@ -119,7 +133,11 @@ impl MetadataSources {
     pub(super) fn quorum_brokers(&self, responding: &[BrokerId]) -> Vec<BrokerId> {
         match self.controller_path {
             Some(broker) => vec![broker],
-            None => responding.iter().copied().step_by(responding.len().div_ceil(QUORUM_BROKERS_MAX).max(1)).collect(),
+            None => responding
+                .iter()
+                .copied()
+                .step_by(responding.len().div_ceil(QUORUM_BROKERS_MAX).max(1))
+                .collect(),
         }
     }
 
@@ -132,9 +150,16 @@ impl MetadataSources {
     }
 
     /// A broker has not reached the controller with a request from `sent_ms`. Returns whether none of those that are asked does.
-    pub(super) fn on_controller_failure(&mut self, sent_ms: u64, broker: BrokerId, responding: &[BrokerId]) -> bool {
+    pub(super) fn on_controller_failure(
+        &mut self,
+        sent_ms: u64,
+        broker: BrokerId,
+        responding: &[BrokerId],
+    ) -> bool {
         // Several brokers were asked at once, and another one has succeeded.
-        if self.controller_path.is_some_and(|path| path != broker) && Some(sent_ms) <= self.controller_response_ms {
+        if self.controller_path.is_some_and(|path| path != broker)
+            && Some(sent_ms) <= self.controller_response_ms
+        {
             return false;
         }
 
@@ -142,7 +167,8 @@ impl MetadataSources {
         self.without_controller.insert(broker);
         self.failure_count = self.failure_count.saturating_add(1);
 
-        let have_all_failed = self.quorum_brokers(responding).iter().all(|id| self.without_controller.contains(id));
+        let have_all_failed =
+            self.quorum_brokers(responding).iter().all(|id| self.without_controller.contains(id));
         have_all_failed && self.failure_count >= QUORUM_FAILURES_MIN
     }
 }

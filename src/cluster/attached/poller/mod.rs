@@ -19,7 +19,8 @@ use super::requests::PartitionsByTopic;
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
+    OutgoingClientRequest,
 };
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
@@ -212,7 +213,10 @@ impl ClusterPoller {
     }
 
     /// The same, which also asks each of these servers if the metadata omits a broker.
-    pub(super) fn with_bootstrap_servers(self, bootstrap_servers: Vec<BrokerAddress>) -> ClusterPoller {
+    pub(super) fn with_bootstrap_servers(
+        self,
+        bootstrap_servers: Vec<BrokerAddress>,
+    ) -> ClusterPoller {
         ClusterPoller { bootstrap_servers, ..self }
     }
 
@@ -225,8 +229,9 @@ impl ClusterPoller {
         let before = &self.scope;
         let now = &scope;
         let mut fresh: Vec<fn(&AttachedClusterPollKind) -> bool> = Vec::new();
-        let has_new =
-            |now: &[Arc<str>], before: &[Arc<str>]| now.iter().any(|name| before.binary_search(name).is_err());
+        let has_new = |now: &[Arc<str>], before: &[Arc<str>]| {
+            now.iter().any(|name| before.binary_search(name).is_err())
+        };
         if has_new(now.groups.as_deref().unwrap_or(&[]), before.groups.as_deref().unwrap_or(&[])) {
             fresh.push(|kind| {
                 matches!(
@@ -250,8 +255,9 @@ impl ClusterPoller {
         if now.transactions && !before.transactions {
             fresh.push(|kind| matches!(kind, Kind::Transactions(_) | Kind::TransactionDetails(_)));
         }
-        let is_new_topic =
-            |id: &PartitionId| before.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err();
+        let is_new_topic = |id: &PartitionId| {
+            before.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err()
+        };
         if now.topics != before.topics || now.partitions.iter().any(is_new_topic) {
             fresh.push(|kind| matches!(kind, Kind::TopicConfigs));
         }
@@ -262,47 +268,65 @@ impl ClusterPoller {
             fresh.push(|kind| matches!(kind, Kind::Quorum(_)));
         }
         if now.partitions.iter().any(|id| before.partitions.binary_search(id).is_err()) {
-            fresh.push(|kind| matches!(kind, Kind::HighWatermarks(_) | Kind::EndOffsets(_) | Kind::StartOffsets(_)));
+            fresh.push(|kind| {
+                matches!(
+                    kind,
+                    Kind::HighWatermarks(_) | Kind::EndOffsets(_) | Kind::StartOffsets(_)
+                )
+            });
         }
         // Leaders of partitions that a group reads, and whose end was not requested.
         let new = now.ends.iter().filter(|id| before.ends.binary_search(id).is_err());
-        let leaders: BTreeSet<BrokerId> = new.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
+        let leaders: BTreeSet<BrokerId> =
+            new.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
         let known = before.predicates.iter().map(|watched| watched.id).max();
         let predicates: Vec<&AwaitedPredicate> =
             now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
         let is_fresh = |kind: &AttachedClusterPollKind| {
             fresh.iter().any(|is_fresh| is_fresh(kind))
                 || matches!(kind, Kind::HighWatermarks(broker) if leaders.contains(broker))
-                || predicates.iter().any(|watched| self.affects_predicate(*kind, &watched.predicate))
+                || predicates
+                    .iter()
+                    .any(|watched| self.affects_predicate(*kind, &watched.predicate))
         };
         let fresh: Vec<AttachedClusterPollKind> =
             self.last_sent_ms.keys().filter(|kind| is_fresh(kind)).copied().collect();
         fresh.iter().for_each(|kind| _ = self.last_sent_ms.remove(kind));
         // Requests in flight were sent before the data came into view.
-        self.in_flight.values_mut().for_each(|pending| pending.is_first |= fresh.contains(&pending.kind));
+        self.in_flight
+            .values_mut()
+            .for_each(|pending| pending.is_first |= fresh.contains(&pending.kind));
         self.scope = scope;
     }
 
     /// Whether the response to a poll affects a predicate. Only the brokers that the predicate concerns are polled.
-    fn affects_predicate(&self, kind: AttachedClusterPollKind, predicate: &ClusterPredicate) -> bool {
+    fn affects_predicate(
+        &self,
+        kind: AttachedClusterPollKind,
+        predicate: &ClusterPredicate,
+    ) -> bool {
         let hosts = |broker: BrokerId| {
-            let named = predicate
-                .partition()
-                .and_then(|named| self.remote.image.topic_by_name(&named.topic)?.partitions.get(&named.partition));
+            let named = predicate.partition().and_then(|named| {
+                self.remote.image.topic_by_name(&named.topic)?.partitions.get(&named.partition)
+            });
             named.is_none_or(|state| state.replicas.contains(&broker))
         };
         let coordinates = |broker: BrokerId| {
-            let coordinator = predicate.group().and_then(|name| self.remote.group_coordinator(name));
+            let coordinator =
+                predicate.group().and_then(|name| self.remote.group_coordinator(name));
             coordinator.is_none_or(|coordinator| coordinator == broker)
         };
         kind.affects_predicate(predicate)
             && match kind {
                 // With very many partitions, those in view are enough.
                 AttachedClusterPollKind::Metadata => {
-                    predicate.partition().is_none() || self.partition_count() <= FULL_POLL_PARTITIONS_MAX
+                    predicate.partition().is_none()
+                        || self.partition_count() <= FULL_POLL_PARTITIONS_MAX
                 }
                 // With very many brokers, the metadata shows which are alive.
-                AttachedClusterPollKind::Probe(_) => self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX,
+                AttachedClusterPollKind::Probe(_) => {
+                    self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX
+                }
                 AttachedClusterPollKind::HighWatermarks(broker)
                 | AttachedClusterPollKind::EndOffsets(broker)
                 | AttachedClusterPollKind::StartOffsets(broker) => hosts(broker),
@@ -346,32 +370,43 @@ impl ClusterPoller {
                 && self.is_awaited_by_command(kind)
                 && self.build_request(kind).is_some()
         };
-        let is_known =
-            |broker: &BrokerId| !self.one_group_at_a_time || self.first_group_without_offsets(*broker).is_none();
+        let is_known = |broker: &BrokerId| {
+            !self.one_group_at_a_time || self.first_group_without_offsets(*broker).is_none()
+        };
         self.scope == *scope
             && self.responding.keys().all(is_known)
-            && !self.in_flight.values().any(|pending| pending.is_first && self.is_awaited_by_command(pending.kind))
+            && !self
+                .in_flight
+                .values()
+                .any(|pending| pending.is_first && self.is_awaited_by_command(pending.kind))
             && !self.polls_by_due_time(0).into_iter().any(|(_, kind)| is_pending(kind))
     }
 
     /// Whether a request was sent and has ended, or is not needed.
     fn has_polled(&self, kind: AttachedClusterPollKind) -> bool {
-        let is_in_flight = self.in_flight.values().any(|pending| pending.kind == kind && pending.is_first);
-        let is_sent = self.last_sent_ms.contains_key(&kind) || self.unsupported.contains(kind.name());
+        let is_in_flight =
+            self.in_flight.values().any(|pending| pending.kind == kind && pending.is_first);
+        let is_sent =
+            self.last_sent_ms.contains_key(&kind) || self.unsupported.contains(kind.name());
         !is_in_flight && (is_sent || self.build_request(kind).is_none())
     }
 
     /// Whether the log directories of every broker that responds, and the settings that decide about writes, were requested.
     pub(super) fn has_polled_disks_and_settings(&self) -> bool {
-        let log_dirs = self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker));
-        let settings = [AttachedClusterPollKind::BrokerConfigs, AttachedClusterPollKind::TopicConfigs];
+        let log_dirs =
+            self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker));
+        let settings =
+            [AttachedClusterPollKind::BrokerConfigs, AttachedClusterPollKind::TopicConfigs];
         log_dirs.chain(settings).all(|kind| self.has_polled(kind))
     }
 
     /// Whether the high watermarks and the log end offsets in the scope were requested from every broker that responds.
     pub(super) fn has_polled_offsets(&self) -> bool {
         let kinds = |broker: &BrokerId| {
-            [AttachedClusterPollKind::HighWatermarks(*broker), AttachedClusterPollKind::EndOffsets(*broker)]
+            [
+                AttachedClusterPollKind::HighWatermarks(*broker),
+                AttachedClusterPollKind::EndOffsets(*broker),
+            ]
         };
         self.responding.keys().flat_map(kinds).all(|kind| self.has_polled(kind))
     }
@@ -388,11 +423,18 @@ impl ClusterPoller {
             .partition(id)
             .and_then(|state| state.leader)
             .filter(|leader| self.responding.contains_key(leader));
-        let (Some(leader), Some(polled_ms)) = (leader, self.remote.high_watermark_polled_ms(id)) else { return false };
+        let (Some(leader), Some(polled_ms)) = (leader, self.remote.high_watermark_polled_ms(id))
+        else {
+            return false;
+        };
 
         // This runs for each partition in view, so the period is computed only for the few old ones.
-        let period_ms =
-            || self.base_period_ms(AttachedClusterPollKind::HighWatermarks(leader), self.view_period_ms(now_ms));
+        let period_ms = || {
+            self.base_period_ms(
+                AttachedClusterPollKind::HighWatermarks(leader),
+                self.view_period_ms(now_ms),
+            )
+        };
         now_ms > polled_ms + AGE_MIN_MS && now_ms > polled_ms + MISSED_POLLS * period_ms()
     }
 
@@ -403,9 +445,13 @@ impl ClusterPoller {
         }
 
         let is_known = |server: &BrokerAddress| {
-            self.remote.nodes.values().any(|node| (&node.host, node.port) == (&server.host, server.port))
+            self.remote
+                .nodes
+                .values()
+                .any(|node| (&node.host, node.port) == (&server.host, server.port))
         };
-        let servers = self.bootstrap_servers.iter().enumerate().filter(|(_, server)| !is_known(server));
+        let servers =
+            self.bootstrap_servers.iter().enumerate().filter(|(_, server)| !is_known(server));
         let servers = servers.map(|(index, _)| AttachedClusterPollKind::BootstrapServer(index));
         servers.chain([AttachedClusterPollKind::FencedBrokers]).collect()
     }
@@ -420,12 +466,17 @@ impl ClusterPoller {
         // Of very many brokers, it is enough that one reaches the controller.
         let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
         let is_compared = |id: &BrokerId| {
-            let is_optional = self.unresponsive.contains_key(id) || is_large && self.remote.is_listed(*id);
-            is_optional || self.sources.has_metadata_of(*id) && !self.sources.has_unconfirmed_claim(*id)
+            let is_optional =
+                self.unresponsive.contains_key(id) || is_large && self.remote.is_listed(*id);
+            is_optional
+                || self.sources.has_metadata_of(*id) && !self.sources.has_unconfirmed_claim(*id)
         };
 
         self.remote.metadata_ms.is_some()
-            && self.sources.source().is_none_or(|source| self.remote.metadata_source == Some(source))
+            && self
+                .sources
+                .source()
+                .is_none_or(|source| self.remote.metadata_source == Some(source))
             && self.remote.nodes.keys().all(is_compared)
             && !self.is_locating_brokers()
     }
@@ -440,7 +491,8 @@ impl ClusterPoller {
         let is_known = |broker: &BrokerId| {
             let kind = AttachedClusterPollKind::Groups(*broker);
             let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
-            !self.may_lead_topic(*broker, GROUPS_TOPIC) || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
+            !self.may_lead_topic(*broker, GROUPS_TOPIC)
+                || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
         };
         let is_refused = self.remote.unavailable.contains_key(&AttachedClusterDataKind::Groups);
         self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)
@@ -449,7 +501,9 @@ impl ClusterPoller {
     /// Whether the cluster returns the offsets of groups of a kind.
     pub(super) fn can_fetch_offsets(&self, kind: DescribedGroupType) -> bool {
         kind.commits_offsets()
-            || !self.unsupported.contains(AttachedClusterPollKind::ShareStartOffsets(BrokerId(0)).name())
+            || !self
+                .unsupported
+                .contains(AttachedClusterPollKind::ShareStartOffsets(BrokerId(0)).name())
     }
 
     fn partition_count(&self) -> u64 {
@@ -470,18 +524,24 @@ impl ClusterPoller {
     fn view_period_ms(&self, now_ms: u64) -> u64 {
         let mut leaders = BTreeSet::new();
         let mut hosts = BTreeSet::new();
-        for state in self.scope.partitions.iter().filter_map(|id| self.remote.image.partition(*id)) {
+        for state in self.scope.partitions.iter().filter_map(|id| self.remote.image.partition(*id))
+        {
             leaders.extend(state.leader);
             hosts.extend(state.replicas.iter().copied());
         }
-        leaders.extend(self.scope.ends.iter().filter_map(|id| self.remote.image.partition(*id)?.leader));
+        leaders.extend(
+            self.scope.ends.iter().filter_map(|id| self.remote.image.partition(*id)?.leader),
+        );
         let view_ms = if now_ms < self.fast_poll_until_ms { FAST_POLL_MS } else { SLOW_POLL_MS };
         view_ms.max(self.budget.cost_ms(leaders.len() + hosts.len()) * VIEW_BUDGET_DIVISOR)
     }
 
     /// How often a broker is asked for high watermarks, in milliseconds.
     pub(super) fn offsets_period_ms(&self, broker: BrokerId, now_ms: u64) -> u64 {
-        self.base_period_ms(AttachedClusterPollKind::HighWatermarks(broker), self.view_period_ms(now_ms))
+        self.base_period_ms(
+            AttachedClusterPollKind::HighWatermarks(broker),
+            self.view_period_ms(now_ms),
+        )
     }
 
     /// How often a kind of request is sent, in milliseconds, if data in view is requested every `view_ms`.
@@ -499,20 +559,35 @@ impl ClusterPoller {
     fn base_period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
         match kind {
             // Metadata of very many partitions costs the cluster something.
-            AttachedClusterPollKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
-            AttachedClusterPollKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
+            AttachedClusterPollKind::Metadata => {
+                view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1)
+            }
+            AttachedClusterPollKind::Probe(broker) if self.suspect.contains(&broker) => {
+                SUSPECT_PROBE_MS
+            }
             AttachedClusterPollKind::Probe(_) => SILENT_PROBE_MS,
             AttachedClusterPollKind::MetadataInView => view_ms,
-            AttachedClusterPollKind::BrokerMetadata(broker) if self.sources.has_unconfirmed_claim(broker) => {
+            AttachedClusterPollKind::BrokerMetadata(broker)
+                if self.sources.has_unconfirmed_claim(broker) =>
+            {
                 METADATA_DELAY_MS
             }
             AttachedClusterPollKind::BrokerMetadata(broker) if !self.remote.is_listed(broker) => {
                 self.base_period_ms(AttachedClusterPollKind::Metadata, view_ms)
             }
-            AttachedClusterPollKind::BrokerMetadata(_) => self.per_broker_period_ms(COMPARISON_POLL_MS),
-            AttachedClusterPollKind::FencedBrokers if self.remote.hosts_without_address.is_empty() => 5_000,
-            AttachedClusterPollKind::FencedBrokers | AttachedClusterPollKind::BootstrapServer(_) => 30_000,
-            AttachedClusterPollKind::EligibleLeaders if self.eligible_leaders_cursor.is_some() => FAST_POLL_MS,
+            AttachedClusterPollKind::BrokerMetadata(_) => {
+                self.per_broker_period_ms(COMPARISON_POLL_MS)
+            }
+            AttachedClusterPollKind::FencedBrokers
+                if self.remote.hosts_without_address.is_empty() =>
+            {
+                5_000
+            }
+            AttachedClusterPollKind::FencedBrokers
+            | AttachedClusterPollKind::BootstrapServer(_) => 30_000,
+            AttachedClusterPollKind::EligibleLeaders if self.eligible_leaders_cursor.is_some() => {
+                FAST_POLL_MS
+            }
             // Offsets of very many partitions cost it something too.
             AttachedClusterPollKind::HighWatermarks(_) => {
                 let shown = self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX;
@@ -524,14 +599,17 @@ impl ClusterPoller {
             AttachedClusterPollKind::CommittedOffsets(broker) if self.one_group_at_a_time => {
                 // The groups take turns, and together they get at most the view's share of the budget.
                 let groups = self.groups_with_offsets_in_scope(broker).count().max(1) as u64;
-                let least_ms = NEXT_GROUP_MS.max(self.budget.cost_ms(self.remote.groups.len()) * VIEW_BUDGET_DIVISOR);
+                let least_ms = NEXT_GROUP_MS
+                    .max(self.budget.cost_ms(self.remote.groups.len()) * VIEW_BUDGET_DIVISOR);
                 if self.first_group_without_offsets(broker).is_some() {
                     least_ms
                 } else {
                     least_ms.max(GROUP_POLL_MS / groups)
                 }
             }
-            AttachedClusterPollKind::Quorum(_) if self.scope.quorum || self.sources.controller_path().is_none() => {
+            AttachedClusterPollKind::Quorum(_)
+                if self.scope.quorum || self.sources.controller_path().is_none() =>
+            {
                 view_ms
             }
             AttachedClusterPollKind::ClassicGroups(_)
@@ -540,7 +618,9 @@ impl ClusterPoller {
             | AttachedClusterPollKind::StreamsGroups(_)
             | AttachedClusterPollKind::ShareStartOffsets(_)
             | AttachedClusterPollKind::CommittedOffsets(_) => GROUP_POLL_MS,
-            AttachedClusterPollKind::TransactionDetails(_) | AttachedClusterPollKind::Producers => 2_000,
+            AttachedClusterPollKind::TransactionDetails(_) | AttachedClusterPollKind::Producers => {
+                2_000
+            }
             // The user follows the progress of a move.
             AttachedClusterPollKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
             AttachedClusterPollKind::LogDirs(_) if self.is_reassigning() => {
@@ -553,7 +633,9 @@ impl ClusterPoller {
             | AttachedClusterPollKind::EligibleLeaders
             | AttachedClusterPollKind::Reassignments => 5_000,
             AttachedClusterPollKind::LogDirs(_) => self.per_broker_period_ms(15_000),
-            AttachedClusterPollKind::StartOffsets(_) | AttachedClusterPollKind::TopicConfigs => 30_000,
+            AttachedClusterPollKind::StartOffsets(_) | AttachedClusterPollKind::TopicConfigs => {
+                30_000
+            }
             AttachedClusterPollKind::BrokerConfigs => 60_000,
             AttachedClusterPollKind::Quotas if self.remote.is_without_quotas => 5_000,
             AttachedClusterPollKind::Quotas => 60_000,
@@ -573,11 +655,16 @@ impl ClusterPoller {
             AttachedClusterPollKind::Reassignments,
         ];
         kinds.extend(self.address_polls());
-        if !kinds.contains(&AttachedClusterPollKind::FencedBrokers) && !self.removal_candidates().is_empty() {
+        if !kinds.contains(&AttachedClusterPollKind::FencedBrokers)
+            && !self.removal_candidates().is_empty()
+        {
             kinds.push(AttachedClusterPollKind::FencedBrokers);
         }
         kinds.extend(
-            self.sources.quorum_brokers(&self.healthy_brokers()).into_iter().map(AttachedClusterPollKind::Quorum),
+            self.sources
+                .quorum_brokers(&self.healthy_brokers())
+                .into_iter()
+                .map(AttachedClusterPollKind::Quorum),
         );
 
         let view_ms = self.view_period_ms(now_ms);
@@ -615,28 +702,34 @@ impl ClusterPoller {
                 AttachedClusterPollKind::TransactionDetails(broker),
             ]);
         }
-        let is_free = |kind: &AttachedClusterPollKind| !self.in_flight.values().any(|pending| pending.kind == *kind);
+        let is_free = |kind: &AttachedClusterPollKind| {
+            !self.in_flight.values().any(|pending| pending.kind == *kind)
+        };
         // Comparing very many brokers would use up the budget, so it comes after all other first requests.
         let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
         let is_deferred = |kind| {
-            is_large && matches!(kind, AttachedClusterPollKind::BrokerMetadata(broker) if self.remote.is_listed(broker))
+            is_large
+                && matches!(kind, AttachedClusterPollKind::BrokerMetadata(broker) if self.remote.is_listed(broker))
         };
         let due = |kind: AttachedClusterPollKind| {
             (
-                self.last_sent_ms
-                    .get(&kind)
-                    .map_or(u64::from(is_deferred(kind)), |at_ms| at_ms + self.period_ms(kind, view_ms)),
+                self.last_sent_ms.get(&kind).map_or(u64::from(is_deferred(kind)), |at_ms| {
+                    at_ms + self.period_ms(kind, view_ms)
+                }),
                 kind,
             )
         };
-        let mut due_polls: Vec<(u64, AttachedClusterPollKind)> = kinds.into_iter().filter(is_free).map(due).collect();
+        let mut due_polls: Vec<(u64, AttachedClusterPollKind)> =
+            kinds.into_iter().filter(is_free).map(due).collect();
         due_polls.sort();
         due_polls
     }
 
     /// The partitions in view of which a broker has a replica, by topic.
     fn hosted_partitions_in_view(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
-        self.partitions_by_topic(self.scope.partitions.iter(), |state| state.replicas.contains(&broker))
+        self.partitions_by_topic(self.scope.partitions.iter(), |state| {
+            state.replicas.contains(&broker)
+        })
     }
 
     /// The partitions of which a broker is the leader, and whose end is needed.
@@ -644,7 +737,9 @@ impl ClusterPoller {
         let shown = &self.scope.partitions;
         let read = &self.scope.ends;
         let only_read = read.iter().filter(|id| shown.binary_search(id).is_err());
-        self.partitions_by_topic(shown.iter().chain(only_read), |state| state.leader == Some(broker))
+        self.partitions_by_topic(shown.iter().chain(only_read), |state| {
+            state.leader == Some(broker)
+        })
     }
 
     fn partitions_by_topic<'a>(
@@ -665,20 +760,28 @@ impl ClusterPoller {
     /// Whether a broker leads a partition of a topic, or the topic is unknown.
     fn may_lead_topic(&self, broker: BrokerId, topic: &str) -> bool {
         let topic = self.remote.image.topic_by_name(topic);
-        topic.is_none_or(|topic| topic.partitions.values().any(|state| state.leader == Some(broker)))
+        topic
+            .is_none_or(|topic| topic.partitions.values().any(|state| state.leader == Some(broker)))
     }
 
     /// Whether a request to a broker without failures is in flight: any response shows that it is alive.
     fn awaits_response_from(&self, broker: BrokerId) -> bool {
-        let has_request = self.in_flight.values().any(|pending| pending.to == DestinationBroker::Broker(broker));
+        let has_request =
+            self.in_flight.values().any(|pending| pending.to == DestinationBroker::Broker(broker));
         has_request && !self.suspect.contains(&broker) && !self.unresponsive.contains_key(&broker)
     }
 
     /// The groups in view of a kind that a broker coordinates.
-    fn groups_in_view(&self, broker: BrokerId, matches_kind: impl Fn(DescribedGroupType) -> bool) -> Vec<Arc<str>> {
+    fn groups_in_view(
+        &self,
+        broker: BrokerId,
+        matches_kind: impl Fn(DescribedGroupType) -> bool,
+    ) -> Vec<Arc<str>> {
         let coordinated = self.remote.groups.get(&broker);
         let names = self.scope.groups.iter().flatten().filter(|name| {
-            coordinated.and_then(|groups| groups.get(&**name)).is_some_and(|group| matches_kind(group.kind))
+            coordinated
+                .and_then(|groups| groups.get(&**name))
+                .is_some_and(|group| matches_kind(group.kind))
         });
         let mut names: Vec<Arc<str>> = names.cloned().collect();
         if names.len() > DETAILS_MAX {
@@ -695,24 +798,39 @@ impl ClusterPoller {
         let mut names = self.groups_in_view(broker, DescribedGroupType::commits_offsets);
         let coordinated = self.remote.groups.get(&broker);
         let is_here = |name: &&Arc<str>| {
-            coordinated.and_then(|groups| groups.get(&***name)).is_some_and(|group| group.kind.commits_offsets())
+            coordinated
+                .and_then(|groups| groups.get(&***name))
+                .is_some_and(|group| group.kind.commits_offsets())
         };
-        let offscreen: Vec<&Arc<str>> = self.scope.offscreen_groups.iter().filter(is_here).collect();
-        let from = self.group_cursors.get(&broker).copied().unwrap_or(0).checked_rem(offscreen.len()).unwrap_or(0);
+        let offscreen: Vec<&Arc<str>> =
+            self.scope.offscreen_groups.iter().filter(is_here).collect();
+        let from = self
+            .group_cursors
+            .get(&broker)
+            .copied()
+            .unwrap_or(0)
+            .checked_rem(offscreen.len())
+            .unwrap_or(0);
         let capacity = DETAILS_MAX.saturating_sub(names.len()).min(offscreen.len());
-        names.extend(offscreen.iter().cycle().skip(from).take(capacity).map(|name| Arc::clone(name)));
+        names.extend(
+            offscreen.iter().cycle().skip(from).take(capacity).map(|name| Arc::clone(name)),
+        );
         names
     }
 
     /// A group in view whose committed offsets were not requested yet.
     fn first_group_without_offsets(&self, broker: BrokerId) -> Option<Arc<str>> {
-        let is_in_flight = |name: &Arc<str>| self.in_flight.values().any(|pending| pending.groups.contains(name));
+        let is_in_flight =
+            |name: &Arc<str>| self.in_flight.values().any(|pending| pending.groups.contains(name));
         let is_pending = |name: &Arc<str>| {
             self.remote.group(name).is_some_and(|group| {
-                group.offsets_ms.is_none() && (group.offsets_requested_ms.is_none() || is_in_flight(name))
+                group.offsets_ms.is_none()
+                    && (group.offsets_requested_ms.is_none() || is_in_flight(name))
             })
         };
-        self.groups_in_view(broker, DescribedGroupType::commits_offsets).into_iter().find(is_pending)
+        self.groups_in_view(broker, DescribedGroupType::commits_offsets)
+            .into_iter()
+            .find(is_pending)
     }
 
     /// The groups of a coordinator whose committed offsets are wanted, in view or not.
@@ -722,7 +840,9 @@ impl ClusterPoller {
     ) -> impl Iterator<Item = (&Arc<str>, &AttachedClusterGroup)> {
         let coordinated = self.remote.groups.get(&broker);
         let names = self.scope.groups.iter().flatten().chain(&self.scope.offscreen_groups);
-        names.filter_map(move |name| coordinated?.get_key_value(name)).filter(|(_, group)| group.kind.commits_offsets())
+        names
+            .filter_map(move |name| coordinated?.get_key_value(name))
+            .filter(|(_, group)| group.kind.commits_offsets())
     }
 
     /// The receiver of requests that any broker answers: the source of the metadata, or until there is one, any broker that answers.
@@ -771,7 +891,8 @@ impl Client for ClusterPoller {
             if self.unsupported.contains(kind.name()) {
                 continue;
             }
-            if matches!(kind, AttachedClusterPollKind::Probe(broker) if self.awaits_response_from(broker)) {
+            if matches!(kind, AttachedClusterPollKind::Probe(broker) if self.awaits_response_from(broker))
+            {
                 continue;
             }
             let Some((to, request, groups)) = self.build_request(kind) else { continue };
@@ -788,12 +909,15 @@ impl Client for ClusterPoller {
             }
             if let AttachedClusterPollKind::CommittedOffsets(broker) = kind {
                 if let [name] = &groups[..]
-                    && let Some(group) = self.remote.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
+                    && let Some(group) =
+                        self.remote.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
                 {
                     group.offsets_requested_ms = Some(now_ms);
                 }
 
-                let is_shown = |name: &&Arc<str>| self.scope.groups.iter().flatten().any(|shown| shown == *name);
+                let is_shown = |name: &&Arc<str>| {
+                    self.scope.groups.iter().flatten().any(|shown| shown == *name)
+                };
                 let shown = groups.iter().filter(is_shown).count();
                 // The turn is of those beyond the view, where there are any.
                 *self.group_cursors.entry(broker).or_default() +=
@@ -814,7 +938,15 @@ impl Client for ClusterPoller {
             });
             self.in_flight.insert(
                 self.last_request_id,
-                InFlightClusterPoll { at_ms: now_ms, kind, to, groups, is_full, is_first, timeout_ms },
+                InFlightClusterPoll {
+                    at_ms: now_ms,
+                    kind,
+                    to,
+                    groups,
+                    is_full,
+                    is_first,
+                    timeout_ms,
+                },
             );
         }
         output

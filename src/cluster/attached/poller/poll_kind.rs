@@ -81,9 +81,8 @@ impl AttachedClusterPollKind {
     /// The part of the view that is missing without a response; `None`: older clusters do not have it, or return it in another way.
     pub(super) fn data_kind(self) -> Option<AttachedClusterDataKind> {
         Some(match self {
-            AttachedClusterPollKind::HighWatermarks(_) | AttachedClusterPollKind::StartOffsets(_) => {
-                AttachedClusterDataKind::Offsets
-            }
+            AttachedClusterPollKind::HighWatermarks(_)
+            | AttachedClusterPollKind::StartOffsets(_) => AttachedClusterDataKind::Offsets,
             AttachedClusterPollKind::EndOffsets(_) => AttachedClusterDataKind::FollowerOffsets,
             AttachedClusterPollKind::Quorum(_) => AttachedClusterDataKind::Quorum,
             AttachedClusterPollKind::Groups(_)
@@ -93,7 +92,8 @@ impl AttachedClusterPollKind {
                 AttachedClusterDataKind::Settings
             }
             AttachedClusterPollKind::LogDirs(_) => AttachedClusterDataKind::Sizes,
-            AttachedClusterPollKind::Transactions(_) | AttachedClusterPollKind::TransactionDetails(_) => {
+            AttachedClusterPollKind::Transactions(_)
+            | AttachedClusterPollKind::TransactionDetails(_) => {
                 AttachedClusterDataKind::Transactions
             }
             AttachedClusterPollKind::Producers => AttachedClusterDataKind::Producers,
@@ -150,20 +150,30 @@ impl AttachedClusterPollKind {
                     || matches!(predicate, ClusterPredicate::Controller { .. })
                     || matches!(
                         count,
-                        Some(ClusterMetric::Alive | ClusterMetric::UnderReplicated | ClusterMetric::Leaderless)
+                        Some(
+                            ClusterMetric::Alive
+                                | ClusterMetric::UnderReplicated
+                                | ClusterMetric::Leaderless
+                        )
                     )
             }
             AttachedClusterPollKind::Probe(_) => count == Some(ClusterMetric::Alive),
             AttachedClusterPollKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
             AttachedClusterPollKind::Quorum(_) => {
-                matches!(predicate, ClusterPredicate::Controller { .. }) || count == Some(ClusterMetric::QuorumEpoch)
+                matches!(predicate, ClusterPredicate::Controller { .. })
+                    || count == Some(ClusterMetric::QuorumEpoch)
             }
             AttachedClusterPollKind::HighWatermarks(_) => {
                 metric.is_some_and(|metric| metric != PartitionMetric::LeaderEpoch)
-                    || matches!(predicate, ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, .. })
+                    || matches!(
+                        predicate,
+                        ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, .. }
+                    )
             }
             AttachedClusterPollKind::EndOffsets(_) => metric == Some(PartitionMetric::LogEndOffset),
-            AttachedClusterPollKind::StartOffsets(_) => metric == Some(PartitionMetric::LogStartOffset),
+            AttachedClusterPollKind::StartOffsets(_) => {
+                metric == Some(PartitionMetric::LogStartOffset)
+            }
             AttachedClusterPollKind::Groups(_)
             | AttachedClusterPollKind::ClassicGroups(_)
             | AttachedClusterPollKind::ConsumerGroups(_)

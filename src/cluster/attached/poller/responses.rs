@@ -32,7 +32,8 @@ impl ClusterPoller {
             self.remote.controller_seen_ms = Some(now_ms);
         }
 
-        self.deferred_quorum = self.remote.lacks_controller().then(|| (pending.at_ms, response.clone()));
+        self.deferred_quorum =
+            self.remote.lacks_controller().then(|| (pending.at_ms, response.clone()));
         if self.deferred_quorum.is_some() {
             self.last_sent_ms.remove(&AttachedClusterPollKind::Metadata);
         } else {
@@ -41,10 +42,17 @@ impl ClusterPoller {
     }
 
     /// Compares a broker's metadata with that of the others, and adopts it if it is the one that counts.
-    fn on_metadata(&mut self, now_ms: u64, pending: &InFlightClusterPoll, response: &MetadataResponse) {
+    fn on_metadata(
+        &mut self,
+        now_ms: u64,
+        pending: &InFlightClusterPoll,
+        response: &MetadataResponse,
+    ) {
         let from = match (pending.kind, pending.to) {
             (AttachedClusterPollKind::BootstrapServer(_), _) | (_, DestinationBroker::Any) => None,
-            (_, DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)) => Some(broker),
+            (_, DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)) => {
+                Some(broker)
+            }
         };
         let mut is_ahead = false;
         if let Some(broker) = from {
@@ -53,7 +61,11 @@ impl ClusterPoller {
             self.sources.on_metadata(now_ms, broker, &comparison);
             self.choose_metadata_source();
 
-            let claimed = if self.sources.is_zombie(broker) { comparison.stale_leaderships } else { BTreeMap::new() };
+            let claimed = if self.sources.is_zombie(broker) {
+                comparison.stale_leaderships
+            } else {
+                BTreeMap::new()
+            };
             self.remote.stale_leaderships.insert(broker, claimed);
             self.remote.updated_brokers.insert(broker);
         }
@@ -65,7 +77,8 @@ impl ClusterPoller {
         };
         if counts {
             // Only a higher leader epoch proves that the metadata of another broker is newer.
-            let is_correction = from != self.remote.metadata_source && !(self.has_compared_once && is_ahead);
+            let is_correction =
+                from != self.remote.metadata_source && !(self.has_compared_once && is_ahead);
             self.adopt_metadata(now_ms, from, response, pending.is_full, is_correction);
         } else {
             self.remote.learn_addresses(response);
@@ -109,11 +122,16 @@ impl ClusterPoller {
 
         let image = &self.remote.image;
         for id in MetadataImage::diff(before, image).partitions {
-            let (Some(old), Some(new)) = (before.partition(id), image.partition(id)) else { continue };
-            let Some(leader) = new.leader.filter(|_| new.leader_epoch != old.leader_epoch) else { continue };
+            let (Some(old), Some(new)) = (before.partition(id), image.partition(id)) else {
+                continue;
+            };
+            let Some(leader) = new.leader.filter(|_| new.leader_epoch != old.leader_epoch) else {
+                continue;
+            };
             let has_groups = image.topic_ids.get(GROUPS_TOPIC) == Some(&id.topic);
-            for kind in
-                [HighWatermarks(leader), EndOffsets(leader)].into_iter().chain(has_groups.then_some(Groups(leader)))
+            for kind in [HighWatermarks(leader), EndOffsets(leader)]
+                .into_iter()
+                .chain(has_groups.then_some(Groups(leader)))
             {
                 self.last_sent_ms.remove(&kind);
             }
@@ -127,7 +145,12 @@ impl ClusterPoller {
     }
 
     /// Handles a response.
-    pub(super) fn on_response(&mut self, now_ms: u64, pending: &InFlightClusterPoll, response: &Response) {
+    pub(super) fn on_response(
+        &mut self,
+        now_ms: u64,
+        pending: &InFlightClusterPoll,
+        response: &Response,
+    ) {
         match (pending.kind, response) {
             (AttachedClusterPollKind::Probe(_), _) => {}
             (_, Response::Metadata(response)) => self.on_metadata(now_ms, pending, response),
@@ -137,13 +160,28 @@ impl ClusterPoller {
                 self.announce_addresses();
             }
             (AttachedClusterPollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
-                self.remote.on_list_offsets(now_ms, broker, (CONSUMER_REPLICA_ID, LATEST), response);
+                self.remote.on_list_offsets(
+                    now_ms,
+                    broker,
+                    (CONSUMER_REPLICA_ID, LATEST),
+                    response,
+                );
             }
             (AttachedClusterPollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
-                self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, LATEST), response);
+                self.remote.on_list_offsets(
+                    now_ms,
+                    broker,
+                    (DEBUGGING_REPLICA_ID, LATEST),
+                    response,
+                );
             }
             (AttachedClusterPollKind::StartOffsets(broker), Response::ListOffsets(response)) => {
-                self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, EARLIEST), response);
+                self.remote.on_list_offsets(
+                    now_ms,
+                    broker,
+                    (DEBUGGING_REPLICA_ID, EARLIEST),
+                    response,
+                );
             }
             (AttachedClusterPollKind::Quotas, Response::DescribeClientQuotas(response)) => {
                 self.remote.is_without_quotas =
@@ -161,16 +199,25 @@ impl ClusterPoller {
             (AttachedClusterPollKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
                 self.remote.on_log_dirs(broker, response, pending.is_full);
             }
-            (AttachedClusterPollKind::Transactions(broker), Response::ListTransactions(response)) => {
+            (
+                AttachedClusterPollKind::Transactions(broker),
+                Response::ListTransactions(response),
+            ) => {
                 self.remote.on_list_transactions(broker, response);
             }
-            (AttachedClusterPollKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
+            (
+                AttachedClusterPollKind::TransactionDetails(broker),
+                Response::DescribeTransactions(response),
+            ) => {
                 self.remote.on_describe_transactions(broker, response);
             }
             (AttachedClusterPollKind::Producers, Response::DescribeProducers(response)) => {
                 self.remote.on_describe_producers(response)
             }
-            (AttachedClusterPollKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
+            (
+                AttachedClusterPollKind::EligibleLeaders,
+                Response::DescribeTopicPartitions(response),
+            ) => {
                 self.remote.on_describe_topic_partitions(response);
                 self.eligible_leaders_cursor = response.next_cursor.as_ref().map(|next| {
                     Cursor::default()
@@ -178,36 +225,61 @@ impl ClusterPoller {
                         .with_partition_index(next.partition_index)
                 });
             }
-            (AttachedClusterPollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
-                self.remote.on_reassignments(response)
-            }
+            (
+                AttachedClusterPollKind::Reassignments,
+                Response::ListPartitionReassignments(response),
+            ) => self.remote.on_reassignments(response),
             // A fenced broker does not know that other brokers coordinate its groups now.
-            _ if matches!(pending.to, DestinationBroker::Broker(broker) if !self.remote.is_listed(broker)) => {}
+            _ if matches!(pending.to, DestinationBroker::Broker(broker) if !self.remote.is_listed(broker)) =>
+                {}
             _ => self.on_group_response(now_ms, pending, response),
         }
     }
 
-    fn on_group_response(&mut self, now_ms: u64, pending: &InFlightClusterPoll, response: &Response) {
+    fn on_group_response(
+        &mut self,
+        now_ms: u64,
+        pending: &InFlightClusterPoll,
+        response: &Response,
+    ) {
         match (pending.kind, response) {
             (AttachedClusterPollKind::Groups(broker), Response::ListGroups(response)) => {
                 self.remote.on_list_groups(broker, response)
             }
-            (AttachedClusterPollKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
+            (
+                AttachedClusterPollKind::ClassicGroups(broker),
+                Response::DescribeGroups(response),
+            ) => {
                 self.remote.on_describe_groups(now_ms, broker, response);
             }
-            (AttachedClusterPollKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
+            (
+                AttachedClusterPollKind::ConsumerGroups(broker),
+                Response::ConsumerGroupDescribe(response),
+            ) => {
                 self.remote.on_describe_consumer_groups(now_ms, broker, response);
             }
-            (AttachedClusterPollKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
+            (
+                AttachedClusterPollKind::CommittedOffsets(broker),
+                Response::OffsetFetch(response),
+            ) => {
                 self.remote.on_offset_fetch(now_ms, broker, &pending.groups, response);
             }
-            (AttachedClusterPollKind::ShareGroups(broker), Response::ShareGroupDescribe(response)) => {
+            (
+                AttachedClusterPollKind::ShareGroups(broker),
+                Response::ShareGroupDescribe(response),
+            ) => {
                 self.remote.on_describe_share_groups(now_ms, broker, response);
             }
-            (AttachedClusterPollKind::StreamsGroups(broker), Response::StreamsGroupDescribe(response)) => {
+            (
+                AttachedClusterPollKind::StreamsGroups(broker),
+                Response::StreamsGroupDescribe(response),
+            ) => {
                 self.remote.on_describe_streams_groups(now_ms, broker, response);
             }
-            (AttachedClusterPollKind::ShareStartOffsets(broker), Response::DescribeShareGroupOffsets(response)) => {
+            (
+                AttachedClusterPollKind::ShareStartOffsets(broker),
+                Response::DescribeShareGroupOffsets(response),
+            ) => {
                 self.remote.on_share_start_offsets(now_ms, broker, response);
             }
             _ => {}

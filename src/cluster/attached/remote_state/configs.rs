@@ -3,7 +3,9 @@
 use super::super::requests::TOPIC_RESOURCE;
 use super::PolledClusterState;
 use kafka_protocol::messages::DescribeConfigsResponse;
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
+};
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
@@ -56,7 +58,9 @@ fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfig
             _ => TopicConfigSourceView::Default,
         },
         default: def.and_then(|def| def.default),
-        doc: def.map_or("A setting of this service, not of Kafka's own", |def| strip_kafkarium_note(def.doc)),
+        doc: def.map_or("A setting of this service, not of Kafka's own", |def| {
+            strip_kafkarium_note(def.doc)
+        }),
     })
 }
 
@@ -70,32 +74,49 @@ impl PolledClusterState {
                 false => "DescribeConfigs on the cluster shows those of brokers",
             };
             // A topic that was deleted after the request is no error.
-            let is_deleted = is_topic && !self.image.topic_ids.contains_key(result.resource_name.as_str());
+            let is_deleted =
+                is_topic && !self.image.topic_ids.contains_key(result.resource_name.as_str());
             let right = || {
                 let name = result.resource_name.to_string();
                 RequiredAcl::new(
                     "DescribeConfigs",
-                    if is_topic { RequiredAclResource::Topic(name) } else { RequiredAclResource::Cluster },
+                    if is_topic {
+                        RequiredAclResource::Topic(name)
+                    } else {
+                        RequiredAclResource::Cluster
+                    },
                 )
             };
             if is_deleted
-                || !self.check_success_with_acl(AttachedClusterDataKind::Settings, result.error_code, right, remedy)
+                || !self.check_success_with_acl(
+                    AttachedClusterDataKind::Settings,
+                    result.error_code,
+                    right,
+                    remedy,
+                )
             {
                 continue;
             }
-            if is_topic { self.update_topic_configs(result) } else { self.update_topic_defaults(result) }
+            if is_topic {
+                self.update_topic_configs(result)
+            } else {
+                self.update_topic_defaults(result)
+            }
         }
     }
 
     fn update_topic_configs(&mut self, result: &DescribeConfigsResult) {
         let name = result.resource_name.to_string();
-        let mut settings: Vec<TopicConfigRow> = result.configs.iter().filter_map(to_topic_setting).collect();
+        let mut settings: Vec<TopicConfigRow> =
+            result.configs.iter().filter_map(to_topic_setting).collect();
         settings.sort_by_key(|setting| (setting.set_by, setting.name));
         let before = self.settings.insert(name.clone(), settings.as_slice().into());
         for setting in before.iter().flat_map(|_| &settings) {
-            let old = before.iter().flat_map(|before| before.iter()).find(|old| old.name == setting.name);
+            let old =
+                before.iter().flat_map(|before| before.iter()).find(|old| old.name == setting.name);
             if let Some(old) = old.filter(|old| old.value != setting.value) {
-                let format_value = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
+                let format_value =
+                    |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
                 self.config_changes.push(format!(
                     "{name}: {} {} → {}",
                     setting.name,
@@ -105,24 +126,33 @@ impl PolledClusterState {
             }
         }
         // A topic's settings include its inherited `min.insync.replicas`, even if those of brokers are refused.
-        let is_inherited =
-            |setting: &TopicConfigRow| setting.name == MIN_ISR && setting.set_by != TopicConfigSourceView::Default;
-        let own = settings
-            .into_iter()
-            .filter(|setting| setting.set_by == TopicConfigSourceView::Topic || is_inherited(setting));
-        let own = own.map(|setting| (setting.name.to_owned(), setting.value.unwrap_or_default())).collect();
+        let is_inherited = |setting: &TopicConfigRow| {
+            setting.name == MIN_ISR && setting.set_by != TopicConfigSourceView::Default
+        };
+        let own = settings.into_iter().filter(|setting| {
+            setting.set_by == TopicConfigSourceView::Topic || is_inherited(setting)
+        });
+        let own = own
+            .map(|setting| (setting.name.to_owned(), setting.value.unwrap_or_default()))
+            .collect();
         self.set_configs(ConfigResource::Topic(name), own);
     }
 
     /// The defaults of all topics, from the settings of one broker.
     fn update_topic_defaults(&mut self, result: &DescribeConfigsResult) {
         let is_set = |entry: &&DescribeConfigsResourceResult| {
-            matches!(entry.config_source, DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG | STATIC_BROKER_CONFIG)
-                && !entry.is_sensitive
+            matches!(
+                entry.config_source,
+                DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG | STATIC_BROKER_CONFIG
+            ) && !entry.is_sensitive
         };
-        let value =
-            |entry: &DescribeConfigsResourceResult| Some((entry.name.to_string(), entry.value.as_ref()?.to_string()));
-        self.set_configs(ConfigResource::Cluster, result.configs.iter().filter(is_set).filter_map(value).collect());
+        let value = |entry: &DescribeConfigsResourceResult| {
+            Some((entry.name.to_string(), entry.value.as_ref()?.to_string()))
+        };
+        self.set_configs(
+            ConfigResource::Cluster,
+            result.configs.iter().filter(is_set).filter_map(value).collect(),
+        );
     }
 
     fn set_configs(&mut self, resource: ConfigResource, values: BTreeMap<String, String>) {

@@ -93,7 +93,14 @@ fn parse_consumer_state(name: &str) -> ConsumerGroupState {
 pub(super) fn new_committed_offset(offset: i64, leader_epoch: i32) -> CommittedOffset {
     let metadata = Arc::from("");
     let topic_id = TopicId::NONE;
-    CommittedOffset { offset, leader_epoch, metadata, committed_at_ms: 0, expires_at_ms: None, topic_id }
+    CommittedOffset {
+        offset,
+        leader_epoch,
+        metadata,
+        committed_at_ms: 0,
+        expires_at_ms: None,
+        topic_id,
+    }
 }
 
 fn empty_group_snapshot(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
@@ -113,10 +120,16 @@ fn empty_group_snapshot(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
     }
 }
 
-fn classic_member_snapshot(reported: &classic::DescribedGroupMember, is_consumers: bool) -> GroupMemberSnapshot {
+fn classic_member_snapshot(
+    reported: &classic::DescribedGroupMember,
+    is_consumers: bool,
+) -> GroupMemberSnapshot {
     let subscribes = decode_subscription(reported.member_metadata.clone()).filter(|_| is_consumers);
-    let mut subscribes: Vec<Arc<str>> =
-        subscribes.into_iter().flat_map(|reported| reported.topics).map(|topic| Arc::from(topic.as_str())).collect();
+    let mut subscribes: Vec<Arc<str>> = subscribes
+        .into_iter()
+        .flat_map(|reported| reported.topics)
+        .map(|topic| Arc::from(topic.as_str()))
+        .collect();
     subscribes.sort();
     GroupMemberSnapshot {
         member: Arc::from(reported.member_id.as_str()),
@@ -149,7 +162,10 @@ fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
     let target = partitions_of(&reported.target_assignment);
     let pending_revocation: Vec<(String, i32)> =
         owns.iter().filter(|partition| !target.contains(partition)).cloned().collect();
-    let state = match (pending_revocation.is_empty(), target.iter().all(|partition| owns.contains(partition))) {
+    let state = match (
+        pending_revocation.is_empty(),
+        target.iter().all(|partition| owns.contains(partition)),
+    ) {
         (false, _) => MemberReconciliationState::UnrevokedPartitions,
         (true, false) => MemberReconciliationState::UnreleasedPartitions,
         (true, true) => MemberReconciliationState::Stable,
@@ -187,14 +203,17 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
     let has = |group: &GroupSnapshot, member: &GroupMemberSnapshot| {
         group.members.iter().any(|one| one.member == member.member)
     };
-    let joined: Vec<&str> = after.members.iter().filter(|member| !has(before, member)).map(member_name).collect();
-    let left: Vec<&str> = before.members.iter().filter(|member| !has(after, member)).map(member_name).collect();
+    let joined: Vec<&str> =
+        after.members.iter().filter(|member| !has(before, member)).map(member_name).collect();
+    let left: Vec<&str> =
+        before.members.iter().filter(|member| !has(after, member)).map(member_name).collect();
     let names = |names: &[&str], verb: &str| match names {
         [] => None,
         [name] => Some(format!("{name} {verb}")),
         names => Some(format!("{} members {verb}", names.len())),
     };
-    let moved: Vec<String> = [names(&joined, "joined"), names(&left, "left")].into_iter().flatten().collect();
+    let moved: Vec<String> =
+        [names(&joined, "joined"), names(&left, "left")].into_iter().flatten().collect();
     if !moved.is_empty() {
         return Some(moved.join(", "));
     }
@@ -270,13 +289,21 @@ impl PolledClusterState {
     }
 
     /// Stores descriptions of classic groups.
-    pub(crate) fn on_describe_groups(&mut self, now_ms: u64, broker: BrokerId, response: &DescribeGroupsResponse) {
+    pub(crate) fn on_describe_groups(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        response: &DescribeGroupsResponse,
+    ) {
         for reported in &response.groups {
             let name = reported.group_id.0.as_str();
-            let is_missing = ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
+            let is_missing = ErrorCode::from_code(reported.error_code)
+                == ErrorCode::GroupIdNotFound
                 || reported.error_code == 0 && reported.group_state.as_str() == DEAD;
             if is_missing {
-                if let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name)) {
+                if let Some(group) =
+                    self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
+                {
                     group.kind = DescribedGroupType::Consumer;
                 }
                 continue;
@@ -285,7 +312,11 @@ impl PolledClusterState {
                 continue;
             }
             let is_consumers = reported.protocol_type.as_str() == CONSUMER_PROTOCOL_TYPE;
-            let members = reported.members.iter().map(|member| classic_member_snapshot(member, is_consumers)).collect();
+            let members = reported
+                .members
+                .iter()
+                .map(|member| classic_member_snapshot(member, is_consumers))
+                .collect();
             self.update_group(now_ms, broker, name, |known| GroupSnapshot {
                 state: parse_group_state(&reported.group_state),
                 consumer: None,
@@ -311,22 +342,26 @@ impl PolledClusterState {
                 ErrorCode::from_code(reported.error_code),
                 ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion
             );
-            if is_missing || !self.check_group_success(reported.group_id.as_str(), reported.error_code) {
+            if is_missing
+                || !self.check_group_success(reported.group_id.as_str(), reported.error_code)
+            {
                 continue;
             }
             let members = reported.members.iter().map(consumer_member_snapshot).collect();
-            self.update_group(now_ms, broker, reported.group_id.0.as_str(), |known| GroupSnapshot {
-                state: parse_group_state(&reported.group_state),
-                consumer: Some(ConsumerGroupSnapshot {
-                    state: parse_consumer_state(&reported.group_state),
-                    epoch: reported.group_epoch,
-                    target_epoch: reported.assignment_epoch,
-                }),
-                protocol_type: Some(Arc::from(CONSUMER_PROTOCOL_TYPE)),
-                protocol: Some(Arc::from(reported.assignor_name.as_str())),
-                generation: reported.group_epoch,
-                members,
-                ..known
+            self.update_group(now_ms, broker, reported.group_id.0.as_str(), |known| {
+                GroupSnapshot {
+                    state: parse_group_state(&reported.group_state),
+                    consumer: Some(ConsumerGroupSnapshot {
+                        state: parse_consumer_state(&reported.group_state),
+                        epoch: reported.group_epoch,
+                        target_epoch: reported.assignment_epoch,
+                    }),
+                    protocol_type: Some(Arc::from(CONSUMER_PROTOCOL_TYPE)),
+                    protocol: Some(Arc::from(reported.assignor_name.as_str())),
+                    generation: reported.group_epoch,
+                    members,
+                    ..known
+                }
             });
         }
     }
@@ -334,7 +369,9 @@ impl PolledClusterState {
     /// Stores generations of classic groups, which only members receive.
     pub(crate) fn set_generations(&mut self, reported: &BTreeMap<String, i32>) {
         for (broker, groups) in &mut self.groups {
-            for (name, group) in groups.iter_mut().filter(|(_, group)| group.snapshot.consumer.is_none()) {
+            for (name, group) in
+                groups.iter_mut().filter(|(_, group)| group.snapshot.consumer.is_none())
+            {
                 let generation = reported.get(&**name).copied().unwrap_or(UNKNOWN_GENERATION);
                 if std::mem::replace(&mut group.snapshot.generation, generation) != generation {
                     self.updated_brokers.insert(*broker);
@@ -350,7 +387,10 @@ impl PolledClusterState {
         name: &str,
         describe: impl FnOnce(GroupSnapshot) -> GroupSnapshot,
     ) {
-        let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name)) else { return };
+        let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
+        else {
+            return;
+        };
         let before = group.snapshot.clone();
         let mut after = describe(before.clone());
         if group.described_ms.is_some()
@@ -417,7 +457,9 @@ impl PolledClusterState {
         }
         for (name, mut offsets) in all {
             offsets.retain(|_, partitions| !partitions.is_empty());
-            if let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(&name)) {
+            if let Some(group) =
+                self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(&name))
+            {
                 group.snapshot.offsets = offsets;
                 group.offsets_ms = Some(now_ms);
                 self.updated_brokers.insert(broker);

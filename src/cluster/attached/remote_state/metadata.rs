@@ -3,7 +3,9 @@
 //! Not here: whose metadata counts (`poller/metadata_source`).
 
 use super::{BROKER_EPOCH, PolledBroker, PolledClusterState, to_broker_id, to_broker_ids};
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponsePartition, MetadataResponseTopic,
+};
 use kafka_protocol::messages::{DescribeClusterResponse, MetadataResponse};
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_cluster::published_incident::CLUSTER_ID_PREFIX;
@@ -40,7 +42,8 @@ fn is_recreated(known: &TopicImage, reported: &MetadataResponseTopic) -> bool {
         known.is_some_and(|known| (0..known.leader_epoch).contains(&partition.leader_epoch))
     };
 
-    reported.partitions.iter().any(has_lower_epoch) || (1..known.partitions.len()).contains(&reported.partitions.len())
+    reported.partitions.iter().any(has_lower_epoch)
+        || (1..known.partitions.len()).contains(&reported.partitions.len())
 }
 
 /// Whether a partition has a leader but no ISR, as at Azure Event Hubs.
@@ -56,7 +59,9 @@ fn to_partition_state(
 ) -> PartitionState {
     let leader = to_broker_id(reported.leader_id);
     let epoch = match known {
-        Some(known) if reported.leader_epoch < 0 => known.leader_epoch + i32::from(known.leader != leader),
+        Some(known) if reported.leader_epoch < 0 => {
+            known.leader_epoch + i32::from(known.leader != leader)
+        }
         _ => reported.leader_epoch.max(0),
     };
     if let Some(known) = known.filter(|known| epoch < known.leader_epoch) {
@@ -75,8 +80,9 @@ fn to_partition_state(
         isr.retain(|broker| *broker == leader || !is_down(*broker));
     }
 
-    let previous =
-        |list: fn(&PartitionState) -> &Vec<BrokerId>| known.map(|known| list(known).clone()).unwrap_or_default();
+    let previous = |list: fn(&PartitionState) -> &Vec<BrokerId>| {
+        known.map(|known| list(known).clone()).unwrap_or_default()
+    };
 
     // Only a controller lists reassignments, so one may be over while the last list still has it.
     let mut adding = previous(|known| &known.adding);
@@ -89,7 +95,10 @@ fn to_partition_state(
     }
 
     PartitionState {
-        elr: previous(|known| &known.elr).into_iter().filter(|broker| !isr.contains(broker)).collect(),
+        elr: previous(|known| &known.elr)
+            .into_iter()
+            .filter(|broker| !isr.contains(broker))
+            .collect(),
         last_known_elr: Vec::new(),
         adding,
         removing,
@@ -108,14 +117,21 @@ impl PolledClusterState {
     /// The known topic of a response. Clusters before 2.8 have no topic ids, so there the name decides.
     fn known_topic(&self, reported: &MetadataResponseTopic) -> Option<&TopicImage> {
         match reported.topic_id.is_nil() {
-            true => self.image.topic_by_name(reported.name.as_ref()?.0.as_str()).map(|topic| &**topic),
+            true => {
+                self.image.topic_by_name(reported.name.as_ref()?.0.as_str()).map(|topic| &**topic)
+            }
             false => self.image.topics.get(&TopicId(reported.topic_id)).map(|topic| &**topic),
         }
     }
 
     /// Compares the metadata of a broker with the known one.
-    pub(crate) fn compare_metadata(&self, broker: BrokerId, response: &MetadataResponse) -> MetadataComparison {
-        let listed = response.brokers.iter().filter_map(|listed| to_broker_id(listed.node_id)).collect();
+    pub(crate) fn compare_metadata(
+        &self,
+        broker: BrokerId,
+        response: &MetadataResponse,
+    ) -> MetadataComparison {
+        let listed =
+            response.brokers.iter().filter_map(|listed| to_broker_id(listed.node_id)).collect();
         let mut comparison = MetadataComparison { listed, ..MetadataComparison::default() };
 
         for topic in &response.topics {
@@ -130,7 +146,10 @@ impl PolledClusterState {
                 comparison.is_behind |= is_behind;
                 comparison.is_ahead |= reported.leader_epoch > state.leader_epoch;
 
-                if is_behind && to_broker_id(reported.leader_id) == Some(broker) && state.leader != Some(broker) {
+                if is_behind
+                    && to_broker_id(reported.leader_id) == Some(broker)
+                    && state.leader != Some(broker)
+                {
                     let id = PartitionId::new(known.id, reported.partition_index);
                     comparison.stale_leaderships.insert(id, reported.leader_epoch);
                 }
@@ -139,8 +158,16 @@ impl PolledClusterState {
         comparison
     }
 
-    fn is_new_topic(&self, from: Option<BrokerId>, known: &TopicImage, reported: &MetadataResponseTopic) -> bool {
-        reported.topic_id.is_nil() && from.is_some() && from == self.metadata_source && is_recreated(known, reported)
+    fn is_new_topic(
+        &self,
+        from: Option<BrokerId>,
+        known: &TopicImage,
+        reported: &MetadataResponseTopic,
+    ) -> bool {
+        reported.topic_id.is_nil()
+            && from.is_some()
+            && from == self.metadata_source
+            && is_recreated(known, reported)
     }
 
     /// Adopts the Metadata response of a broker, or of a bootstrap server. `is_full`: it lists all topics.
@@ -155,12 +182,18 @@ impl PolledClusterState {
         if is_full {
             self.updated_brokers.append(&mut self.returning_brokers);
         }
-        self.runs_incident = response.cluster_id.as_ref().is_some_and(|id| id.starts_with(CLUSTER_ID_PREFIX));
-        self.is_redpanda = response.cluster_id.as_ref().is_some_and(|id| id.starts_with(REDPANDA_ID_PREFIX));
+        self.runs_incident =
+            response.cluster_id.as_ref().is_some_and(|id| id.starts_with(CLUSTER_ID_PREFIX));
+        self.is_redpanda =
+            response.cluster_id.as_ref().is_some_and(|id| id.starts_with(REDPANDA_ID_PREFIX));
         self.controller = to_broker_id(response.controller_id);
 
         if response.topics.iter().flat_map(|topic| &topic.partitions).any(hides_replicas) {
-            self.mark_data_unavailable(AttachedClusterDataKind::Replicas, "the cluster names only leaders", "");
+            self.mark_data_unavailable(
+                AttachedClusterDataKind::Replicas,
+                "the cluster names only leaders",
+                "",
+            );
         } else if is_full {
             self.mark_data_available(AttachedClusterDataKind::Replicas);
         }
@@ -174,9 +207,12 @@ impl PolledClusterState {
 
     /// Adds the brokers of metadata that is not adopted. They are known from now on, but not listed as alive.
     pub(crate) fn learn_addresses(&mut self, response: &MetadataResponse) {
-        let new: Vec<_> = listed_nodes(response).filter(|(id, _)| !self.nodes.contains_key(id)).collect();
+        let new: Vec<_> =
+            listed_nodes(response).filter(|(id, _)| !self.nodes.contains_key(id)).collect();
         if !new.is_empty() {
-            self.nodes.extend(new.into_iter().map(|(id, node)| (id, PolledBroker { is_listed: false, ..node })));
+            self.nodes.extend(
+                new.into_iter().map(|(id, node)| (id, PolledBroker { is_listed: false, ..node })),
+            );
             self.update_broker_images();
         }
     }
@@ -184,7 +220,9 @@ impl PolledClusterState {
     /// Adds the fenced brokers that have replicas (KIP-1073). One without any may be decommissioned, and only still registered.
     pub(crate) fn on_describe_cluster(&mut self, response: &DescribeClusterResponse) {
         for broker in &response.brokers {
-            let Some(id) = to_broker_id(broker.broker_id).filter(|id| self.hosts_without_address.contains(id)) else {
+            let Some(id) =
+                to_broker_id(broker.broker_id).filter(|id| self.hosts_without_address.contains(id))
+            else {
                 continue;
             };
             let node = PolledBroker {
@@ -211,7 +249,12 @@ impl PolledClusterState {
         self.update_broker_images();
     }
 
-    fn update_topics(&mut self, from: Option<BrokerId>, response: &MetadataResponse, is_full: bool) {
+    fn update_topics(
+        &mut self,
+        from: Option<BrokerId>,
+        response: &MetadataResponse,
+        is_full: bool,
+    ) {
         let mut changed: Vec<TopicImage> = Vec::new();
         let mut removed: BTreeSet<String> = match is_full {
             true => self.image.topic_ids.keys().cloned().collect(),
@@ -228,7 +271,12 @@ impl PolledClusterState {
                 error => {
                     let right = || RequiredAcl::new("Describe", RequiredAclResource::Topic(name));
                     let hint = "Describe on the topics shows them";
-                    self.check_success_with_acl(AttachedClusterDataKind::Topics, error.code(), right, hint);
+                    self.check_success_with_acl(
+                        AttachedClusterDataKind::Topics,
+                        error.code(),
+                        right,
+                        hint,
+                    );
                 }
             }
         }
@@ -252,7 +300,8 @@ impl PolledClusterState {
         });
 
         let hosts = self.image.partitions().flat_map(|(.., state)| &state.replicas);
-        self.hosts_without_address = hosts.filter(|id| !self.nodes.contains_key(id)).copied().collect();
+        self.hosts_without_address =
+            hosts.filter(|id| !self.nodes.contains_key(id)).copied().collect();
     }
 
     /// A topic from metadata, if it differs from the known one.
@@ -262,11 +311,21 @@ impl PolledClusterState {
         name: &str,
         reported: &MetadataResponseTopic,
     ) -> Option<TopicImage> {
-        let known = self.known_topic(reported).filter(|known| !self.is_new_topic(from, known, reported));
-        let is_down = |broker| !self.is_listed(broker) || (self.is_redpanda && self.silent_brokers.contains(&broker));
+        let known =
+            self.known_topic(reported).filter(|known| !self.is_new_topic(from, known, reported));
+        let is_down = |broker| {
+            !self.is_listed(broker) || (self.is_redpanda && self.silent_brokers.contains(&broker))
+        };
         let partition = |reported: &MetadataResponsePartition| {
             let number = reported.partition_index;
-            (number, to_partition_state(reported, known.and_then(|known| known.partitions.get(&number)), is_down))
+            (
+                number,
+                to_partition_state(
+                    reported,
+                    known.and_then(|known| known.partitions.get(&number)),
+                    is_down,
+                ),
+            )
         };
         let partitions = reported.partitions.iter().map(partition).collect();
 
@@ -296,7 +355,8 @@ impl PolledClusterState {
             in_controlled_shutdown: false,
             is_controller: false,
         };
-        let brokers: BTreeMap<BrokerId, BrokerImage> = self.nodes.iter().map(|(id, node)| (*id, image(node))).collect();
+        let brokers: BTreeMap<BrokerId, BrokerImage> =
+            self.nodes.iter().map(|(id, node)| (*id, image(node))).collect();
         if brokers != self.image.brokers {
             self.update_image(|image| image.brokers = brokers);
         }

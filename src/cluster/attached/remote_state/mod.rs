@@ -177,7 +177,10 @@ impl PolledClusterState {
         reason: impl Into<String>,
         hint: &str,
     ) {
-        self.unavailable.insert(kind, UnavailableClusterData { kind, reason: reason.into(), remedy: hint.to_owned() });
+        self.unavailable.insert(
+            kind,
+            UnavailableClusterData { kind, reason: reason.into(), remedy: hint.to_owned() },
+        );
     }
 
     /// Marks a part as known.
@@ -194,7 +197,9 @@ impl PolledClusterState {
         right: impl FnOnce() -> RequiredAcl,
         hint: &str,
     ) -> bool {
-        if is_authorization_error(ErrorCode::from_code(code)) && !self.missing_rights.contains_key(&part) {
+        if is_authorization_error(ErrorCode::from_code(code))
+            && !self.missing_rights.contains_key(&part)
+        {
             self.missing_rights.insert(part, right());
         }
         self.check_success(part, code, hint)
@@ -231,8 +236,12 @@ impl PolledClusterState {
         let mut follower_responded = false;
         for topic in &response.topics {
             for reported in &topic.partitions {
-                let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) else { continue };
-                let leads = self.image.partition(id).is_some_and(|state| state.leader == Some(broker));
+                let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
+                else {
+                    continue;
+                };
+                let leads =
+                    self.image.partition(id).is_some_and(|state| state.leader == Some(broker));
                 match ErrorCode::from_code(reported.error_code) {
                     ErrorCode::None if reported.offset < 0 => {}
                     ErrorCode::None => {
@@ -241,13 +250,19 @@ impl PolledClusterState {
                             (DEBUGGING_REPLICA_ID, EARLIEST) => {
                                 self.replica_log_mut(broker, id).log_start = Some(reported.offset)
                             }
-                            (DEBUGGING_REPLICA_ID, _) => self.set_log_end(now_ms, broker, id, reported.offset, leads),
+                            (DEBUGGING_REPLICA_ID, _) => {
+                                self.set_log_end(now_ms, broker, id, reported.offset, leads)
+                            }
                             _ => self.set_high_watermark(now_ms, broker, id, reported.offset),
                         }
                     }
                     ErrorCode::TopicAuthorizationFailed => {
-                        let right =
-                            || RequiredAcl::new("Describe", RequiredAclResource::Topic(topic.name.0.to_string()));
+                        let right = || {
+                            RequiredAcl::new(
+                                "Describe",
+                                RequiredAclResource::Topic(topic.name.0.to_string()),
+                            )
+                        };
                         self.check_success_with_acl(
                             AttachedClusterDataKind::Offsets,
                             reported.error_code,
@@ -271,9 +286,15 @@ impl PolledClusterState {
             }
         }
         match refused {
-            _ if follower_responded => self.mark_data_available(AttachedClusterDataKind::FollowerOffsets),
+            _ if follower_responded => {
+                self.mark_data_available(AttachedClusterDataKind::FollowerOffsets)
+            }
             // Its metadata may be a moment older than ours; a service that answers for leaders only always says so.
-            Some(ErrorCode::NotLeaderOrFollower | ErrorCode::UnsupportedVersion | ErrorCode::InvalidRequest) => {
+            Some(
+                ErrorCode::NotLeaderOrFollower
+                | ErrorCode::UnsupportedVersion
+                | ErrorCode::InvalidRequest,
+            ) => {
                 let reason = refused.map_or("", ErrorCode::name);
                 self.mark_data_unavailable(
                     AttachedClusterDataKind::FollowerOffsets,
@@ -289,28 +310,44 @@ impl PolledClusterState {
         self.replica_logs.entry(broker).or_default().entry(id).or_default()
     }
 
-    fn set_log_end(&mut self, now_ms: u64, broker: BrokerId, id: PartitionId, log_end: i64, leads: bool) {
-        let Some(leader_epoch) = self.image.partition(id).map(|state| state.leader_epoch) else { return };
+    fn set_log_end(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        id: PartitionId,
+        log_end: i64,
+        leads: bool,
+    ) {
+        let Some(leader_epoch) = self.image.partition(id).map(|state| state.leader_epoch) else {
+            return;
+        };
         self.refused_log_ends.remove(&(id, broker));
         let log = self.replica_log_mut(broker, id);
         *log = PolledReplicaLog { log_end: Some(log_end), leader_epoch, ..*log };
 
         if let Some(mark) = self.high_watermarks.get_mut(&id).filter(|_| leads) {
             // The wait also ends without a commit, if a new leader lacks the records.
-            mark.uncommitted_since_ms =
-                (log_end > mark.high_watermark).then(|| mark.uncommitted_since_ms.unwrap_or(now_ms));
+            mark.uncommitted_since_ms = (log_end > mark.high_watermark)
+                .then(|| mark.uncommitted_since_ms.unwrap_or(now_ms));
             mark.is_stalled &= mark.uncommitted_since_ms.is_some();
         }
     }
 
-    fn set_high_watermark(&mut self, now_ms: u64, leader: BrokerId, id: PartitionId, high_watermark: i64) {
+    fn set_high_watermark(
+        &mut self,
+        now_ms: u64,
+        leader: BrokerId,
+        id: PartitionId,
+        high_watermark: i64,
+    ) {
         let Some(state) = self.image.partition(id) else { return };
         let leader_epoch = state.leader_epoch;
         let isr_size = state.isr.len();
 
         // The leader has at least the records below the high watermark. It may have truncated the log that it had in an earlier epoch.
         let log = self.replica_log_mut(leader, id);
-        let log_end = log.log_end.filter(|_| log.leader_epoch == leader_epoch).max(Some(high_watermark));
+        let log_end =
+            log.log_end.filter(|_| log.leader_epoch == leader_epoch).max(Some(high_watermark));
         *log = PolledReplicaLog { log_end, leader_epoch, ..*log };
 
         let new = PolledHighWatermark {
@@ -337,7 +374,11 @@ impl PolledClusterState {
 
     /// Since when records have been uncommitted in some partition whose high watermark has not been requested again.
     pub(super) fn oldest_unconfirmed_stall_ms(&self) -> Option<u64> {
-        self.high_watermarks.values().filter(|mark| !mark.is_stalled).filter_map(|mark| mark.uncommitted_since_ms).min()
+        self.high_watermarks
+            .values()
+            .filter(|mark| !mark.is_stalled)
+            .filter_map(|mark| mark.uncommitted_since_ms)
+            .min()
     }
 
     /// Marks the high watermarks of a leader that does not answer as old. They can move unobserved, which also ends a stall.
@@ -355,10 +396,19 @@ impl PolledClusterState {
     }
 
     /// Stores log sizes; `is_full`: the response lists all logs of the broker.
-    pub(super) fn on_log_dirs(&mut self, broker: BrokerId, response: &m::DescribeLogDirsResponse, is_full: bool) {
+    pub(super) fn on_log_dirs(
+        &mut self,
+        broker: BrokerId,
+        response: &m::DescribeLogDirsResponse,
+        is_full: bool,
+    ) {
         let hint = "Describe on the cluster shows them";
-        if !self.check_success_with_acl(AttachedClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint)
-        {
+        if !self.check_success_with_acl(
+            AttachedClusterDataKind::Sizes,
+            response.error_code,
+            cluster_describe_acl,
+            hint,
+        ) {
             return;
         }
         self.updated_brokers.insert(broker);
@@ -370,20 +420,31 @@ impl PolledClusterState {
                 failed.push(dir.log_dir.to_string());
                 continue;
             }
-            if !self.check_success_with_acl(AttachedClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint)
-            {
+            if !self.check_success_with_acl(
+                AttachedClusterDataKind::Sizes,
+                dir.error_code,
+                cluster_describe_acl,
+                hint,
+            ) {
                 return;
             }
 
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
-            if let (Some(total @ 1..), Some(free)) = (unsigned(dir.total_bytes), unsigned(dir.usable_bytes)) {
-                volumes.push(DiskUsage { bytes: total.saturating_sub(free), limit: Some(total), is_full: free == 0 });
+            if let (Some(total @ 1..), Some(free)) =
+                (unsigned(dir.total_bytes), unsigned(dir.usable_bytes))
+            {
+                volumes.push(DiskUsage {
+                    bytes: total.saturating_sub(free),
+                    limit: Some(total),
+                    is_full: free == 0,
+                });
             }
             for topic in &dir.topics {
                 for log in topic.partitions.iter().filter(|log| !log.is_future_key) {
                     let size = unsigned(log.partition_size).unwrap_or(0);
                     logs += size;
-                    if let Some(id) = self.partition_id(topic.name.0.as_str(), log.partition_index) {
+                    if let Some(id) = self.partition_id(topic.name.0.as_str(), log.partition_index)
+                    {
                         self.replica_log_mut(broker, id).size_bytes = Some(size);
                     }
                 }
@@ -392,15 +453,21 @@ impl PolledClusterState {
         if response.results.is_empty() {
             // Before version 3 this is how a broker reports a denial.
             let code = ErrorCode::ClusterAuthorizationFailed.code();
-            self.check_success_with_acl(AttachedClusterDataKind::Sizes, code, cluster_describe_acl, hint);
+            self.check_success_with_acl(
+                AttachedClusterDataKind::Sizes,
+                code,
+                cluster_describe_acl,
+                hint,
+            );
             return;
         }
         self.mark_data_available(AttachedClusterDataKind::Sizes);
         self.failed_log_dirs.insert(broker, failed);
 
         // Space in one log directory does not help the partitions in another, so the fullest one counts.
-        let used_permille =
-            |volume: &DiskUsage| u128::from(volume.bytes) * 1_000 / u128::from(volume.limit.unwrap_or(1));
+        let used_permille = |volume: &DiskUsage| {
+            u128::from(volume.bytes) * 1_000 / u128::from(volume.limit.unwrap_or(1))
+        };
         if let Some(fullest) = volumes.into_iter().max_by_key(used_permille) {
             self.disks.insert(broker, fullest);
         } else if is_full {
@@ -409,12 +476,19 @@ impl PolledClusterState {
     }
 
     /// Stores the eligible leader replicas.
-    pub(super) fn on_describe_topic_partitions(&mut self, response: &m::DescribeTopicPartitionsResponse) {
+    pub(super) fn on_describe_topic_partitions(
+        &mut self,
+        response: &m::DescribeTopicPartitionsResponse,
+    ) {
         let mut changed = Vec::new();
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
             for reported in &topic.partitions {
-                let elr = reported.eligible_leader_replicas.as_deref().map(to_broker_ids).unwrap_or_default();
+                let elr = reported
+                    .eligible_leader_replicas
+                    .as_deref()
+                    .map(to_broker_ids)
+                    .unwrap_or_default();
                 let id = self.partition_id(name.0.as_str(), reported.partition_index);
                 changed.extend(id.map(|id| (id, elr)));
             }
@@ -436,16 +510,23 @@ impl PolledClusterState {
         let mut moves: BTreeMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
         for topic in &response.topics {
             for reported in &topic.partitions {
-                if let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) {
+                if let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
+                {
                     moves.insert(
                         id,
-                        (to_broker_ids(&reported.adding_replicas), to_broker_ids(&reported.removing_replicas)),
+                        (
+                            to_broker_ids(&reported.adding_replicas),
+                            to_broker_ids(&reported.removing_replicas),
+                        ),
                     );
                 }
             }
         }
         self.reassignment_count = Some(moves.len());
-        let over = self.image.partitions().filter(|(id, _, state)| state.is_reassigning() && !moves.contains_key(id));
+        let over = self
+            .image
+            .partitions()
+            .filter(|(id, _, state)| state.is_reassigning() && !moves.contains_key(id));
         let over: Vec<_> = over.map(|(id, ..)| (id, Default::default())).collect();
         let changed = moves.into_iter().chain(over).collect();
         self.update_partitions(changed, |state, (adding, removing)| {
@@ -453,7 +534,11 @@ impl PolledClusterState {
         });
     }
 
-    fn update_partitions<T>(&mut self, reported: Vec<(PartitionId, T)>, change: impl Fn(&mut PartitionState, T)) {
+    fn update_partitions<T>(
+        &mut self,
+        reported: Vec<(PartitionId, T)>,
+        change: impl Fn(&mut PartitionState, T),
+    ) {
         let mut changed = Vec::new();
         for (id, reported) in reported {
             let Some(known) = self.image.partition(id) else { continue };
@@ -469,7 +554,9 @@ impl PolledClusterState {
         self.update_image(|image| {
             for (id, state) in changed {
                 let topic = image.topics.get_mut(&id.topic).map(Arc::make_mut);
-                topic.into_iter().for_each(|topic| _ = topic.partitions.insert(id.partition, state.clone()));
+                topic
+                    .into_iter()
+                    .for_each(|topic| _ = topic.partitions.insert(id.partition, state.clone()));
             }
         });
     }
@@ -488,9 +575,17 @@ impl PolledClusterState {
                     continue;
                 }
                 self.mark_data_available(AttachedClusterDataKind::Producers);
-                let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) else { continue };
-                self.updated_brokers.extend(self.image.partition(id).and_then(|state| state.leader));
-                let producers = reported.active_producers.iter().map(transactions::to_producer_detail).collect();
+                let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
+                else {
+                    continue;
+                };
+                self.updated_brokers
+                    .extend(self.image.partition(id).and_then(|state| state.leader));
+                let producers = reported
+                    .active_producers
+                    .iter()
+                    .map(transactions::to_producer_detail)
+                    .collect();
                 self.producers = Some((id, producers));
             }
         }
@@ -502,7 +597,12 @@ impl PolledClusterState {
         replica_logs.filter_map(|(id, log)| self.replica_snapshot(broker, *id, *log)).collect()
     }
 
-    fn replica_snapshot(&self, broker: BrokerId, id: PartitionId, log: PolledReplicaLog) -> Option<ReplicaStateReport> {
+    fn replica_snapshot(
+        &self,
+        broker: BrokerId,
+        id: PartitionId,
+        log: PolledReplicaLog,
+    ) -> Option<ReplicaStateReport> {
         let state = self.image.partition(id)?;
         let leads = state.leader == Some(broker);
         let mark = self.high_watermarks.get(&id);
@@ -510,16 +610,23 @@ impl PolledClusterState {
         let high_watermark = mark.map_or(log_end, |mark| mark.high_watermark.min(log_end));
 
         // A leader has taken over once it returns a high watermark. A fenced broker may be a zombie that has not been confirmed yet.
-        let claimed_epoch = self.stale_leaderships.get(&broker).and_then(|claimed| claimed.get(&id)).filter(|_| !leads);
+        let claimed_epoch = self
+            .stale_leaderships
+            .get(&broker)
+            .and_then(|claimed| claimed.get(&id))
+            .filter(|_| !leads);
         let (role, leader_epoch) = match claimed_epoch {
             Some(epoch) => (ReplicaRole::Leader, *epoch),
             None if leads && log.leader_epoch != state.leader_epoch => return None,
-            None if leads => (ReplicaRole::Leader, mark.map_or(NO_LEADER_EPOCH, |mark| mark.leader_epoch)),
+            None if leads => {
+                (ReplicaRole::Leader, mark.map_or(NO_LEADER_EPOCH, |mark| mark.leader_epoch))
+            }
             None if self.is_listed(broker) => (ReplicaRole::Follower, log.leader_epoch),
             None => (ReplicaRole::Idle, state.leader_epoch),
         };
 
-        let of_leader = state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
+        let of_leader =
+            state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
         let stalled = mark
             .filter(|mark| leads && mark.leader_epoch == state.leader_epoch && mark.is_stalled)
             .filter(|mark| mark.isr_size == state.isr.len())
@@ -552,13 +659,18 @@ impl PolledClusterState {
     }
 
     /// The offsets between the starts of a topic's logs and their high watermarks; `None` unless all are known and current.
-    pub(super) fn count_records(&self, topic: &str, is_current: impl Fn(PartitionId) -> bool) -> Option<u64> {
+    pub(super) fn count_records(
+        &self,
+        topic: &str,
+        is_current: impl Fn(PartitionId) -> bool,
+    ) -> Option<u64> {
         let topic_id = *self.image.topic_ids.get(topic)?;
         let mut count = 0;
         for (number, state) in &self.image.topic_by_name(topic)?.partitions {
             let id = Some(PartitionId::new(topic_id, *number)).filter(|id| is_current(*id))?;
             let start = self.replica_logs.get(&state.leader?)?.get(&id)?.log_start?;
-            count += u64::try_from(self.high_watermarks.get(&id)?.high_watermark - start).unwrap_or(0);
+            count +=
+                u64::try_from(self.high_watermarks.get(&id)?.high_watermark - start).unwrap_or(0);
         }
         Some(count)
     }
@@ -566,7 +678,9 @@ impl PolledClusterState {
     /// Whether the brokers require all of `min.insync.replicas` even of a partition with fewer replicas. During an upgrade only some do.
     pub(super) fn has_unlimited_min_isr(&self) -> bool {
         let knows_replicas = !self.unavailable.contains_key(&AttachedClusterDataKind::Replicas);
-        knows_replicas && !self.limits_min_isr.is_empty() && self.limits_min_isr.values().all(|limits| !limits)
+        knows_replicas
+            && !self.limits_min_isr.is_empty()
+            && self.limits_min_isr.values().all(|limits| !limits)
     }
 
     /// Whether the metadata that counts lists a broker as alive.
@@ -580,7 +694,9 @@ impl PolledClusterState {
         topic.partitions.iter().all(|(number, state)| {
             let id = PartitionId::new(topic.id, *number);
             let replica_logs = state.leader.and_then(|leader| self.replica_logs.get(&leader));
-            replica_logs.and_then(|replica_logs| replica_logs.get(&id)).is_some_and(|log| log.size_bytes.is_some())
+            replica_logs
+                .and_then(|replica_logs| replica_logs.get(&id))
+                .is_some_and(|log| log.size_bytes.is_some())
         })
     }
 

@@ -28,7 +28,8 @@ pub(super) struct ControllerOutage {
 /// Whether a response says that the quorum has no leader.
 pub(crate) fn denies_controller(response: &DescribeQuorumResponse) -> bool {
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-    response.error_code == 0 && partitions.any(|partition| partition.error_code == 0 && partition.leader_id.0 < 0)
+    response.error_code == 0
+        && partitions.any(|partition| partition.error_code == 0 && partition.leader_id.0 < 0)
 }
 
 /// A member's position in the metadata log.
@@ -99,10 +100,15 @@ impl PolledClusterState {
 
         match ErrorCode::from_code(error_code) {
             ErrorCode::None => partition.is_some_and(|partition| {
-                partition.leader_id.0 >= 0 && active.is_none_or(|active| partition.leader_epoch >= active.epoch)
+                partition.leader_id.0 >= 0
+                    && active.is_none_or(|active| partition.leader_epoch >= active.epoch)
             }),
-            ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable | ErrorCode::NotController => false,
-            ErrorCode::RequestTimedOut | ErrorCode::NetworkException | ErrorCode::UnknownServerError => false,
+            ErrorCode::NotLeaderOrFollower
+            | ErrorCode::LeaderNotAvailable
+            | ErrorCode::NotController => false,
+            ErrorCode::RequestTimedOut
+            | ErrorCode::NetworkException
+            | ErrorCode::UnknownServerError => false,
             _ => true,
         }
     }
@@ -126,13 +132,22 @@ impl PolledClusterState {
             return;
         }
         self.is_quorum_outdated = false;
-        let Some(part) = response.topics.iter().flat_map(|topic| &topic.partitions).next() else { return };
+        let Some(part) = response.topics.iter().flat_map(|topic| &topic.partitions).next() else {
+            return;
+        };
         let leader = match ErrorCode::from_code(part.error_code) {
             ErrorCode::None => to_broker_id(part.leader_id),
-            error => return self.mark_data_unavailable(AttachedClusterDataKind::Quorum, error.name(), hint),
+            error => {
+                return self.mark_data_unavailable(
+                    AttachedClusterDataKind::Quorum,
+                    error.name(),
+                    hint,
+                );
+            }
         };
         self.mark_data_available(AttachedClusterDataKind::Quorum);
-        let newest_ms = part.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(-1);
+        let newest_ms =
+            part.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(-1);
         let member = |replica: &ReplicaState, is_voter: bool| {
             let fetched = Some(replica.last_fetch_timestamp).filter(|at_ms| *at_ms >= 0);
             // Clocks differ: the leader's newest timestamp is the reference.
@@ -149,16 +164,19 @@ impl PolledClusterState {
         };
         let voters = part.current_voters.iter().map(|replica| (replica, true));
         let all = voters.chain(part.observers.iter().map(|replica| (replica, false)));
-        let members =
-            all.filter_map(|(replica, is_voter)| Some((to_broker_id(replica.replica_id)?, member(replica, is_voter))));
+        let members = all.filter_map(|(replica, is_voter)| {
+            Some((to_broker_id(replica.replica_id)?, member(replica, is_voter)))
+        });
 
-        let mut fetch_times = Vec::from_iter(part.current_voters.iter().map(|voter| voter.last_fetch_timestamp));
+        let mut fetch_times =
+            Vec::from_iter(part.current_voters.iter().map(|voter| voter.last_fetch_timestamp));
         fetch_times.sort_unstable_by_key(|at_ms| std::cmp::Reverse(*at_ms));
         let majority_ms = fetch_times.get(fetch_times.len() / 2).filter(|at_ms| **at_ms >= 0);
 
         self.quorum = Some(PolledQuorum {
             leader,
-            confirmed_ms: majority_ms.map(|at_ms| sent_ms.saturating_sub(newest_ms.abs_diff(*at_ms))),
+            confirmed_ms: majority_ms
+                .map(|at_ms| sent_ms.saturating_sub(newest_ms.abs_diff(*at_ms))),
             epoch: part.leader_epoch,
             high_watermark: part.high_watermark,
             members: members.collect(),
@@ -177,7 +195,8 @@ impl PolledClusterState {
     }
 
     fn mark_all_nodes_updated(&mut self) {
-        self.updated_brokers.extend(self.nodes.keys().chain(self.quorum.iter().flat_map(PolledQuorum::voters)));
+        self.updated_brokers
+            .extend(self.nodes.keys().chain(self.quorum.iter().flat_map(PolledQuorum::voters)));
     }
 
     /// Whether no broker reaches a controller. With ZooKeeper, the metadata says so.
@@ -186,7 +205,11 @@ impl PolledClusterState {
     }
 
     /// Whether there is evidence that the cluster has no controller, beyond requests that have timed out for a short while.
-    pub(crate) fn has_lost_controller(&self, now_ms: u64, is_down: impl Fn(BrokerId) -> bool) -> bool {
+    pub(crate) fn has_lost_controller(
+        &self,
+        now_ms: u64,
+        is_down: impl Fn(BrokerId) -> bool,
+    ) -> bool {
         let Some(outage) = self.controller_outage else { return self.lacks_controller() };
 
         // Without a description of the quorum, only the brokers are known.
@@ -203,11 +226,13 @@ impl PolledClusterState {
     pub(crate) fn quorum_node_status(&self, broker: BrokerId) -> QuorumNodeStatus {
         let Some(quorum) = &self.quorum else {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
-            let is_controller =
-                self.controller == Some(broker) && self.unavailable.contains_key(&AttachedClusterDataKind::Quorum);
+            let is_controller = self.controller == Some(broker)
+                && self.unavailable.contains_key(&AttachedClusterDataKind::Quorum);
             let role = QuorumRole::Leader;
             return match is_controller && self.is_zookeeper {
-                true => QuorumNodeStatus { role, epoch: 0, leader: Some(broker), ..unknown_quorum() },
+                true => {
+                    QuorumNodeStatus { role, epoch: 0, leader: Some(broker), ..unknown_quorum() }
+                }
                 false => unknown_quorum(),
             };
         };
@@ -217,7 +242,8 @@ impl PolledClusterState {
             true => QuorumRole::Follower,
             false => QuorumRole::Observer,
         };
-        let followers = quorum.members.iter().filter(|(id, _)| role == QuorumRole::Leader && **id != broker);
+        let followers =
+            quorum.members.iter().filter(|(id, _)| role == QuorumRole::Leader && **id != broker);
         let fetched = |(id, member): (&BrokerId, &PolledQuorumMember)| {
             Some((*id, member.log_end, Instant::from_millis(member.fetched_ms?)))
         };

@@ -16,7 +16,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A member by its id, client id and host, with the topics that it reads.
-fn member_snapshot([id, client, host]: [&StrBytes; 3], subscribes: Vec<Arc<str>>) -> GroupMemberSnapshot {
+fn member_snapshot(
+    [id, client, host]: [&StrBytes; 3],
+    subscribes: Vec<Arc<str>>,
+) -> GroupMemberSnapshot {
     GroupMemberSnapshot {
         member: Arc::from(id.as_str()),
         instance: None,
@@ -35,7 +38,8 @@ fn member_snapshot([id, client, host]: [&StrBytes; 3], subscribes: Vec<Arc<str>>
 impl PolledClusterState {
     /// Whether a response has data about a group. A group that is gone is no error.
     fn is_group_described(&mut self, name: &str, code: i16) -> bool {
-        ErrorCode::from_code(code) != ErrorCode::GroupIdNotFound && self.check_group_success(name, code)
+        ErrorCode::from_code(code) != ErrorCode::GroupIdNotFound
+            && self.check_group_success(name, code)
     }
 
     pub(crate) fn on_describe_share_groups(
@@ -47,8 +51,12 @@ impl PolledClusterState {
         for group in &response.groups {
             if self.is_group_described(&group.group_id, group.error_code) {
                 let members = group.members.iter().map(|member| {
-                    let topics = member.subscribed_topic_names.iter().map(|topic| Arc::from(topic.as_str()));
-                    member_snapshot([&member.member_id, &member.client_id, &member.client_host], topics.collect())
+                    let topics =
+                        member.subscribed_topic_names.iter().map(|topic| Arc::from(topic.as_str()));
+                    member_snapshot(
+                        [&member.member_id, &member.client_id, &member.client_host],
+                        topics.collect(),
+                    )
                 });
                 let state = parse_group_state(&group.group_state);
                 let members = members.collect();
@@ -71,15 +79,27 @@ impl PolledClusterState {
     ) {
         for group in &response.groups {
             if self.is_group_described(&group.group_id, group.error_code) {
-                let subtopologies = group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
-                let topics: Vec<Arc<str>> =
-                    subtopologies.flat_map(|one| &one.source_topics).map(|topic| Arc::from(topic.as_str())).collect();
+                let subtopologies = group
+                    .topology
+                    .iter()
+                    .flat_map(|topology| topology.subtopologies.iter().flatten());
+                let topics: Vec<Arc<str>> = subtopologies
+                    .flat_map(|one| &one.source_topics)
+                    .map(|topic| Arc::from(topic.as_str()))
+                    .collect();
                 let members = group.members.iter().map(|member| {
-                    member_snapshot([&member.member_id, &member.client_id, &member.client_host], topics.clone())
+                    member_snapshot(
+                        [&member.member_id, &member.client_id, &member.client_host],
+                        topics.clone(),
+                    )
                 });
                 let state = parse_group_state(&group.group_state);
                 let members = members.collect();
-                self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot { state, members, ..known });
+                self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot {
+                    state,
+                    members,
+                    ..known
+                });
             }
         }
     }
@@ -107,15 +127,22 @@ impl PolledClusterState {
             }
 
             let topics = reported.topics.iter().map(|topic| {
-                let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
-                let offsets =
-                    known.map(|one| (one.partition_index, new_committed_offset(one.start_offset, one.leader_epoch)));
+                let known = topic
+                    .partitions
+                    .iter()
+                    .filter(|one| one.error_code == 0 && one.start_offset >= 0);
+                let offsets = known.map(|one| {
+                    (one.partition_index, new_committed_offset(one.start_offset, one.leader_epoch))
+                });
                 (Arc::from(topic.topic_name.as_str()), offsets.collect::<BTreeMap<_, _>>())
             });
-            if let Some(group) =
-                self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(reported.group_id.as_str()))
+            if let Some(group) = self
+                .groups
+                .get_mut(&broker)
+                .and_then(|groups| groups.get_mut(reported.group_id.as_str()))
             {
-                group.snapshot.offsets = topics.filter(|(_, offsets)| !offsets.is_empty()).collect();
+                group.snapshot.offsets =
+                    topics.filter(|(_, offsets)| !offsets.is_empty()).collect();
                 group.offsets_ms = Some(now_ms);
                 self.updated_brokers.insert(broker);
             }

@@ -40,7 +40,11 @@ pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerStateDetai
 
 impl PolledClusterState {
     /// Stores the transactional ids that a broker coordinates.
-    pub(crate) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
+    pub(crate) fn on_list_transactions(
+        &mut self,
+        broker: BrokerId,
+        response: &ListTransactionsResponse,
+    ) {
         if !self.check_success(
             AttachedClusterDataKind::Transactions,
             response.error_code,
@@ -83,7 +87,11 @@ impl PolledClusterState {
         self.transactions.insert(broker, reported);
     }
 
-    pub(crate) fn on_describe_transactions(&mut self, broker: BrokerId, response: &DescribeTransactionsResponse) {
+    pub(crate) fn on_describe_transactions(
+        &mut self,
+        broker: BrokerId,
+        response: &DescribeTransactionsResponse,
+    ) {
         for reported in &response.transaction_states {
             if !self.check_success(
                 AttachedClusterDataKind::Transactions,
@@ -93,11 +101,20 @@ impl PolledClusterState {
                 continue;
             }
             let id = reported.transactional_id.as_str();
-            let Some(known) = self.transactions.get_mut(&broker).and_then(|known| known.get_mut(id)) else { continue };
-            let of_topic = |topic: &kafka_protocol::messages::describe_transactions_response::TopicData| {
-                let name: Arc<str> = Arc::from(topic.topic.0.as_str());
-                topic.partitions.iter().map(move |number| (Arc::clone(&name), *number)).collect::<Vec<_>>()
+            let Some(known) =
+                self.transactions.get_mut(&broker).and_then(|known| known.get_mut(id))
+            else {
+                continue;
             };
+            let of_topic =
+                |topic: &kafka_protocol::messages::describe_transactions_response::TopicData| {
+                    let name: Arc<str> = Arc::from(topic.topic.0.as_str());
+                    topic
+                        .partitions
+                        .iter()
+                        .map(move |number| (Arc::clone(&name), *number))
+                        .collect::<Vec<_>>()
+                };
             let state = &mut known.state;
             state.status = parse_transaction_state(reported.transaction_state.as_str());
             state.producer_id = reported.producer_id.0;

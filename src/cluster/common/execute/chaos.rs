@@ -65,8 +65,10 @@ struct InjectedChaosFault {
 /// The faults of a seed for these brokers, without end.
 fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = ChaosFault> + use<> {
     let mut rng = Prng::new(seed);
-    let possible: Vec<_> =
-        FAULT_KINDS.into_iter().filter(|(inject, _)| brokers.len() > 1 || !inject.contains("OTHER")).collect();
+    let possible: Vec<_> = FAULT_KINDS
+        .into_iter()
+        .filter(|(inject, _)| brokers.len() > 1 || !inject.contains("OTHER"))
+        .collect();
     // A seed leaves out a third of the kinds, so that the others meet more often.
     let mut kinds = possible.clone();
     kinds.retain(|_| rng.chance(2, 3));
@@ -80,9 +82,14 @@ fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Chaos
         let another = rng.choose(&others).map(ToString::to_string).unwrap_or_default();
         let others = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
 
-        let fill_in =
-            |line: &str| line.replace("ANOTHER", &another).replace("OTHERS", &others).replace("ONE", &one.to_string());
-        let mut draw = |ms: RangeInclusive<u64>| Duration::from_millis(rng.next_between(*ms.start(), *ms.end()));
+        let fill_in = |line: &str| {
+            line.replace("ANOTHER", &another)
+                .replace("OTHERS", &others)
+                .replace("ONE", &one.to_string())
+        };
+        let mut draw = |ms: RangeInclusive<u64>| {
+            Duration::from_millis(rng.next_between(*ms.start(), *ms.end()))
+        };
         Some(ChaosFault {
             pause: draw(PAUSE_MS),
             inject_command: fill_in(inject),
@@ -93,7 +100,11 @@ fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Chaos
 }
 
 /// Injects faults for this long.
-pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, total: Duration) -> CommandResult {
+pub(super) fn run_chaos(
+    host: &mut impl ClusterCommandHost,
+    seed: Option<u64>,
+    total: Duration,
+) -> CommandResult {
     let started_at = host.cluster_time();
     // It is random on a live cluster. In a simulated cluster it is the same in every run.
     let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
@@ -143,13 +154,17 @@ pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, t
 
         let last = &injected[injected.len() - 1].line;
         healed.map_err(|reason| {
-            CommandError::Failed(format!("seed {seed}: after `{last}` `{heal_command}` failed: {reason}"))
+            CommandError::Failed(format!(
+                "seed {seed}: after `{last}` `{heal_command}` failed: {reason}"
+            ))
         })?;
         wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
     }
 
     match last_refusal.filter(|_| injected.is_empty()) {
-        Some(reason) => Err(CommandError::Failed(format!("seed {seed}: no fault could be injected: {reason}"))),
+        Some(reason) => {
+            Err(CommandError::Failed(format!("seed {seed}: no fault could be injected: {reason}")))
+        }
         None => Ok(build_report(seed, total, &injected)),
     }
 }
@@ -184,9 +199,11 @@ fn wait_for_recovery(
     let started_at = host.cluster_time();
     let mut polls_left = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     loop {
-        let [leaderless, under_replicated] = host.query_state(&ClusterReportScope::BROKERS, |cluster| {
-            [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated].map(|metric| cluster.cluster_metric(metric))
-        });
+        let [leaderless, under_replicated] =
+            host.query_state(&ClusterReportScope::BROKERS, |cluster| {
+                [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated]
+                    .map(|metric| cluster.cluster_metric(metric))
+            });
         if (leaderless, under_replicated) == (Some(0), Some(0)) {
             return Ok(());
         }
@@ -194,7 +211,9 @@ fn wait_for_recovery(
         // The polls end the wait if time is paused, so the error has the time that has really passed.
         let waited = host.cluster_time().duration_since(started_at);
         if polls_left == 0 || waited >= RECOVERY_TIMEOUT {
-            let count = |count: Option<u64>| count.map_or("an unknown number".to_owned(), |count| count.to_string());
+            let count = |count: Option<u64>| {
+                count.map_or("an unknown number".to_owned(), |count| count.to_string())
+            };
             return Err(CommandError::TimedOut(format!(
                 "seed {seed}: {} after {after} partitions still lack leaders or in-sync replicas ({} without a leader, {} \
                  under-replicated)",
@@ -251,12 +270,20 @@ mod tests {
                     parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
                 }
                 seen.insert(
-                    fault.inject_command.split(|letter: char| letter.is_ascii_digit()).next().map(str::to_owned),
+                    fault
+                        .inject_command
+                        .split(|letter: char| letter.is_ascii_digit())
+                        .next()
+                        .map(str::to_owned),
                 );
             }
         }
         // `link cut 1 …` is one of them in three forms, `link delay 1 …` in two.
         assert_eq!(seen.len(), FAULT_KINDS.len() - 3, "{seen:?}");
-        assert!(fault_schedule(3, &[BrokerId(1)]).take(50).all(|fault| !fault.inject_command.contains("OTHER")));
+        assert!(
+            fault_schedule(3, &[BrokerId(1)])
+                .take(50)
+                .all(|fault| !fault.inject_command.contains("OTHER"))
+        );
     }
 }

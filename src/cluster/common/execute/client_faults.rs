@@ -8,7 +8,11 @@ use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
 use std::sync::Arc;
 
-pub(super) fn disconnect(host: &mut impl ClusterCommandHost, client: &str, broker: Option<BrokerId>) -> CommandResult {
+pub(super) fn disconnect(
+    host: &mut impl ClusterCommandHost,
+    client: &str,
+    broker: Option<BrokerId>,
+) -> CommandResult {
     check_brokers_exist(host, broker)?;
     match host.close_client_connections(client, broker) {
         0 => Err(CommandError::NotConnected(client.to_owned())),
@@ -26,7 +30,11 @@ pub(super) fn rebalance(host: &mut impl ClusterCommandHost, group: &str) -> Comm
 }
 
 /// Removes the members whose ids match the pattern `member`.
-pub(super) fn evict(host: &mut impl ClusterCommandHost, group: &str, member: &str) -> CommandResult {
+pub(super) fn evict(
+    host: &mut impl ClusterCommandHost,
+    group: &str,
+    member: &str,
+) -> CommandResult {
     let (coordinator, mut members) = find_members(host, group)?;
     members.retain(|id| matches_id(member, id));
     if members.is_empty() {
@@ -40,17 +48,23 @@ pub(super) fn evict(host: &mut impl ClusterCommandHost, group: &str, member: &st
 }
 
 /// The coordinator and the members of a group that has some.
-fn find_members(host: &mut impl ClusterCommandHost, group: &str) -> Result<(BrokerId, Vec<Arc<str>>), CommandError> {
+fn find_members(
+    host: &mut impl ClusterCommandHost,
+    group: &str,
+) -> Result<(BrokerId, Vec<Arc<str>>), CommandError> {
     let no_members = || CommandError::Failed(format!("{group} has no members"));
     // Without the offsets topic there is no group, and no coordinator to wait for.
     let image = host.metadata_image();
-    image.and_then(|image| kafkarium_engine::group::partition_of(&image, group)).ok_or_else(no_members)?;
+    image
+        .and_then(|image| kafkarium_engine::group::partition_of(&image, group))
+        .ok_or_else(no_members)?;
 
     let selector = BrokerSelector::CoordinatorOf(group.to_owned());
     let coordinator = host.resolve_brokers(&selector).map_err(CommandError::TimedOut)?[0];
     let members = host.group_member_ids(coordinator, group);
-    let members =
-        members.ok_or_else(|| CommandError::TimedOut(format!("the coordinator of {group} has not loaded it yet")))?;
+    let members = members.ok_or_else(|| {
+        CommandError::TimedOut(format!("the coordinator of {group} has not loaded it yet"))
+    })?;
     if members.is_empty() { Err(no_members()) } else { Ok((coordinator, members)) }
 }
 

@@ -21,7 +21,9 @@ pub(super) fn execute_demo(host: &mut impl ClusterCommandHost) -> Reply {
         Ok(None) => Reply::success(format!(
             "The demo workload writes orders, payments and clicks; `produce stop {DEMO}` ends it."
         )),
-        Ok(Some(warning)) => Reply::success(format!("Started, but {warning}; `produce stop {DEMO}` ends it.")),
+        Ok(Some(warning)) => {
+            Reply::success(format!("Started, but {warning}; `produce stop {DEMO}` ends it."))
+        }
         Err(reason) => Reply::failed(reason),
     }
 }
@@ -33,7 +35,8 @@ pub(super) fn execute_demo(host: &mut impl ClusterCommandHost) -> Reply {
 pub fn start_demo(host: &mut impl ClusterCommandHost) -> Result<Option<String>, String> {
     let image = host.metadata_image().unwrap_or_default();
     let names = DEMO_TOPICS.iter().map(|(name, _)| (*name).to_owned());
-    let (taken, topics): (Vec<String>, Vec<String>) = names.partition(|name| is_topic_taken(host, &image, name));
+    let (taken, topics): (Vec<String>, Vec<String>) =
+        names.partition(|name| is_topic_taken(host, &image, name));
     let left_out = format!("leaves out {}, which it has not created", taken.join(" and "));
     if topics.is_empty() {
         return Err(format!(
@@ -59,25 +62,41 @@ pub fn start_demo(host: &mut impl ClusterCommandHost) -> Result<Option<String>, 
 /// Whether a topic exists, and neither its settings nor its oldest records show that the workload has created it.
 fn is_topic_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, name: &str) -> bool {
     let configs = image.configs.get(&ConfigResource::Topic(name.to_owned()));
-    let has_config = |key: &str, value: &str| configs.and_then(|all| all.get(key)).is_some_and(|own| own == value);
-    let oldest = TopicTailRequest { topic: name.to_owned(), from: TailStart::Start, ..TopicTailRequest::default() };
+    let has_config = |key: &str, value: &str| {
+        configs.and_then(|all| all.get(key)).is_some_and(|own| own == value)
+    };
+    let oldest = TopicTailRequest {
+        topic: name.to_owned(),
+        from: TailStart::Start,
+        ..TopicTailRequest::default()
+    };
     // Without a leader the settings decide.
     let read_records = || host.read_records(&oldest, SAMPLE_RECORDS).unwrap_or_default();
     image.topic_by_name(name).is_some() && !demo::is_own_topic(has_config, read_records)
 }
 
 /// Whether the group has members before the workload has a topic, or may have offsets of other topics.
-fn is_group_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, own_topics: &[String]) -> bool {
+fn is_group_taken(
+    host: &mut impl ClusterCommandHost,
+    image: &MetadataImage,
+    own_topics: &[String],
+) -> bool {
     let is_foreign = |topic: &String| !own_topics.contains(topic) && !is_internal(topic);
-    if image.topic_by_name(OFFSETS_TOPIC).is_none() || !image.topics.values().any(|topic| is_foreign(&topic.name)) {
+    if image.topic_by_name(OFFSETS_TOPIC).is_none()
+        || !image.topics.values().any(|topic| is_foreign(&topic.name))
+    {
         return false;
     }
 
-    let offsets = host.new_transport().and_then(|mut transport| fetch_committed_offsets(GROUP, &mut *transport));
+    let offsets = host
+        .new_transport()
+        .and_then(|mut transport| fetch_committed_offsets(GROUP, &mut *transport));
     let Ok(offsets) = offsets else { return true };
 
     let is_first_start = own_topics.iter().all(|topic| image.topic_by_name(topic).is_none());
-    let has_members = |broker: &_| host.group_member_ids(*broker, GROUP).is_some_and(|members| !members.is_empty());
+    let has_members = |broker: &_| {
+        host.group_member_ids(*broker, GROUP).is_some_and(|members| !members.is_empty())
+    };
     let has_foreign_offsets = offsets.keys().any(|partition| is_foreign(&partition.topic));
     has_foreign_offsets || (is_first_start && image.brokers.keys().any(has_members))
 }

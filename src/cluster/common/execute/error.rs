@@ -69,9 +69,9 @@ impl From<String> for CommandError {
 impl From<CommandError> for Reply {
     fn from(error: CommandError) -> Reply {
         let exit_code = match error {
-            CommandError::StillFenced { .. } | CommandError::NoResponse(_) | CommandError::TimedOut(_) => {
-                Reply::TIMED_OUT
-            }
+            CommandError::StillFenced { .. }
+            | CommandError::NoResponse(_)
+            | CommandError::TimedOut(_) => Reply::TIMED_OUT,
             CommandError::NoObserver => Reply::UNAVAILABLE,
             CommandError::Usage(_) => Reply::USAGE,
             _ => Reply::FAILED,

@@ -2,18 +2,22 @@
 //! apply the result, and reports an event.
 
 use super::{
-    ClusterCommandHost, CommandError, CommandResult, brokers_json, check_brokers_exist, format_done_on, lifecycle,
-    resolve_partition,
+    ClusterCommandHost, CommandError, CommandResult, brokers_json, check_brokers_exist,
+    format_done_on, lifecycle, resolve_partition,
 };
 use kafkarium_base::format::format_duration;
 use kafkarium_command::LinkFaultCommand;
 use kafkarium_command::client_faults::ClientFaultCommand;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
-use kafkarium_command::{BrokerSelector, CertCommand, Command, ConsumeCommand, PartitionArg, Reply};
+use kafkarium_command::{
+    BrokerSelector, CertCommand, Command, ConsumeCommand, PartitionArg, Reply,
+};
 use kafkarium_faults::CLIENTS;
 use kafkarium_faults::{Fault, FaultCategory, FaultChange, FaultEdit, FaultId, FaultTarget};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_workload::commands::{ConsumerControlAction, consumer_fault_reply, format_unknown_consumer};
+use kafkarium_workload::commands::{
+    ConsumerControlAction, consumer_fault_reply, format_unknown_consumer,
+};
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -61,8 +65,11 @@ pub(super) fn execute_edits(
     let now = host.cluster_time();
     for edit in edits {
         check_brokers_exist(host, edit.target().brokers())?;
-        let adds_rule = matches!(edit, FaultEdit::Set(Fault::DropMessages { .. } | Fault::FailRequests(_)));
-        if adds_rule && host.with_faults(|faults| faults.message_rule_count(now)) >= MESSAGE_RULES_MAX {
+        let adds_rule =
+            matches!(edit, FaultEdit::Set(Fault::DropMessages { .. } | Fault::FailRequests(_)));
+        if adds_rule
+            && host.with_faults(|faults| faults.message_rule_count(now)) >= MESSAGE_RULES_MAX
+        {
             return Err(CommandError::TooManyRules(MESSAGE_RULES_MAX));
         }
     }
@@ -75,7 +82,10 @@ pub(super) fn execute_edits(
 }
 
 /// Applies edits without an event.
-fn apply_edits(host: &mut impl ClusterCommandHost, edits: &[FaultEdit]) -> Result<FaultChange, CommandError> {
+fn apply_edits(
+    host: &mut impl ClusterCommandHost,
+    edits: &[FaultEdit],
+) -> Result<FaultChange, CommandError> {
     let now = host.cluster_time();
     let change = host.with_faults(|faults| faults.apply(edits, now));
     // Also targets without a change: `cert renew` replaces a valid certificate too.
@@ -131,8 +141,11 @@ fn event_of_edit(edit: &FaultEdit, change: &FaultChange) -> FaultEvent {
     };
 
     let text = fault.command().to_string();
-    let Some(category) = category_of_new_fault(edit) else { return FaultEvent::Ended { text, broker } };
-    let ids = change.began.iter().filter(|entry| entry.fault == *fault).map(|entry| entry.id).collect();
+    let Some(category) = category_of_new_fault(edit) else {
+        return FaultEvent::Ended { text, broker };
+    };
+    let ids =
+        change.began.iter().filter(|entry| entry.fault == *fault).map(|entry| entry.id).collect();
     FaultEvent::Began { category, text, brokers: fault.brokers(), ids }
 }
 
@@ -145,19 +158,27 @@ fn category_of_new_fault(edit: &FaultEdit) -> Option<FaultCategory> {
 }
 
 /// The reply to a command that has made these edits.
-pub(super) fn edit_reply(host: &mut impl ClusterCommandHost, command: &Command, edits: &[FaultEdit]) -> Reply {
+pub(super) fn edit_reply(
+    host: &mut impl ClusterCommandHost,
+    command: &Command,
+    edits: &[FaultEdit],
+) -> Reply {
     match command {
         Command::Disk(_) | Command::Clock(_) | Command::Cert(_) => {
-            let ids: Vec<BrokerId> = edits.iter().flat_map(|edit| edit.target().brokers()).collect();
+            let ids: Vec<BrokerId> =
+                edits.iter().flat_map(|edit| edit.target().brokers()).collect();
             Reply::success_with_data(format_done_on(host, &ids), brokers_json(&ids))
         }
         Command::ClientFault(ClientFaultCommand::Fail(args)) if args.error.is_none() => {
             Reply::success(format!("{} gets no injected error.", args.api.name()))
         }
         Command::Consume(command) => consumer_fault_reply(command),
-        Command::ClientFault(_) | Command::Drop(_) => Reply::success(format!("`{command}` is set.")),
+        Command::ClientFault(_) | Command::Drop(_) => {
+            Reply::success(format!("`{command}` is set."))
+        }
         Command::Link(link @ LinkFaultCommand::Delay { .. }) => {
-            let warning = round_trip_warning(host, &link.link_selector().directed_links()).unwrap_or_default();
+            let warning = round_trip_warning(host, &link.link_selector().directed_links())
+                .unwrap_or_default();
             Reply::success(format!("`{command}` is done.{warning}"))
         }
         _ => Reply::success(format!("`{command}` is done.")),
@@ -165,7 +186,10 @@ pub(super) fn edit_reply(host: &mut impl ClusterCommandHost, command: &Command, 
 }
 
 /// A sentence if the requests of the quorum time out on one of these links. Our timeouts are shorter than Kafka's by default.
-fn round_trip_warning(host: &mut impl ClusterCommandHost, links: &[(BrokerId, BrokerId)]) -> Option<String> {
+fn round_trip_warning(
+    host: &mut impl ClusterCommandHost,
+    links: &[(BrokerId, BrokerId)],
+) -> Option<String> {
     let between_nodes = links.iter().filter(|(from, to)| *from != CLIENTS && *to != CLIENTS);
     let round_trip = host.with_faults(|faults| {
         let longest_delay = |link| faults.link_faults(link).delay + faults.link_faults(link).jitter;
@@ -197,15 +221,23 @@ pub(super) fn execute_corrupt(
 
     let mut data = brokers_json(&ids);
     data["damaged"] = json!(damaged);
-    let text = if damaged.iter().all(String::is_empty) { format_done_on(host, &ids) } else { damaged.join("\n") };
+    let text = if damaged.iter().all(String::is_empty) {
+        format_done_on(host, &ids)
+    } else {
+        damaged.join("\n")
+    };
     Ok(Reply::success_with_data(text, data))
 }
 
 /// Executes `cert rotate`.
 pub(super) fn execute_cert_rotation(host: &mut impl ClusterCommandHost) -> CommandResult {
     let renew = |id| FaultEdit::Heal(FaultTarget::Certificate(id));
-    let edits: Vec<FaultEdit> =
-        host.node_ids().into_iter().filter(|id| !host.is_dedicated_controller(*id)).map(renew).collect();
+    let edits: Vec<FaultEdit> = host
+        .node_ids()
+        .into_iter()
+        .filter(|id| !host.is_dedicated_controller(*id))
+        .map(renew)
+        .collect();
     execute_edits(host, &Command::Cert(CertCommand::Rotate), &edits)?;
     host.with_undo_stack(|stack| stack.forget_healed(&edits));
     Ok(Reply::success("Every broker has a new certificate."))
@@ -224,11 +256,19 @@ pub(super) fn remove_faults(
 }
 
 /// Ends the faults of the background consumers that a command has stopped or killed.
-pub(super) fn remove_faults_of_ended_consumers(host: &mut impl ClusterCommandHost) -> Result<(), CommandError> {
+pub(super) fn remove_faults_of_ended_consumers(
+    host: &mut impl ClusterCommandHost,
+) -> Result<(), CommandError> {
     for name in host.with_faults(|faults| faults.faulty_consumers()) {
         if host.workload_clients().consumer_group(&name).is_none() {
-            remove_faults(host, |fault| matches!(fault, Fault::Consumer(other, _) if *other == name))?;
-            host.report_fault_event(FaultEvent::Ended { text: format!("consumer {name} ended"), broker: None });
+            remove_faults(
+                host,
+                |fault| matches!(fault, Fault::Consumer(other, _) if *other == name),
+            )?;
+            host.report_fault_event(FaultEvent::Ended {
+                text: format!("consumer {name} ended"),
+                broker: None,
+            });
         }
     }
     Ok(())
@@ -253,7 +293,10 @@ pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult 
             FaultTarget::Link(_) | FaultTarget::Messages | FaultTarget::Requests(_) => {
                 apply_edits(host, &[FaultEdit::Heal(target)])?;
             }
-            FaultTarget::Disk(_) | FaultTarget::Clock(_) | FaultTarget::Certificate(_) | FaultTarget::Consumer(_) => {
+            FaultTarget::Disk(_)
+            | FaultTarget::Clock(_)
+            | FaultTarget::Certificate(_)
+            | FaultTarget::Consumer(_) => {
                 execute_edits(host, &Command::Heal, &[FaultEdit::Heal(target)])?;
             }
         }
@@ -262,7 +305,10 @@ pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult 
     for id in host.node_ids() {
         host.set_suspended(id, false);
     }
-    host.report_fault_event(FaultEvent::Ended { text: "everything healed".to_owned(), broker: None });
+    host.report_fault_event(FaultEvent::Ended {
+        text: "everything healed".to_owned(),
+        broker: None,
+    });
 
     if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {
         lifecycle::start_brokers(host, &down)?;

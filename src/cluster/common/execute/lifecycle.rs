@@ -2,8 +2,8 @@
 
 use super::faults::remove_faults;
 use super::{
-    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult,
-    brokers_json, format_nodes, format_nodes_are,
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
+    CommandResult, brokers_json, format_nodes, format_nodes_are,
 };
 use kafka_protocol::messages::UnregisterBrokerRequest;
 use kafkarium_client::DestinationBroker;
@@ -52,12 +52,18 @@ pub(super) fn execute_lifecycle(
             Command::Wipe { .. } => {
                 host.replace_disk(*id)?;
                 // The new disk has no fault.
-                remove_faults(host, |fault| matches!(fault, Fault::Disk(broker, _) if broker == id))?;
+                remove_faults(
+                    host,
+                    |fault| matches!(fault, Fault::Disk(broker, _) if broker == id),
+                )?;
             }
             _ => host.stop_broker(*id, BrokerStopMode::Stop),
         }
     }
-    Ok(Reply::success_with_data(format!("{} {state}.", format_nodes_are(host, &ids)), brokers_json(&ids)))
+    Ok(Reply::success_with_data(
+        format!("{} {state}.", format_nodes_are(host, &ids)),
+        brokers_json(&ids),
+    ))
 }
 
 /// Starts brokers and waits until all of them serve.
@@ -74,15 +80,21 @@ pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]
 /// Waits until a broker that has started serves clients. The error has what is known about the reason.
 fn wait_until_up(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
     host.wait_serving(id).map_err(|error| match error {
-        CommandError::StillFenced { .. } => CommandError::TimedOut(format!("{error}: {}", describe_quorum(host))),
+        CommandError::StillFenced { .. } => {
+            CommandError::TimedOut(format!("{error}: {}", describe_quorum(host)))
+        }
         other => other,
     })
 }
 
 /// Whether there is a controller that could unfence a broker, and if not, which voters are missing.
 fn describe_quorum(host: &mut impl ClusterCommandHost) -> String {
-    if let Some(controller) = host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten()) {
-        return format!("node {controller} is the controller, and `status --why` shows what is wrong between them");
+    if let Some(controller) =
+        host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten())
+    {
+        return format!(
+            "node {controller} is the controller, and `status --why` shows what is wrong between them"
+        );
     }
 
     let mut voters = host.resolve_brokers(&BrokerSelector::Controllers).unwrap_or_default();
@@ -90,7 +102,10 @@ fn describe_quorum(host: &mut impl ClusterCommandHost) -> String {
     if voters.is_empty() {
         return "there is no active controller, although every voter runs".to_owned();
     }
-    format!("there is no active controller, and {} down", format_nodes_are(host, &voters).to_lowercase())
+    format!(
+        "there is no active controller, and {} down",
+        format_nodes_are(host, &voters).to_lowercase()
+    )
 }
 
 /// Whether a broker is in a state in which the command makes sense.
@@ -105,14 +120,23 @@ fn check_process_state(
         Command::Resume { .. } => (process == BrokerProcessRunState::Suspended, "is not suspended"),
         Command::Suspend { .. } => (process == BrokerProcessRunState::Running, "does not run"),
         Command::Restart { .. } | Command::Wipe { .. } => (true, ""),
-        Command::Stop { .. } if process == BrokerProcessRunState::Suspended => return Err(CommandError::Suspended(id)),
+        Command::Stop { .. } if process == BrokerProcessRunState::Suspended => {
+            return Err(CommandError::Suspended(id));
+        }
         _ => (process != BrokerProcessRunState::Ended, "does not run"),
     };
-    if is_allowed { Ok(()) } else { Err(CommandError::Failed(format!("{} {reason}", format_nodes(host, &[id])))) }
+    if is_allowed {
+        Ok(())
+    } else {
+        Err(CommandError::Failed(format!("{} {reason}", format_nodes(host, &[id]))))
+    }
 }
 
 /// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep theirs.
-fn check_quorum_survives(host: &mut impl ClusterCommandHost, wiped: &[BrokerId]) -> Result<(), String> {
+fn check_quorum_survives(
+    host: &mut impl ClusterCommandHost,
+    wiped: &[BrokerId],
+) -> Result<(), String> {
     let image = host.metadata_image().ok_or("no broker that knows the voters is running")?;
     // A voter whose disk was replaced has another directory id than the quorum knows.
     let mut has_its_log = |id: &BrokerId| {
@@ -134,12 +158,18 @@ fn check_quorum_survives(host: &mut impl ClusterCommandHost, wiped: &[BrokerId])
 }
 
 /// Executes `broker …`.
-pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command: &BrokerCommand) -> CommandResult {
+pub(super) fn execute_broker_command(
+    host: &mut impl ClusterCommandHost,
+    command: &BrokerCommand,
+) -> CommandResult {
     match command {
         BrokerCommand::Add => {
             let id = host.add_broker()?;
             wait_until_up(host, id)?;
-            Ok(Reply::success_with_data(format!("{} up.", format_nodes_are(host, &[id])), brokers_json(&[id])))
+            Ok(Reply::success_with_data(
+                format!("{} up.", format_nodes_are(host, &[id])),
+                brokers_json(&[id]),
+            ))
         }
         BrokerCommand::Remove { who } => {
             let ids = host.resolve_brokers(who)?;
@@ -151,7 +181,9 @@ pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command
                 brokers_json(&ids),
             ))
         }
-        BrokerCommand::Describe { .. } => super::execute_admin_command(host, &Command::Broker(command.clone())),
+        BrokerCommand::Describe { .. } => {
+            super::execute_admin_command(host, &Command::Broker(command.clone()))
+        }
         BrokerCommand::Metrics => Ok(super::status::observe(host, false)?.metrics_reply()),
         BrokerCommand::List => {
             let mut brokers = host.list_nodes();
@@ -168,7 +200,8 @@ fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
         format!("{id:>2}  port {port:<5}  {rack}leads {leaders:<4}  {}", broker.state.description())
     };
     let data = |broker: &BrokerListCommandRow| {
-        let reason = if let BrokerState::Crashed { message } = &broker.state { Some(message) } else { None };
+        let reason =
+            if let BrokerState::Crashed { message } = &broker.state { Some(message) } else { None };
         json!({
             "broker": broker.id.0, "port": broker.port, "state": broker.state.name(), "reason": reason,
             "leaders": broker.leaders, "replicas": broker.replicas, "rack": broker.rack,
@@ -182,10 +215,14 @@ fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
 /// Removes a broker without replicas that is not a voter.
 fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
     host.check_removal_allowed()?;
-    let image = host.metadata_image().ok_or_else(|| "no broker that knows its replicas is running".to_owned())?;
+    let image = host
+        .metadata_image()
+        .ok_or_else(|| "no broker that knows its replicas is running".to_owned())?;
 
     // A broker whose disk was replaced may not vote now, and will again.
-    if image.voters.contains_key(&id) || host.directory_id(id).is_some_and(|(_, is_first_voter)| is_first_voter) {
+    if image.voters.contains_key(&id)
+        || host.directory_id(id).is_some_and(|(_, is_first_voter)| is_first_voter)
+    {
         return Err(CommandError::Failed(format!(
             "{} votes in the metadata quorum: it cannot be removed",
             format_nodes(host, &[id])
@@ -193,13 +230,19 @@ fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(),
     }
 
     for topic in image.topics.values() {
-        if let Some((number, _)) = topic.partitions.iter().find(|(_, state)| state.replicas.contains(&id)) {
-            return Err(CommandError::HasReplica { broker: id, partition: format!("{}-{number}", topic.name) });
+        if let Some((number, _)) =
+            topic.partitions.iter().find(|(_, state)| state.replicas.contains(&id))
+        {
+            return Err(CommandError::HasReplica {
+                broker: id,
+                partition: format!("{}-{number}", topic.name),
+            });
         }
     }
 
     host.stop_broker(id, BrokerStopMode::Stop);
-    let request = UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
+    let request =
+        UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
     let result = host
         .new_transport()?
         .send(DestinationBroker::Any, Request::UnregisterBroker(request))
@@ -213,7 +256,10 @@ fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(),
         }
         Response::UnregisterBroker(response) => {
             let message = response.error_message.map(|text| text.to_string()).unwrap_or_default();
-            Err(CommandError::Failed(format!("the controller refuses (error {}): {message}", response.error_code)))
+            Err(CommandError::Failed(format!(
+                "the controller refuses (error {}): {message}",
+                response.error_code
+            )))
         }
         _ => Err(CommandError::Failed("the controller's response is invalid".to_owned())),
     }

@@ -32,15 +32,18 @@ use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand, DiskFaultCommand,
-    DisplayRecord, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
+    BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand,
+    DiskFaultCommand, DisplayRecord, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply,
+    TopicCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{CLIENTS, FaultSet, FaultTarget, UndoStack, fault_edits};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
-use kafkarium_view::{BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TopicTailRequest};
+use kafkarium_view::{
+    BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TopicTailRequest,
+};
 use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -128,7 +131,11 @@ pub trait ClusterCommandHost {
     ///
     /// # Errors
     /// Why they cannot be read.
-    fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
+    fn read_records(
+        &mut self,
+        request: &TopicTailRequest,
+        max: usize,
+    ) -> Result<Vec<DisplayRecord>, String>;
     /// Lets time pass until a predicate is true, for `within` at most.
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult;
 
@@ -269,11 +276,21 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         | Command::Restart { who } => lifecycle::execute_lifecycle(host, command, who),
         Command::Broker(command) => lifecycle::execute_broker_command(host, command),
         Command::ClientFault(ClientFaultCommand::Disconnect { client, broker }) => {
-            client_faults::disconnect(host, client, broker.as_ref().and_then(BrokerSelector::single_id))
+            client_faults::disconnect(
+                host,
+                client,
+                broker.as_ref().and_then(BrokerSelector::single_id),
+            )
         }
-        Command::ClientFault(ClientFaultCommand::Rebalance { group }) => client_faults::rebalance(host, group),
-        Command::ClientFault(ClientFaultCommand::Evict { group, member }) => client_faults::evict(host, group, member),
-        Command::ClientFault(ClientFaultCommand::Requests { client }) => Ok(client_faults::list_requests(host, client)),
+        Command::ClientFault(ClientFaultCommand::Rebalance { group }) => {
+            client_faults::rebalance(host, group)
+        }
+        Command::ClientFault(ClientFaultCommand::Evict { group, member }) => {
+            client_faults::evict(host, group, member)
+        }
+        Command::ClientFault(ClientFaultCommand::Requests { client }) => {
+            Ok(client_faults::list_requests(host, client))
+        }
         Command::Disk(DiskFaultCommand::Corrupt { who, partition, offset }) => {
             faults::execute_corrupt(host, who, partition.as_ref(), *offset)
         }
@@ -320,7 +337,9 @@ fn execute_admin_command(host: &mut impl ClusterCommandHost, command: &Command) 
     }
 
     let mut transport = host.new_transport()?;
-    if let Some((reply, reassigner)) = kafkarium_admin::reassignment::start_command(command, &mut *transport) {
+    if let Some((reply, reassigner)) =
+        kafkarium_admin::reassignment::start_command(command, &mut *transport)
+    {
         // The moves continue in the background. The transport borrows the host.
         drop(transport);
         if let Some(reassigner) = reassigner {
@@ -330,8 +349,9 @@ fn execute_admin_command(host: &mut impl ClusterCommandHost, command: &Command) 
     }
 
     let reply = kafkarium_admin::run(command, &mut *transport);
-    Ok(reply
-        .unwrap_or_else(|| Reply::failed(format!("`{command}` works only in the console: type it at its `:` prompt"))))
+    Ok(reply.unwrap_or_else(|| {
+        Reply::failed(format!("`{command}` works only in the console: type it at its `:` prompt"))
+    }))
 }
 
 /// How long `status --why` observes offsets to see a stalled high watermark, in milliseconds.
@@ -359,18 +379,27 @@ fn reject_consumer_in_share_group(
 ) -> Result<(), CommandError> {
     let ConsumeCommand::Join(join) = command else { return Ok(()) };
     let membership = &join.consume.membership;
-    let Some(group) = membership.group.as_ref().filter(|_| membership.protocol != GroupProtocolArg::Share) else {
+    let Some(group) =
+        membership.group.as_ref().filter(|_| membership.protocol != GroupProtocolArg::Share)
+    else {
         return Ok(());
     };
 
-    let scope =
-        ClusterReportScope { partitions: ReportItemSelection::None, groups: ReportItemSelection::One(group.clone()) };
-    let is_share_group =
-        host.query_state(&scope, |cluster| cluster.group_metrics(group).is_some_and(|values| values.is_share_group));
+    let scope = ClusterReportScope {
+        partitions: ReportItemSelection::None,
+        groups: ReportItemSelection::One(group.clone()),
+    };
+    let is_share_group = host.query_state(&scope, |cluster| {
+        cluster.group_metrics(group).is_some_and(|values| values.is_share_group)
+    });
     if is_share_group { Err(CommandError::ShareGroup(group.clone())) } else { Ok(()) }
 }
 
-fn execute_wait(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
+fn execute_wait(
+    host: &mut impl ClusterCommandHost,
+    predicate: &ClusterPredicate,
+    within: Duration,
+) -> Reply {
     if let Some(reason) = predicate.never_holds_reason(|selector| host.resolve_brokers(selector)) {
         return Reply::failed(reason);
     }
@@ -387,14 +416,17 @@ pub fn required_report_scope(predicate: &ClusterPredicate) -> ClusterReportScope
     match predicate {
         // Applications are distinguished by their groups.
         ClusterPredicate::Applications { .. } => ClusterReportScope::default(),
-        ClusterPredicate::GroupMetric { metric: GroupMetric::Expired, .. } => ClusterReportScope::default(),
+        ClusterPredicate::GroupMetric { metric: GroupMetric::Expired, .. } => {
+            ClusterReportScope::default()
+        }
         ClusterPredicate::PartitionMetric { partition, .. } => ClusterReportScope {
             partitions: ReportItemSelection::One(partition.topic.clone()),
             ..ClusterReportScope::BROKERS
         },
         other => {
-            let groups =
-                other.group().map_or(ReportItemSelection::None, |group| ReportItemSelection::One(group.to_owned()));
+            let groups = other.group().map_or(ReportItemSelection::None, |group| {
+                ReportItemSelection::One(group.to_owned())
+            });
             ClusterReportScope { groups, ..ClusterReportScope::BROKERS }
         }
     }
@@ -417,7 +449,10 @@ fn check_brokers_exist(
     unknown.map_or(Ok(()), |id| Err(CommandError::UnknownBroker(id)))
 }
 
-fn resolve_partition(host: &mut impl ClusterCommandHost, named: &PartitionArg) -> Result<PartitionId, String> {
+fn resolve_partition(
+    host: &mut impl ClusterCommandHost,
+    named: &PartitionArg,
+) -> Result<PartitionId, String> {
     let image = host.metadata_image();
     let found = image.as_ref().and_then(|image| {
         let id = PartitionId::new(*image.topic_ids.get(&named.topic)?, named.partition);
@@ -454,7 +489,11 @@ fn format_done_on(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
 
 /// `Broker 1 is`, `Brokers 1, 3 are`.
 fn format_nodes_are(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
-    format!("{} {}", capitalize(&format_nodes(host, ids)), if ids.len() == 1 { "is" } else { "are" })
+    format!(
+        "{} {}",
+        capitalize(&format_nodes(host, ids)),
+        if ids.len() == 1 { "is" } else { "are" }
+    )
 }
 
 /// The changed brokers, for programs.

@@ -21,10 +21,16 @@ pub fn execute_pipelines(
 ) -> CommandResult {
     let Some(name) = name else { return Ok(overview_reply(pipelines)) };
     let Some(application) = pipelines.application(name) else {
-        let names: Vec<&str> = pipelines.applications.iter().map(|application| &*application.name).collect();
-        let known =
-            if names.is_empty() { "no application does".to_owned() } else { format!("these do: {}", names.join(", ")) };
-        return Err(CommandError::Failed(format!("no application {name} writes or reads anything: {known}")));
+        let names: Vec<&str> =
+            pipelines.applications.iter().map(|application| &*application.name).collect();
+        let known = if names.is_empty() {
+            "no application does".to_owned()
+        } else {
+            format!("these do: {}", names.join(", "))
+        };
+        return Err(CommandError::Failed(format!(
+            "no application {name} writes or reads anything: {known}"
+        )));
     };
 
     if records_args.records {
@@ -40,7 +46,10 @@ fn to_json(value: impl serde::Serialize) -> Value {
 
 fn overview_reply(pipelines: &PipelineGraph) -> Reply {
     if pipelines.applications.is_empty() {
-        return Reply::success_with_data("No client has written or read in the last minute.", to_json(pipelines));
+        return Reply::success_with_data(
+            "No client has written or read in the last minute.",
+            to_json(pipelines),
+        );
     }
 
     let mut rows = Vec::new();
@@ -54,23 +63,32 @@ fn overview_reply(pipelines: &PipelineGraph) -> Reply {
 
     let mut lines = Vec::new();
     lines.extend(pipelines.bottleneck.as_ref().map(ToString::to_string));
-    for application in pipelines.applications.iter().filter(|application| application.throttle_ms > 0) {
+    for application in
+        pipelines.applications.iter().filter(|application| application.throttle_ms > 0)
+    {
         let wait = format_duration(application.throttle_ms);
         lines.push(format!("{} has used up a quota: it waits up to {wait}.", application.name));
     }
-    lines.push(format_table(&["APPLICATION", "", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE"], &rows));
+    lines.push(format_table(
+        &["APPLICATION", "", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE"],
+        &rows,
+    ));
     Reply::success_with_data(lines.join("\n"), to_json(pipelines))
 }
 
 /// The topics that an application reads, and then those that it writes, each with that verb.
-fn labeled_edges(application: &PipelineApplication) -> impl Iterator<Item = (&'static str, &PipelineEdge)> {
+fn labeled_edges(
+    application: &PipelineApplication,
+) -> impl Iterator<Item = (&'static str, &PipelineEdge)> {
     let reads = application.reads.iter().map(|edge| ("reads", edge));
     reads.chain(application.writes.iter().map(|edge| ("writes", edge)))
 }
 
 /// A row of a table of topics: `label`, the verb `access`, the topic and its figures.
 fn edge_row(label: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
-    let format_number = |number: Option<u64>| number.map_or_else(|| UNKNOWN.to_owned(), |number| number.to_string());
+    let format_number = |number: Option<u64>| {
+        number.map_or_else(|| UNKNOWN.to_owned(), |number| number.to_string())
+    };
     let age = edge.age_ms.map_or_else(|| UNKNOWN.to_owned(), format_duration);
     let topic = edge.topic.to_string();
     vec![
@@ -115,7 +133,10 @@ fn application_details(application: &PipelineApplication) -> Vec<String> {
         details.push(format!("uses {}", application.software.join(", ")));
     }
     if !application.processes.is_empty() {
-        let processes = application.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
+        let processes = application
+            .processes
+            .iter()
+            .map(|process| format!("{} ({})", process.name, process.pid));
         details.push(format!("process {}", processes.collect::<Vec<_>>().join(", ")));
     }
     if let Some(reason) = &application.guessed {
@@ -128,7 +149,13 @@ fn application_details(application: &PipelineApplication) -> Vec<String> {
     }
     if !application.measured.is_empty() {
         let metrics = labeled_client_metrics(&application.measured);
-        details.push(metrics.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>().join(", "));
+        details.push(
+            metrics
+                .iter()
+                .map(|(name, value)| format!("{name} {value}"))
+                .collect::<Vec<_>>()
+                .join(", "),
+        );
     }
     details
 }

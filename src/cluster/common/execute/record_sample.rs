@@ -13,10 +13,12 @@ use kafkarium_base::format::format_table;
 use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_command::{DisplayRecord, Reply, ShowPipelineRecordsArgs};
 use kafkarium_view::record_pairs::{
-    InputOutputRecordPairing, PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord, newest_pairs,
-    pair_records,
+    InputOutputRecordPairing, PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord,
+    newest_pairs, pair_records,
 };
-use kafkarium_view::{PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TopicTailRequest};
+use kafkarium_view::{
+    PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TopicTailRequest,
+};
 use serde_json::json;
 use std::cmp::Reverse;
 
@@ -34,7 +36,8 @@ const LOOKBACK_MS: [i64; 3] = [1_000, 8_000, 64_000];
 const VALUE_CHARS_MAX: usize = 50;
 
 /// Reads the existing records of a topic, up to a number; or why not, in words.
-pub(crate) type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TopicTailRequest, usize) -> Result<Vec<DisplayRecord>, String>;
+pub(crate) type ReadRecordsFn<'a> =
+    &'a mut dyn FnMut(&TopicTailRequest, usize) -> Result<Vec<DisplayRecord>, String>;
 
 /// Shows the last records before and after an application.
 ///
@@ -47,10 +50,13 @@ pub(crate) fn execute_sample(
     read: ReadRecordsFn,
 ) -> CommandResult {
     let mut notes = Vec::new();
-    let reads = select_topics(application, PipelinePredicateDirection::Read, &options.reads, &mut notes)?;
-    let writes = select_topics(application, PipelinePredicateDirection::Write, &options.writes, &mut notes)?;
+    let reads =
+        select_topics(application, PipelinePredicateDirection::Read, &options.reads, &mut notes)?;
+    let writes =
+        select_topics(application, PipelinePredicateDirection::Write, &options.writes, &mut notes)?;
 
-    let mut sampler = PipelineRecordSampler { read, notes, lag_ms: record_age_ms(pipelines, application) };
+    let mut sampler =
+        PipelineRecordSampler { read, notes, lag_ms: record_age_ms(pipelines, application) };
     let pairs = if writes.is_empty() {
         sampler.sample_inputs(&reads, options.max)
     } else if reads.is_empty() {
@@ -75,7 +81,8 @@ pub(crate) fn execute_sample(
         passages: pairs,
         notes: sampler.notes,
     };
-    let data = serde_json::to_value(&sample).unwrap_or_else(|error| json!({ "error": error.to_string() }));
+    let data =
+        serde_json::to_value(&sample).unwrap_or_else(|error| json!({ "error": error.to_string() }));
     Ok(Reply::success_with_data(format_sample(&sample), data))
 }
 
@@ -89,13 +96,20 @@ fn select_topics(
     let verb = if access == PipelinePredicateDirection::Read { "reads" } else { "writes" };
     let all_edges = application.edges(access);
     let mut edges: Vec<&PipelineEdge> = all_edges.iter().filter(|edge| !edge.own).collect();
-    let topics_of = |edges: &[&PipelineEdge]| edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>();
+    let topics_of = |edges: &[&PipelineEdge]| {
+        edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>()
+    };
 
     // Clients cannot see which programs write, so without any edge the user may name any topic.
-    let is_known = |topic: &String| all_edges.is_empty() || all_edges.iter().any(|edge| *edge.topic == **topic);
+    let is_known = |topic: &String| {
+        all_edges.is_empty() || all_edges.iter().any(|edge| *edge.topic == **topic)
+    };
     if let Some(unknown) = named.iter().find(|topic| !is_known(topic)) {
         let known = topics_of(&edges).join(", ");
-        return Err(CommandError::Failed(format!("{} {verb} no {unknown}: it {verb} {known}", application.name)));
+        return Err(CommandError::Failed(format!(
+            "{} {verb} no {unknown}: it {verb} {known}",
+            application.name
+        )));
     }
     if !named.is_empty() {
         return Ok(named.to_vec());
@@ -103,15 +117,22 @@ fn select_topics(
 
     edges.sort_by_key(|edge| Reverse(edge.records_per_s));
     if edges.len() > TOPICS_MAX {
-        notes.push(format!("It {verb} {} more topics: --{verb} names one.", edges.len() - TOPICS_MAX));
+        notes.push(format!(
+            "It {verb} {} more topics: --{verb} names one.",
+            edges.len() - TOPICS_MAX
+        ));
     }
     edges.truncate(TOPICS_MAX);
     Ok(topics_of(&edges))
 }
 
 /// The newest `max` of the output records, each without an input.
-fn newest_unpaired_outputs(written: Vec<SampledPipelineRecord>, max: usize) -> Vec<PipelineRecordPair> {
-    let pairs = written.into_iter().map(|after| PipelineRecordPair { before: None, after: Some(after) });
+fn newest_unpaired_outputs(
+    written: Vec<SampledPipelineRecord>,
+    max: usize,
+) -> Vec<PipelineRecordPair> {
+    let pairs =
+        written.into_iter().map(|after| PipelineRecordPair { before: None, after: Some(after) });
     newest_pairs(pairs.collect(), max)
 }
 
@@ -138,7 +159,8 @@ fn record_age_ms(pipelines: &PipelineGraph, application: &PipelineApplication) -
         let topic = pipelines.topics.iter().find(|topic| topic.name == edge.topic)?;
         (edge.waits.current()? * 1_000).checked_div(topic.records_per_s)
     };
-    let lag_ms = application.reads.iter().filter(|edge| !edge.own).filter_map(lag_ms_of).max().unwrap_or(0);
+    let lag_ms =
+        application.reads.iter().filter(|edge| !edge.own).filter_map(lag_ms_of).max().unwrap_or(0);
     i64::try_from(lag_ms).unwrap_or(0)
 }
 
@@ -147,12 +169,16 @@ impl PipelineRecordSampler<'_> {
     fn read_records(&mut self, topics: &[String], from: TailStart) -> RecordsRead {
         let mut all = RecordsRead::default();
         for topic in topics {
-            let request = TopicTailRequest { topic: topic.clone(), from, ..TopicTailRequest::default() };
+            let request =
+                TopicTailRequest { topic: topic.clone(), from, ..TopicTailRequest::default() };
             match (self.read)(&request, READ_MAX) {
                 Ok(records) => {
                     all.is_truncated |= records.len() >= READ_MAX;
-                    all.records
-                        .extend(records.into_iter().map(|record| SampledPipelineRecord::from_record(topic, record)));
+                    all.records.extend(
+                        records
+                            .into_iter()
+                            .map(|record| SampledPipelineRecord::from_record(topic, record)),
+                    );
                 }
                 Err(reason) => {
                     let note = format!("{topic} cannot be read: {reason}.");
@@ -180,18 +206,21 @@ impl PipelineRecordSampler<'_> {
             let topics = std::slice::from_ref(topic);
             let newest = self.read_records(topics, TailStart::Last(NEWEST_RECORDS)).records;
             let newest_ms = newest.iter().map(|record| record.timestamp).max();
-            let Some(until_ms) = newest_ms.filter(|_| self.lag_ms > 0).map(|ms| ms - self.lag_ms) else {
+            let Some(until_ms) = newest_ms.filter(|_| self.lag_ms > 0).map(|ms| ms - self.lag_ms)
+            else {
                 all.extend(newest);
                 continue;
             };
 
             // The application has not read the newest records yet, only those that are older than its lag.
-            let mut read = self.read_records(topics, TailStart::Time(until_ms - LOOKBACK_MS[0])).records;
+            let mut read =
+                self.read_records(topics, TailStart::Time(until_ms - LOOKBACK_MS[0])).records;
             read.retain(|record| record.timestamp <= until_ms);
             all.extend(if read.is_empty() { newest } else { read });
         }
 
-        let pairs = all.into_iter().map(|before| PipelineRecordPair { before: Some(before), after: None });
+        let pairs =
+            all.into_iter().map(|before| PipelineRecordPair { before: Some(before), after: None });
         newest_pairs(pairs.collect(), max)
     }
 
@@ -213,10 +242,12 @@ impl PipelineRecordSampler<'_> {
         if let Some(oldest_ms) = keyed().map(|record| record.timestamp).min() {
             let expected_lookback_ms = self.lag_ms + self.lag_ms / 4 + LOOKBACK_MS[0] / 2;
             for lookback_ms in std::iter::once(expected_lookback_ms).chain(LOOKBACK_MS) {
-                let read = self.read_records(reads, TailStart::Time(oldest_ms.saturating_sub(lookback_ms)));
+                let read = self
+                    .read_records(reads, TailStart::Time(oldest_ms.saturating_sub(lookback_ms)));
                 is_truncated |= read.is_truncated;
                 let found = pair_records(read.records, &written, self.lag_ms);
-                let is_better = (found.pairs.len(), found.similarity) > (best.pairs.len(), best.similarity);
+                let is_better =
+                    (found.pairs.len(), found.similarity) > (best.pairs.len(), best.similarity);
                 if is_better {
                     best = found;
                 } else if best.pairs.len() * 2 > with_key {
@@ -260,13 +291,20 @@ fn truncate_value(value: Option<&str>) -> String {
 /// `orders-0@17 VALUE`, or a dash if there is no record.
 fn format_record_cell(record: Option<&SampledPipelineRecord>) -> String {
     let Some(record) = record else { return "-".to_owned() };
-    format!("{}-{}@{} {}", record.topic, record.partition, record.offset, truncate_value(record.value.as_deref()))
+    format!(
+        "{}-{}@{} {}",
+        record.topic,
+        record.partition,
+        record.offset,
+        truncate_value(record.value.as_deref())
+    )
 }
 
 /// The notes, and a table with a row for each pair.
 fn format_sample(sample: &PipelineRecordSample) -> String {
     let row = |pair: &PipelineRecordPair| {
-        let key = pair.before.as_ref().or(pair.after.as_ref()).and_then(|record| record.key.as_deref());
+        let key =
+            pair.before.as_ref().or(pair.after.as_ref()).and_then(|record| record.key.as_deref());
         let key = key.map_or_else(|| "-".to_owned(), |key| truncate_value(Some(key)));
         vec![key, format_record_cell(pair.before.as_ref()), format_record_cell(pair.after.as_ref())]
     };
@@ -288,7 +326,10 @@ mod tests {
 
     fn application(reads: &[&str], writes: &[&str]) -> PipelineApplication {
         let edges = |topics: &[&str]| {
-            topics.iter().map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() }).collect()
+            topics
+                .iter()
+                .map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() })
+                .collect()
         };
         PipelineApplication {
             name: Arc::from("enrich"),
@@ -322,7 +363,10 @@ mod tests {
         Ok((first.max(0)..end).take(max).map(one).collect())
     }
 
-    fn sample(one: &PipelineApplication, options: ShowPipelineRecordsArgs) -> Result<PipelineRecordSample, String> {
+    fn sample(
+        one: &PipelineApplication,
+        options: ShowPipelineRecordsArgs,
+    ) -> Result<PipelineRecordSample, String> {
         sample_of(&PipelineGraph::default(), one, options)
     }
 
@@ -338,7 +382,8 @@ mod tests {
     }
 
     fn offsets(sample: &PipelineRecordSample) -> Vec<(Option<i64>, Option<i64>)> {
-        let offset = |record: &Option<SampledPipelineRecord>| record.as_ref().map(|record| record.offset);
+        let offset =
+            |record: &Option<SampledPipelineRecord>| record.as_ref().map(|record| record.offset);
         sample.passages.iter().map(|pair| (offset(&pair.before), offset(&pair.after))).collect()
     }
 
@@ -357,11 +402,18 @@ mod tests {
     fn a_lagging_application_shows_the_records_it_has_read() {
         let mut sink = application(&["orders"], &[]);
         sink.reads[0].waits = kafkarium_view::Measured::Current(500);
-        let orders = PipelineTopic { name: Arc::from("orders"), records_per_s: 100, ..PipelineTopic::default() };
+        let orders = PipelineTopic {
+            name: Arc::from("orders"),
+            records_per_s: 100,
+            ..PipelineTopic::default()
+        };
         let observed = PipelineGraph { topics: vec![orders], ..PipelineGraph::default() };
-        let found =
-            sample_of(&observed, &sink, ShowPipelineRecordsArgs { max: 1, ..ShowPipelineRecordsArgs::default() })
-                .expect("records");
+        let found = sample_of(
+            &observed,
+            &sink,
+            ShowPipelineRecordsArgs { max: 1, ..ShowPipelineRecordsArgs::default() },
+        )
+        .expect("records");
         assert_eq!(offsets(&found), [(Some(9_499), None)]);
     }
 
@@ -378,8 +430,11 @@ mod tests {
         assert_eq!(sample(&both, of("orders")).expect("records").notes, [""; 0]);
         let refused = sample(&both, of("others")).expect_err("it does not read that");
         assert!(refused.contains("reads no others: it reads orders, gone"), "{refused}");
-        let unknown_access =
-            ShowPipelineRecordsArgs { writes: vec!["slow".to_owned()], max: 1, ..ShowPipelineRecordsArgs::default() };
+        let unknown_access = ShowPipelineRecordsArgs {
+            writes: vec!["slow".to_owned()],
+            max: 1,
+            ..ShowPipelineRecordsArgs::default()
+        };
         let found = sample(&application(&["orders"], &[]), unknown_access).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999))], "somebody knows what it writes");
     }
@@ -391,7 +446,13 @@ mod tests {
             ShowPipelineRecordsArgs { max: 1, ..ShowPipelineRecordsArgs::default() },
         )
         .expect("records");
-        assert_eq!(format_sample(&found), "KEY      READ  WRITTEN\neu-9999  -     orders-0@9999 { }");
-        assert_eq!(truncate_value(Some(&"x".repeat(VALUE_CHARS_MAX + 1))).chars().count(), VALUE_CHARS_MAX);
+        assert_eq!(
+            format_sample(&found),
+            "KEY      READ  WRITTEN\neu-9999  -     orders-0@9999 { }"
+        );
+        assert_eq!(
+            truncate_value(Some(&"x".repeat(VALUE_CHARS_MAX + 1))).chars().count(),
+            VALUE_CHARS_MAX
+        );
     }
 }

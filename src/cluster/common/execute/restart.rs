@@ -2,8 +2,8 @@
 
 use super::lifecycle::start_brokers;
 use super::{
-    BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult, brokers_json,
-    format_nodes_are,
+    BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult,
+    brokers_json, format_nodes_are,
 };
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::Reply;
@@ -20,7 +20,10 @@ const ISR_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Restarts brokers one after the other. The reply warns of each that has not returned to its ISRs in time.
-pub(super) fn execute_restart(host: &mut impl ClusterCommandHost, ids: &[BrokerId]) -> CommandResult {
+pub(super) fn execute_restart(
+    host: &mut impl ClusterCommandHost,
+    ids: &[BrokerId],
+) -> CommandResult {
     let (running, down): (Vec<BrokerId>, Vec<BrokerId>) =
         ids.iter().partition(|id| host.process_state(**id) == Some(BrokerProcessRunState::Running));
 
@@ -93,9 +96,17 @@ fn wait_for_isrs(
     let mut polls_left = ISR_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     let started_at = host.cluster_time();
     loop {
-        let missing = find_missing_replicas(before, &host.metadata_image().unwrap_or_default(), id, partitions);
+        let missing = find_missing_replicas(
+            before,
+            &host.metadata_image().unwrap_or_default(),
+            id,
+            partitions,
+        );
         // The polls end the wait if time is paused meanwhile.
-        if missing.is_empty() || polls_left == 0 || host.cluster_time().duration_since(started_at) >= ISR_TIMEOUT {
+        if missing.is_empty()
+            || polls_left == 0
+            || host.cluster_time().duration_since(started_at) >= ISR_TIMEOUT
+        {
             return missing;
         }
 
@@ -113,7 +124,9 @@ fn find_missing_replicas(
     partitions: &[PartitionId],
 ) -> Vec<String> {
     // Metadata with the old registration may still have the old process in every ISR.
-    let broker_epoch = |image: &MetadataImage| image.brokers.get(&id).map(|registration| registration.broker_epoch);
+    let broker_epoch = |image: &MetadataImage| {
+        image.brokers.get(&id).map(|registration| registration.broker_epoch)
+    };
     let is_current = broker_epoch(now) > broker_epoch(before);
 
     let name_if_missing = |partition: &PartitionId| {

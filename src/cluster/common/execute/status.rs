@@ -41,10 +41,15 @@ pub struct StatusPartitionCounts {
 impl StatusPartitionCounts {
     /// Adds the partitions whose ISR is complete only because it lists a broker that is `down`.
     #[must_use]
-    pub fn with_brokers_down(self, image: &MetadataImage, down: &[BrokerId]) -> StatusPartitionCounts {
+    pub fn with_brokers_down(
+        self,
+        image: &MetadataImage,
+        down: &[BrokerId],
+    ) -> StatusPartitionCounts {
         let states = image.partitions().map(|(.., state)| state);
-        let outdated =
-            states.filter(|state| !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id)));
+        let outdated = states.filter(|state| {
+            !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id))
+        });
 
         match outdated.count() as u64 {
             0 => self,
@@ -57,9 +62,15 @@ impl StatusPartitionCounts {
     }
 
     fn describe(self) -> String {
-        let StatusPartitionCounts { all, leaderless, under_replicated, under_replicated_in_metadata } = self;
+        let StatusPartitionCounts {
+            all,
+            leaderless,
+            under_replicated,
+            under_replicated_in_metadata,
+        } = self;
         let all = format_counted_noun(all, "partition");
-        let metadata = under_replicated_in_metadata.map(|count| format!(" (the metadata still says {count})"));
+        let metadata =
+            under_replicated_in_metadata.map(|count| format!(" (the metadata still says {count})"));
         format!(
             "{all}, {leaderless} without a leader, {under_replicated} under-replicated{}",
             metadata.unwrap_or_default()
@@ -73,8 +84,13 @@ impl ClusterStatus<'_> {
     }
 
     /// The lines of the reply, from `headline` on, and its JSON object. A host appends what only it knows.
-    pub fn describe(&self, headline: String, describe_state: impl Fn(&BrokerState) -> String) -> (Vec<String>, Value) {
-        let (racks_line, racks) = racks::describe_racks(self.brokers.iter().map(|(id, _, rack)| (*id, *rack))).unzip();
+    pub fn describe(
+        &self,
+        headline: String,
+        describe_state: impl Fn(&BrokerState) -> String,
+    ) -> (Vec<String>, Value) {
+        let (racks_line, racks) =
+            racks::describe_racks(self.brokers.iter().map(|(id, _, rack)| (*id, *rack))).unzip();
         let mut lines = vec![headline];
         lines.extend(racks_line);
         for (id, state, _) in &self.brokers {
@@ -85,8 +101,10 @@ impl ClusterStatus<'_> {
 
         let controllers = &self.dedicated_controllers;
         if !controllers.is_empty() {
-            let states: Vec<String> =
-                controllers.iter().map(|(id, state)| format!("{id} {}", describe_state(state))).collect();
+            let states: Vec<String> = controllers
+                .iter()
+                .map(|(id, state)| format!("{id} {}", describe_state(state)))
+                .collect();
             lines.push(format!("dedicated controllers: {}", states.join(", ")));
         }
         for id in &self.full_disks {
@@ -94,7 +112,8 @@ impl ClusterStatus<'_> {
         }
         lines.extend(self.partitions.map(StatusPartitionCounts::describe));
 
-        let states = self.brokers.iter().map(|(id, state, _)| (id.to_string(), json!(state.name())));
+        let states =
+            self.brokers.iter().map(|(id, state, _)| (id.to_string(), json!(state.name())));
         let mut data = json!({
             "racks": racks,
             "brokers": states.collect::<serde_json::Map<_, _>>(),
@@ -205,7 +224,9 @@ impl RecordCounts {
             );
         }
         let acked = format_counted_noun(acked, "record");
-        format!("{acked} acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
+        format!(
+            "{acked} acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order"
+        )
     }
 }
 
@@ -221,12 +242,23 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
     let all = image.partitions().count() as u64;
-    let counts = StatusPartitionCounts { all, leaderless, under_replicated, under_replicated_in_metadata: None };
-    let down: Vec<BrokerId> =
-        brokers.iter().filter(|broker| !broker.state.is_responsive()).map(|broker| broker.id).collect();
+    let counts = StatusPartitionCounts {
+        all,
+        leaderless,
+        under_replicated,
+        under_replicated_in_metadata: None,
+    };
+    let down: Vec<BrokerId> = brokers
+        .iter()
+        .filter(|broker| !broker.state.is_responsive())
+        .map(|broker| broker.id)
+        .collect();
 
     let status = ClusterStatus {
-        brokers: brokers.iter().map(|broker| (broker.id, &broker.state, broker.rack.as_deref())).collect(),
+        brokers: brokers
+            .iter()
+            .map(|broker| (broker.id, &broker.state, broker.rack.as_deref()))
+            .collect(),
         dedicated_controllers: controllers.iter().map(|node| (node.id, &node.state)).collect(),
         controller,
         full_disks: host.brokers_with_full_disk(),

@@ -1,7 +1,9 @@
 //! Records what `undo` can revert, and executes `undo`.
 
 use super::faults::{apply_change, edit_reply, execute_edits};
-use super::{BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, FaultEvent, execute};
+use super::{
+    BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, FaultEvent, execute,
+};
 use kafkarium_command::{BrokerSelector, Command, Reply, parse_words, resolve_selector};
 use kafkarium_faults::{FaultChange, FaultEdit, FaultEntry, UndoAction, UndoEntry, fault_edits};
 
@@ -39,9 +41,13 @@ pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -
 }
 
 /// Reverts the newest command that still has something to revert. With `is_for_fault` it passes over loads and readers.
-fn undo_last(host: &mut impl ClusterCommandHost, is_for_fault: bool) -> Result<ExecutedCommand, CommandError> {
+fn undo_last(
+    host: &mut impl ClusterCommandHost,
+    is_for_fault: bool,
+) -> Result<ExecutedCommand, CommandError> {
     let entry = loop {
-        let entry = host.with_undo_stack(|stack| if is_for_fault { stack.pop_fault() } else { stack.pop() });
+        let entry = host
+            .with_undo_stack(|stack| if is_for_fault { stack.pop_fault() } else { stack.pop() });
         let mut entry = entry.ok_or(CommandError::NothingToUndo)?;
         if retain_pending_brokers(host, &mut entry) {
             break entry;
@@ -56,9 +62,10 @@ fn undo_last(host: &mut impl ClusterCommandHost, is_for_fault: bool) -> Result<E
 
     let now = host.cluster_time();
     Ok(match host.with_faults(|faults| entry.action(faults, now)) {
-        UndoAction::Execute(opposite) => {
-            ExecutedCommand { reply: label_reply(&opposite, execute(host, &opposite)), opposite: Some(*opposite) }
-        }
+        UndoAction::Execute(opposite) => ExecutedCommand {
+            reply: label_reply(&opposite, execute(host, &opposite)),
+            opposite: Some(*opposite),
+        },
         UndoAction::Revert(command, change) => {
             ExecutedCommand { reply: revert(host, command, change)?, opposite: None }
         }
@@ -68,7 +75,9 @@ fn undo_last(host: &mut impl ClusterCommandHost, is_for_fault: bool) -> Result<E
 /// Removes the brokers that a later command has started, ended or removed. Returns whether anything is left to do.
 fn retain_pending_brokers(host: &mut impl ClusterCommandHost, entry: &mut UndoEntry) -> bool {
     let (ids, state) = match entry {
-        UndoEntry::Opposite(Command::Start { who: BrokerSelector::Ids(ids) }) => (ids, BrokerProcessRunState::Ended),
+        UndoEntry::Opposite(Command::Start { who: BrokerSelector::Ids(ids) }) => {
+            (ids, BrokerProcessRunState::Ended)
+        }
         UndoEntry::Opposite(Command::Resume { who: BrokerSelector::Ids(ids) }) => {
             (ids, BrokerProcessRunState::Suspended)
         }
@@ -79,7 +88,11 @@ fn retain_pending_brokers(host: &mut impl ClusterCommandHost, entry: &mut UndoEn
 }
 
 /// Reverts the change that a command has made.
-fn revert(host: &mut impl ClusterCommandHost, command: &Command, change: &FaultChange) -> CommandResult {
+fn revert(
+    host: &mut impl ClusterCommandHost,
+    command: &Command,
+    change: &FaultChange,
+) -> CommandResult {
     let now = host.cluster_time();
     let reverted = host.with_faults(|faults| faults.revert(change, now));
     apply_change(host, &reverted, &reverted.targets())?;
@@ -96,14 +109,19 @@ fn revert(host: &mut impl ClusterCommandHost, command: &Command, change: &FaultC
 }
 
 /// Executes `undo FAULT`, where `words` are the command of an active fault.
-pub(super) fn undo_fault(host: &mut impl ClusterCommandHost, undo: &Command, words: &[String]) -> CommandResult {
+pub(super) fn undo_fault(
+    host: &mut impl ClusterCommandHost,
+    undo: &Command,
+    words: &[String],
+) -> CommandResult {
     let command = parse_words(words).map_err(|error| CommandError::Usage(error.to_string()))?;
     let command = resolve_selector(command, |selector| host.resolve_brokers(selector))?;
     let removal = |edit| match edit {
         FaultEdit::Set(fault) => Some(FaultEdit::Remove(fault)),
         FaultEdit::Remove(_) | FaultEdit::Heal(_) => None,
     };
-    let edits: Vec<FaultEdit> = fault_edits(&command).into_iter().flatten().filter_map(removal).collect();
+    let edits: Vec<FaultEdit> =
+        fault_edits(&command).into_iter().flatten().filter_map(removal).collect();
 
     let now = host.cluster_time();
     let is_removed = |entry: &FaultEntry| edits.iter().any(|edit| edit.ends(&entry.fault));

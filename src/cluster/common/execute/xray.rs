@@ -6,7 +6,9 @@ use kafkarium_base::log_summary::BatchSummary;
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{PartitionDetailRequest, PartitionDetailView, PartitionName, ReplicaLogView, ReplicaSyncStatus};
+use kafkarium_view::{
+    PartitionDetailRequest, PartitionDetailView, PartitionName, ReplicaLogView, ReplicaSyncStatus,
+};
 use serde_json::{Value, json};
 
 /// Shows every replica from an offset on. Each broker reports a limited number of batches, so the reply names the next offset.
@@ -16,14 +18,20 @@ pub(super) fn execute_xray(
     offset: Option<i64>,
 ) -> CommandResult {
     let Some(partition) = partition else {
-        return Err(CommandError::Usage("the partition is missing: write xray orders-0".to_owned()));
+        return Err(CommandError::Usage(
+            "the partition is missing: write xray orders-0".to_owned(),
+        ));
     };
     let name = PartitionName::new(&partition.topic, partition.partition);
-    let request = PartitionDetailRequest { partition: name, from: offset.unwrap_or(0).max(0), to: i64::MAX };
-    let detail = host.partition_detail(&request)?.ok_or_else(|| format!("there is no partition {partition}"))?;
+    let request =
+        PartitionDetailRequest { partition: name, from: offset.unwrap_or(0).max(0), to: i64::MAX };
+    let detail = host
+        .partition_detail(&request)?
+        .ok_or_else(|| format!("there is no partition {partition}"))?;
 
     let mut paragraphs = vec![describe_partition(&detail)];
-    paragraphs.extend(detail.replicas.iter().map(|replica| describe_replica(&detail.name, replica)));
+    paragraphs
+        .extend(detail.replicas.iter().map(|replica| describe_replica(&detail.name, replica)));
     Ok(Reply::success_with_data(paragraphs.join("\n\n"), partition_json(&detail)))
 }
 
@@ -79,13 +87,21 @@ fn describe_partition(detail: &PartitionDetailView) -> String {
 fn describe_replica(partition: &PartitionName, replica: &ReplicaLogView) -> String {
     let heading = format!("broker {} · {}", replica.broker, state_name(replica.role));
     // The offsets of its last report may be those of a disk that was replaced.
-    let Some(batches) = &replica.batches else { return format!("{heading} · it has no log that can be read now") };
+    let Some(batches) = &replica.batches else {
+        return format!("{heading} · it has no log that can be read now");
+    };
 
-    let mut lines = vec![format!("{heading} · offsets {} to {}", replica.log_start, or_dash(replica.log_end))];
-    lines.extend(replica.diverges_at.map(|offset| format!("diverges from the leader at offset {offset}")));
+    let mut lines =
+        vec![format!("{heading} · offsets {} to {}", replica.log_start, or_dash(replica.log_end))];
+    lines.extend(
+        replica.diverges_at.map(|offset| format!("diverges from the leader at offset {offset}")),
+    );
     if !replica.epochs.is_empty() {
-        let epochs: Vec<String> =
-            replica.epochs.iter().map(|(epoch, start)| format!("{epoch} from offset {start}")).collect();
+        let epochs: Vec<String> = replica
+            .epochs
+            .iter()
+            .map(|(epoch, start)| format!("{epoch} from offset {start}"))
+            .collect();
         lines.push(format!("leader epochs: {}", epochs.join(", ")));
     }
 
@@ -103,9 +119,14 @@ fn describe_replica(partition: &PartitionName, replica: &ReplicaLogView) -> Stri
     };
     let rows: Vec<Vec<String>> = batches.iter().map(row).collect();
     let heading = ["FIRST", "LAST", "EPOCH", "RECORDS", "BYTES", "PRODUCER", "SEQUENCE", "KIND"];
-    lines.push(if rows.is_empty() { "no batches".to_owned() } else { format_table(&heading, &rows) });
+    lines.push(if rows.is_empty() {
+        "no batches".to_owned()
+    } else {
+        format_table(&heading, &rows)
+    });
     lines.extend(
-        next_offset(replica).map(|offset| format!("`xray {partition} --offset {offset}` shows the next batches")),
+        next_offset(replica)
+            .map(|offset| format!("`xray {partition} --offset {offset}` shows the next batches")),
     );
     lines.join("\n")
 }
@@ -125,7 +146,8 @@ fn partition_json(detail: &PartitionDetailView) -> Value {
 }
 
 fn replica_json(replica: &ReplicaLogView) -> Value {
-    let epoch = |(epoch, start): &(i32, i64)| json!({ "leader_epoch": epoch, "start_offset": start });
+    let epoch =
+        |(epoch, start): &(i32, i64)| json!({ "leader_epoch": epoch, "start_offset": start });
     let batch = |batch: &BatchSummary| {
         json!({
             "base_offset": batch.base_offset,

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 
 /// Programs that wait, or change nothing in a cluster. They succeed, because the brokers run by then.
 const IRRELEVANT: [&str; 15] = [
-    "chmod", "chown", "cub", "date", "dub", "hostname", "ls", "mkdir", "nc", "ping", "sleep", "tail", "touch", "trap",
-    "wait",
+    "chmod", "chown", "cub", "date", "dub", "hostname", "ls", "mkdir", "nc", "ping", "sleep",
+    "tail", "touch", "trap", "wait",
 ];
 
 impl Shell<'_> {
@@ -24,7 +24,9 @@ impl Shell<'_> {
                 return Err(if name == "break" { Jump::Break } else { Jump::Continue });
             }
             ("exit" | "return", _) => {
-                self.status = arguments.first().map_or(self.status, |code| code.parse().ok().map(|code: u8| code == 0));
+                self.status = arguments
+                    .first()
+                    .map_or(self.status, |code| code.parse().ok().map(|code: u8| code == 0));
                 if name == "exit" && self.status == Some(false) {
                     self.remark("the commands after an exit with an error");
                 }
@@ -36,7 +38,9 @@ impl Shell<'_> {
                 self.state.variables.retain(|name, _| !names.contains(name))
             }
             ("shift", [] | [_]) => {
-                let Ok(count) = arguments.first().map_or(Ok(1), |count| count.parse()) else { return Ok(false) };
+                let Ok(count) = arguments.first().map_or(Ok(1), |count| count.parse()) else {
+                    return Ok(false);
+                };
                 status = Some(
                     self.state
                         .arguments
@@ -68,35 +72,50 @@ impl Shell<'_> {
     }
 
     fn read(&mut self, arguments: &[String]) -> Status {
-        let (options, names): (Vec<_>, Vec<_>) = arguments.iter().partition(|word| word.starts_with('-'));
-        let is_supported =
-            !names.is_empty() && options.iter().all(|option| option.chars().all(|letter| "-ra".contains(letter)));
-        let Some(line) =
-            self.input.as_mut().filter(|_| is_supported).map(|lines| lines.pop_front().unwrap_or_default())
+        let (options, names): (Vec<_>, Vec<_>) =
+            arguments.iter().partition(|word| word.starts_with('-'));
+        let is_supported = !names.is_empty()
+            && options.iter().all(|option| option.chars().all(|letter| "-ra".contains(letter)));
+        let Some(line) = self
+            .input
+            .as_mut()
+            .filter(|_| is_supported)
+            .map(|lines| lines.pop_front().unwrap_or_default())
         else {
-            self.state.variables.extend(names.into_iter().map(|name| (name.clone(), scalar(UNKNOWN.into()))));
+            self.state
+                .variables
+                .extend(names.into_iter().map(|name| (name.clone(), scalar(UNKNOWN.into()))));
             return None;
         };
         let separators = self.separators();
         let is_blank = |letter: char| letter.is_whitespace() && separators.contains(letter);
         let mut rest = line.trim_end_matches('\n').trim_matches(is_blank);
         let next_field = |rest: &mut &str| {
-            let (field, after) = rest.split_at(rest.find(|letter| separators.contains(letter)).unwrap_or(rest.len()));
+            let (field, after) = rest
+                .split_at(rest.find(|letter| separators.contains(letter)).unwrap_or(rest.len()));
             let after = after.trim_start_matches(is_blank);
-            *rest =
-                after.strip_prefix(|letter| separators.contains(letter)).unwrap_or(after).trim_start_matches(is_blank);
+            *rest = after
+                .strip_prefix(|letter| separators.contains(letter))
+                .unwrap_or(after)
+                .trim_start_matches(is_blank);
             field.to_owned()
         };
         for (index, name) in names.iter().enumerate() {
             let elements = if options.iter().any(|option| option.contains('a')) {
                 (0..)
-                    .map_while(|index: u32| (!rest.is_empty()).then(|| (index.to_string(), next_field(&mut rest))))
+                    .map_while(|index: u32| {
+                        (!rest.is_empty()).then(|| (index.to_string(), next_field(&mut rest)))
+                    })
                     .collect()
             } else {
                 let all = rest;
                 let field = next_field(&mut rest);
                 // The last name takes all further fields.
-                scalar(if index + 1 == names.len() && !rest.is_empty() { all.to_owned() } else { field })
+                scalar(if index + 1 == names.len() && !rest.is_empty() {
+                    all.to_owned()
+                } else {
+                    field
+                })
             };
             self.state.variables.insert((*name).clone(), elements);
         }
@@ -108,8 +127,10 @@ impl Shell<'_> {
         let [or, and] = if is_extended { ["||", "&&"] } else { ["-o", "-a"] };
         let mut holds = false;
         for terms in operands.split(|word| word == or) {
-            let results: Option<Vec<bool>> =
-                terms.split(|word| word == and).map(|term| self.test_term(term, is_extended)).collect();
+            let results: Option<Vec<bool>> = terms
+                .split(|word| word == and)
+                .map(|term| self.test_term(term, is_extended))
+                .collect();
             holds |= !results?.contains(&false);
         }
         Some(holds)
@@ -118,10 +139,15 @@ impl Shell<'_> {
     fn test_term(&mut self, term: &[String], is_extended: bool) -> Status {
         let is_negated = term.len() > 1 && term[0] == "!";
         let term = &term[usize::from(is_negated)..];
-        let values =
-            Vec::from_iter(term.iter().map(|word| if is_extended { self.expand_text(word) } else { word.clone() }));
+        let values = Vec::from_iter(
+            term.iter().map(|word| if is_extended { self.expand_text(word) } else { word.clone() }),
+        );
         let holds = match Vec::from_iter(values.iter().map(String::as_str))[..] {
-            _ if values.concat().contains(UNKNOWN) || term.iter().any(|word| word.starts_with('(')) => return None,
+            _ if values.concat().contains(UNKNOWN)
+                || term.iter().any(|word| word.starts_with('(')) =>
+            {
+                return None;
+            }
             [] => false,
             [text] | ["-n", text] => !text.is_empty(),
             ["-z", text] => text.is_empty(),
@@ -131,7 +157,9 @@ impl Shell<'_> {
                 self.matches_pattern(left, &term[2])? == (operator != "!=")
             }
             [left, operator @ ("=" | "==" | "!="), right] => (left == right) == (operator != "!="),
-            [left, "=~", regex] if !term[2].contains(['"', '\'', '(', '\\']) => Regex::new(regex).ok()?.is_match(left),
+            [left, "=~", regex] if !term[2].contains(['"', '\'', '(', '\\']) => {
+                Regex::new(regex).ok()?.is_match(left)
+            }
             [left, operator, right] if operator.starts_with('-') => {
                 compare(left.trim().parse().ok()?, operator, right.trim().parse().ok()?)?
             }
@@ -141,11 +169,18 @@ impl Shell<'_> {
     }
 
     fn take_input(&mut self) -> Option<String> {
-        self.input.as_mut().map(std::mem::take).map(|lines: VecDeque<String>| lines.into_iter().collect())
+        self.input
+            .as_mut()
+            .map(std::mem::take)
+            .map(|lines: VecDeque<String>| lines.into_iter().collect())
     }
 
     /// `None` if the command is no such tool.
-    pub(super) fn run_text_tool(&mut self, name: &str, arguments: &[String]) -> Option<ProgramResult> {
+    pub(super) fn run_text_tool(
+        &mut self,
+        name: &str,
+        arguments: &[String],
+    ) -> Option<ProgramResult> {
         let output = match (name, &Vec::from_iter(arguments.iter().map(String::as_str))[..]) {
             ("echo", ["-n", words @ ..]) => words.join(" "),
             ("echo", ["-e", words @ ..]) => unescape(&words.join(" ")) + "\n",
@@ -157,7 +192,9 @@ impl Shell<'_> {
             _ if IRRELEVANT.contains(&name) => UNKNOWN.into(),
             _ if arguments.concat().contains(UNKNOWN) => return None,
             ("pwd", []) => format!("{}\n", self.state.folder.display()),
-            ("dirname", [path]) => format!("{}/\n", path.rsplit_once('/').map_or(".", |(folder, _)| folder)),
+            ("dirname", [path]) => {
+                format!("{}/\n", path.rsplit_once('/').map_or(".", |(folder, _)| folder))
+            }
             ("cat", []) => self.take_input().unwrap_or(UNKNOWN.into()),
             ("cat", [path]) => self.read_file(path)?,
             ("xargs", []) => Vec::from_iter(self.take_input()?.split_whitespace()).join(" ") + "\n",
@@ -166,12 +203,17 @@ impl Shell<'_> {
                     ..=last.parse().ok().filter(|last| *last <= RANGE_MAX)?;
                 range.map(|number: i64| number.to_string() + "\n").collect()
             }
-            ("tr", ["-d", from]) => self.take_input()?.replace(unescape(from).parse::<char>().ok()?, ""),
-            ("tr", [from, to]) => self
-                .take_input()?
-                .replace(unescape(from).parse::<char>().ok()?, &unescape(to).parse::<char>().ok()?.to_string()),
+            ("tr", ["-d", from]) => {
+                self.take_input()?.replace(unescape(from).parse::<char>().ok()?, "")
+            }
+            ("tr", [from, to]) => self.take_input()?.replace(
+                unescape(from).parse::<char>().ok()?,
+                &unescape(to).parse::<char>().ok()?.to_string(),
+            ),
             ("cut", _) => cut(&arguments.concat(), &self.take_input()?)?,
-            ("grep", [options @ .., pattern]) => return grep(options, pattern, &self.take_input()?),
+            ("grep", [options @ .., pattern]) => {
+                return grep(options, pattern, &self.take_input()?);
+            }
             _ => return None,
         };
         Some(ProgramResult::Output(output))
@@ -182,16 +224,21 @@ impl Shell<'_> {
 fn cut(options: &str, input: &str) -> Option<String> {
     let (delimiter, field) = options.strip_prefix("-d")?.rsplit_once("-f")?;
     let index = field.parse::<usize>().ok()?.checked_sub(1)?;
-    let fields = input
-        .lines()
-        .map(|line| if line.contains(delimiter) { line.split(delimiter).nth(index).unwrap_or_default() } else { line });
+    let fields = input.lines().map(|line| {
+        if line.contains(delimiter) {
+            line.split(delimiter).nth(index).unwrap_or_default()
+        } else {
+            line
+        }
+    });
     Some(fields.flat_map(|field| [field, "\n"]).collect())
 }
 
 fn grep(options: &[&str], pattern: &str, input: &str) -> Option<ProgramResult> {
     let has = |letter| options.iter().any(|option| option.contains(letter));
-    let is_supported =
-        options.iter().all(|option| option.starts_with('-') && option.chars().all(|letter| "-qvwxEF".contains(letter)));
+    let is_supported = options.iter().all(|option| {
+        option.starts_with('-') && option.chars().all(|letter| "-qvwxEF".contains(letter))
+    });
     // Basic and extended expressions differ in these characters.
     if !is_supported || !has('E') && !has('F') && pattern.contains(['(', '{', '|', '+', '?']) {
         return None;
@@ -199,8 +246,11 @@ fn grep(options: &[&str], pattern: &str, input: &str) -> Option<ProgramResult> {
     let pattern = if has('F') { regex_lite::escape(pattern) } else { pattern.to_owned() };
     let [start, end] = if has('x') { ["^", "$"] } else { [if has('w') { "\\b" } else { "" }; 2] };
     let regex = Regex::new(&format!("{start}(?:{pattern}){end}")).ok()?;
-    let found: String =
-        input.lines().filter(|line| regex.is_match(line) != has('v')).flat_map(|line| [line, "\n"]).collect();
+    let found: String = input
+        .lines()
+        .filter(|line| regex.is_match(line) != has('v'))
+        .flat_map(|line| [line, "\n"])
+        .collect();
     Some(if found.is_empty() {
         ProgramResult::Failure
     } else {

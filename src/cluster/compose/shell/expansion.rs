@@ -9,7 +9,8 @@ use regex_lite::{NoExpand, Regex};
 /// The most words from a range of numbers.
 pub(super) const RANGE_MAX: i64 = 10_000;
 /// Binary operators, those with the lowest precedence first.
-const OPERATORS: [&[&str]; 4] = [&["==", "!="], &["<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"]];
+const OPERATORS: [&[&str]; 4] =
+    [&["==", "!="], &["<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"]];
 
 /// A part of an expanded word.
 enum Piece {
@@ -65,28 +66,43 @@ impl Shell<'_> {
             let is_quoted = quoting != Quoting::None;
             match letter {
                 '"' if quoting != Quoting::HereDocument => {
-                    pieces.extend((!is_quoted && rest.starts_with('"')).then(|| Piece::Quoted(String::new())));
+                    pieces.extend(
+                        (!is_quoted && rest.starts_with('"')).then(|| Piece::Quoted(String::new())),
+                    );
                     quoting = if is_quoted { Quoting::None } else { Quoting::Double };
                 }
-                '\'' if !is_quoted => pieces.push(Piece::Quoted(take_until(&mut rest, '\'').to_owned())),
+                '\'' if !is_quoted => {
+                    pieces.push(Piece::Quoted(take_until(&mut rest, '\'').to_owned()))
+                }
                 '$' if !is_quoted && rest.starts_with('\'') => {
                     rest = &rest[1..];
                     pieces.push(Piece::Quoted(unescape(take_until(&mut rest, '\''))));
                 }
                 '\\' if !is_quoted || rest.starts_with(['$', '`', '"', '\\', '\n']) => {
                     let next = rest.chars().next().inspect(|next| rest = &rest[next.len_utf8()..]);
-                    pieces.extend(next.filter(|next| *next != '\n').map(|next| Piece::Quoted(next.into())));
+                    pieces.extend(
+                        next.filter(|next| *next != '\n').map(|next| Piece::Quoted(next.into())),
+                    );
                 }
                 '$' | '`' => {
                     self.depth += 1;
-                    let values =
-                        self.spend(STATEMENT_BYTES).ok().and_then(|()| self.substitute(letter, &mut rest, quoting));
+                    let values = self
+                        .spend(STATEMENT_BYTES)
+                        .ok()
+                        .and_then(|()| self.substitute(letter, &mut rest, quoting));
                     self.depth -= 1;
-                    let values =
-                        values.filter(|values| self.spend(values.iter().map(|value| value.len() + 1).sum()).is_ok());
-                    for (index, value) in values.unwrap_or_else(|| vec![UNKNOWN.into()]).into_iter().enumerate() {
+                    let values = values.filter(|values| {
+                        self.spend(values.iter().map(|value| value.len() + 1).sum()).is_ok()
+                    });
+                    for (index, value) in
+                        values.unwrap_or_else(|| vec![UNKNOWN.into()]).into_iter().enumerate()
+                    {
                         pieces.extend((index > 0).then_some(Piece::Boundary));
-                        pieces.push(if is_quoted { Piece::Quoted(value) } else { Piece::Unquoted(value) });
+                        pieces.push(if is_quoted {
+                            Piece::Quoted(value)
+                        } else {
+                            Piece::Unquoted(value)
+                        });
                     }
                 }
                 _ if is_quoted => pieces.push(Piece::Quoted(letter.into())),
@@ -99,21 +115,28 @@ impl Shell<'_> {
     /// Takes what follows a `$` or a backtick, and returns its values.
     fn substitute(&mut self, sign: char, rest: &mut &str, quoting: Quoting) -> Option<Vec<String>> {
         if sign == '`' || rest.starts_with('(') {
-            let script = if sign == '`' { take_until(rest, '`') } else { take_parenthesized(rest)? };
+            let script =
+                if sign == '`' { take_until(rest, '`') } else { take_parenthesized(rest)? };
             if script.starts_with('(') && script.ends_with(')') {
                 return Some(vec![self.arithmetic(script)?.to_string()]);
             }
             let output = self.capture(|shell| {
                 shell.state.exits_on_error = false;
-                shell
-                    .run_script(None, &script.strip_prefix('<').map_or(script.to_owned(), |file| format!("cat {file}")))
+                shell.run_script(
+                    None,
+                    &script
+                        .strip_prefix('<')
+                        .map_or(script.to_owned(), |file| format!("cat {file}")),
+                )
             });
             return Some(vec![output.trim_end_matches('\n').to_owned()]);
         }
         let inside;
         (inside, *rest) = match rest.strip_prefix('{') {
             Some(braced) => split_braced(braced)?,
-            None if rest.starts_with(|first: char| first.is_ascii_digit() || "@*#?$!".contains(first)) => {
+            None if rest
+                .starts_with(|first: char| first.is_ascii_digit() || "@*#?$!".contains(first)) =>
+            {
                 rest.split_at(1)
             }
             None => split_name(rest),
@@ -124,10 +147,14 @@ impl Shell<'_> {
     fn element(&self, name: &str, key: &str) -> Option<String> {
         match (name, name.parse::<usize>()) {
             ("#", _) => Some(self.state.arguments.len().to_string()),
-            ("?", _) => Some(self.status.map_or(UNKNOWN.into(), |status| u8::from(!status).to_string())),
+            ("?", _) => {
+                Some(self.status.map_or(UNKNOWN.into(), |status| u8::from(!status).to_string()))
+            }
             (_, Ok(number @ 1..)) => self.state.arguments.get(number - 1).cloned(),
             _ => {
-                let is_it = |(other, value): &&(String, String)| other == key || value.contains(UNKNOWN) && key != "0";
+                let is_it = |(other, value): &&(String, String)| {
+                    other == key || value.contains(UNKNOWN) && key != "0"
+                };
                 self.state.variables.get(name)?.iter().find(is_it).map(|(_, value)| value.clone())
             }
         }
@@ -137,15 +164,22 @@ impl Shell<'_> {
         if subscript == "0" || self.state.associative.contains(name) {
             return self.expand_text(subscript);
         }
-        self.arithmetic(subscript).filter(|index| *index >= 0).map_or(UNKNOWN.into(), |index| index.to_string())
+        self.arithmetic(subscript)
+            .filter(|index| *index >= 0)
+            .map_or(UNKNOWN.into(), |index| index.to_string())
     }
 
     /// The values of what stands between `${` and `}`.
     fn parameter(&mut self, inside: &str, quoting: Quoting) -> Option<Vec<String>> {
-        let (prefix, inside) = inside.split_at(usize::from(inside.len() > 1 && inside.starts_with(['#', '!'])));
-        let (name, rest) =
-            if inside.starts_with(['@', '*', '#', '?', '$', '!']) { inside.split_at(1) } else { split_name(inside) };
-        let (subscript, form) = rest.strip_prefix('[').and_then(|rest| rest.split_once(']')).unwrap_or(("0", rest));
+        let (prefix, inside) =
+            inside.split_at(usize::from(inside.len() > 1 && inside.starts_with(['#', '!'])));
+        let (name, rest) = if inside.starts_with(['@', '*', '#', '?', '$', '!']) {
+            inside.split_at(1)
+        } else {
+            split_name(inside)
+        };
+        let (subscript, form) =
+            rest.strip_prefix('[').and_then(|rest| rest.split_once(']')).unwrap_or(("0", rest));
         let is_list = [name, subscript].iter().any(|part| matches!(*part, "@" | "*"));
         let values: Vec<String> = match name {
             "@" | "*" => self.state.arguments.clone(),
@@ -155,11 +189,14 @@ impl Shell<'_> {
                 .get(name)
                 .into_iter()
                 .flatten()
-                .map(|(key, value)| if prefix == "!" && !value.contains(UNKNOWN) { key } else { value }.clone())
+                .map(|(key, value)| {
+                    if prefix == "!" && !value.contains(UNKNOWN) { key } else { value }.clone()
+                })
                 .collect(),
             _ if prefix == "!" => return None,
             _ => {
-                let key = Some(self.subscript(name, subscript)).filter(|key| !key.contains(UNKNOWN))?;
+                let key =
+                    Some(self.subscript(name, subscript)).filter(|key| !key.contains(UNKNOWN))?;
                 self.element(name, &key).into_iter().collect()
             }
         };
@@ -167,7 +204,9 @@ impl Shell<'_> {
             return None;
         }
         let values = match prefix {
-            "#" => vec![if is_list { values.len() } else { values.concat().chars().count() }.to_string()],
+            "#" => vec![
+                if is_list { values.len() } else { values.concat().chars().count() }.to_string(),
+            ],
             _ => self.apply_form(name, values, form, quoting)?,
         };
         Some(if name == "@" || subscript == "@" {
@@ -178,43 +217,65 @@ impl Shell<'_> {
     }
 
     /// Applies `:-default`, `%%pattern` and the like.
-    fn apply_form(&mut self, name: &str, values: Vec<String>, form: &str, quoting: Quoting) -> Option<Vec<String>> {
-        let is_set = if form.starts_with(':') { !values.concat().is_empty() } else { !values.is_empty() };
+    fn apply_form(
+        &mut self,
+        name: &str,
+        values: Vec<String>,
+        form: &str,
+        quoting: Quoting,
+    ) -> Option<Vec<String>> {
+        let is_set =
+            if form.starts_with(':') { !values.concat().is_empty() } else { !values.is_empty() };
         match (form.strip_prefix(':').unwrap_or(form).split_at_checked(1), is_set) {
             _ if form.is_empty() => Some(values),
             (Some(("-" | "=" | "?", _)), true) => Some(values),
             (Some(("+", _)), false) => Some(Vec::new()),
             (Some((operator @ ("-" | "=" | "+"), word)), _) => {
                 let value = join(self.pieces(word, quoting));
-                self.state.variables.extend((operator == "=").then(|| (name.to_owned(), scalar(value.clone()))));
+                self.state
+                    .variables
+                    .extend((operator == "=").then(|| (name.to_owned(), scalar(value.clone()))));
                 Some(vec![value])
             }
-            _ if name == "@" && form.starts_with(':') => {
-                Some(values.into_iter().skip(form[1..].parse::<usize>().ok()?.checked_sub(1)?).collect())
-            }
+            _ if name == "@" && form.starts_with(':') => Some(
+                values.into_iter().skip(form[1..].parse::<usize>().ok()?.checked_sub(1)?).collect(),
+            ),
             (Some(("?", _)), false) => None,
             _ => values.iter().map(|value| self.edit(value, form)).collect(),
         }
     }
 
     fn edit(&mut self, value: &str, form: &str) -> Option<String> {
-        let operator =
-            ["##", "#", "%%", "%", "//", "/", "^^", ",,"].into_iter().find(|operator| form.starts_with(operator))?;
+        let operator = ["##", "#", "%%", "%", "//", "/", "^^", ",,"]
+            .into_iter()
+            .find(|operator| form.starts_with(operator))?;
         let operand = &form[operator.len()..];
         let (pattern, replacement) =
             operand.split_once('/').filter(|_| operator.starts_with('/')).unwrap_or((operand, ""));
         let glob = self.pattern_to_regex(pattern)?;
         let (regex, replacement) = match operator {
             "^^" | ",," => {
-                return operand
-                    .is_empty()
-                    .then(|| if operator == "^^" { value.to_uppercase() } else { value.to_lowercase() });
+                return operand.is_empty().then(|| {
+                    if operator == "^^" { value.to_uppercase() } else { value.to_lowercase() }
+                });
             }
             "##" => (format!("^{glob}"), ""),
             "#" => (format!("(?U)^{glob}"), ""),
             "%%" => (format!("{glob}$"), ""),
-            "%" => return Some(Regex::new(&format!("(?s)^(.*){glob}$")).ok()?.replace(value, "$1").into_owned()),
-            _ if pattern.is_empty() || pattern.starts_with(['#', '%']) || pattern.ends_with('\\') => return None,
+            "%" => {
+                return Some(
+                    Regex::new(&format!("(?s)^(.*){glob}$"))
+                        .ok()?
+                        .replace(value, "$1")
+                        .into_owned(),
+                );
+            }
+            _ if pattern.is_empty()
+                || pattern.starts_with(['#', '%'])
+                || pattern.ends_with('\\') =>
+            {
+                return None;
+            }
             _ => (glob, replacement),
         };
         let replacement = self.expand_text(replacement);
@@ -252,7 +313,8 @@ impl Shell<'_> {
     pub(super) fn arithmetic(&mut self, expression: &str) -> Option<i64> {
         let text: String = self.expand_text(expression).split_whitespace().collect();
         // The length limits the recursion.
-        let value = Some(&text).filter(|text| text.len() <= 200).and_then(|text| self.calculate(text));
+        let value =
+            Some(&text).filter(|text| text.len() <= 200).and_then(|text| self.calculate(text));
         if value.is_none() {
             self.remark("a calculation");
         }
@@ -268,12 +330,18 @@ impl Shell<'_> {
         }
         let (name, rest) = split_name(text);
         let is_variable = name.starts_with(|first: char| !first.is_ascii_digit());
-        let number = |digits: &str| digits.parse::<i64>().ok().filter(|number| number.to_string() == digits);
-        let old = self.element(name, "0").filter(|value| !value.is_empty()).map_or(Some(0), |value| number(&value));
+        let number =
+            |digits: &str| digits.parse::<i64>().ok().filter(|number| number.to_string() == digits);
+        let old = self
+            .element(name, "0")
+            .filter(|value| !value.is_empty())
+            .map_or(Some(0), |value| number(&value));
         let new = match rest.split_once('=') {
             _ if !is_variable => return number(text).or_else(|| self.calculate_binary(text)),
             _ if rest.is_empty() => return old,
-            _ if rest == "++" || rest == "--" => old?.checked_add(if rest == "++" { 1 } else { -1 })?,
+            _ if rest == "++" || rest == "--" => {
+                old?.checked_add(if rest == "++" { 1 } else { -1 })?
+            }
             Some(("", value)) if !value.starts_with('=') => self.calculate(value)?,
             Some(("+", value)) => old?.checked_add(self.calculate(value)?)?,
             _ => return self.calculate_binary(text),
@@ -283,10 +351,13 @@ impl Shell<'_> {
     }
 
     fn calculate_binary(&mut self, text: &str) -> Option<i64> {
-        let is_outside = |at: &usize| text[..*at].matches('(').count() == text[..*at].matches(')').count();
+        let is_outside =
+            |at: &usize| text[..*at].matches('(').count() == text[..*at].matches(')').count();
         let (at, operator) = OPERATORS.iter().find_map(|operators| {
             let mut places = text.char_indices().rev().map(|(at, _)| at).filter(is_outside);
-            places.find_map(|at| Some((at, *operators.iter().find(|operator| text[at..].starts_with(**operator))?)))
+            places.find_map(|at| {
+                Some((at, *operators.iter().find(|operator| text[at..].starts_with(**operator))?))
+            })
         })?;
         let left = self.calculate(&text[..at])?;
         let right = self.calculate(&text[at + operator.len()..])?;
@@ -314,7 +385,10 @@ pub(super) fn compare(left: i64, operator: &str, right: i64) -> Option<bool> {
 }
 
 pub(super) fn unescape(text: &str) -> String {
-    text.replace("\\n", "\n").replace("\\t", "\t").replace("\\r", "\r").replace('\\', &UNKNOWN.to_string())
+    text.replace("\\n", "\n")
+        .replace("\\t", "\t")
+        .replace("\\r", "\r")
+        .replace('\\', &UNKNOWN.to_string())
 }
 
 fn take_until<'a>(rest: &mut &'a str, end: char) -> &'a str {
@@ -353,9 +427,10 @@ fn expand_braces(word: &str) -> Option<Vec<String>> {
             .map(|(first, last)| (first, first.parse::<i64>().ok().zip(last.parse::<i64>().ok())));
         let items: Vec<String> = match range {
             _ if inside.contains('{') || word.len() > 1_000 => return Some(vec![UNKNOWN.into()]),
-            Some((digits, Some((first @ 0.., last @ ..=RANGE_MAX)))) if first <= last => {
-                (first..=last).map(|number| format!("{number:0width$}", width = digits.len())).collect()
-            }
+            Some((digits, Some((first @ 0.., last @ ..=RANGE_MAX)))) if first <= last => (first
+                ..=last)
+                .map(|number| format!("{number:0width$}", width = digits.len()))
+                .collect(),
             Some(_) => vec![UNKNOWN.into()],
             None if inside.contains(',') => inside.split(',').map(str::to_owned).collect(),
             None => return None,
@@ -379,7 +454,9 @@ fn split_fields(pieces: Vec<Piece>, separators: &str) -> Vec<String> {
     for piece in pieces {
         match piece {
             Piece::Quoted(text) => field.get_or_insert_default().push_str(&text),
-            Piece::Literal(letter) => field.get_or_insert_default().push(if letter == '*' { UNKNOWN } else { letter }),
+            Piece::Literal(letter) => {
+                field.get_or_insert_default().push(if letter == '*' { UNKNOWN } else { letter })
+            }
             Piece::Boundary => fields.extend(field.take()),
             Piece::Unquoted(text) => {
                 for letter in text.chars() {

@@ -27,7 +27,8 @@ const STATEMENT_BYTES: usize = 100;
 /// The most statements and expansions within each other.
 const DEPTH_MAX: usize = 80;
 /// Variables that the image or the shell sets.
-const UNKNOWN_VARIABLES: [&str; 9] = ["$", "!", "HOME", "HOSTNAME", "KAFKA_HOME", "PATH", "PWD", "RANDOM", "SECONDS"];
+const UNKNOWN_VARIABLES: [&str; 9] =
+    ["$", "!", "HOME", "HOSTNAME", "KAFKA_HOME", "PATH", "PWD", "RANDOM", "SECONDS"];
 
 /// Whether a command has succeeded; `None`: that is unknown.
 type Status = Option<bool>;
@@ -60,8 +61,11 @@ pub(crate) fn evaluate(
     on_program: &mut dyn FnMut(&[String]) -> ProgramResult,
 ) -> Evaluation {
     let unknown = UNKNOWN_VARIABLES.map(|name| (name.to_owned(), UNKNOWN.to_string()));
-    let variables: BTreeMap<_, _> =
-        unknown.into_iter().chain(service.variables()).map(|(name, value)| (name, scalar(value))).collect();
+    let variables: BTreeMap<_, _> = unknown
+        .into_iter()
+        .chain(service.variables())
+        .map(|(name, value)| (name, scalar(value)))
+        .collect();
     let state = State {
         exported: variables.keys().cloned().collect(),
         variables,
@@ -137,7 +141,10 @@ struct Shell<'a> {
 impl Shell<'_> {
     fn remark(&mut self, what: &str) {
         let (script, line) = &self.place;
-        self.evaluation.remarks.entry(what.to_owned()).or_insert_with(|| format!("{script}, line {line}"));
+        self.evaluation
+            .remarks
+            .entry(what.to_owned())
+            .or_insert_with(|| format!("{script}, line {line}"));
     }
 
     /// Counts work, and ends the script at the limit.
@@ -152,7 +159,14 @@ impl Shell<'_> {
     }
 
     fn copy_state(&mut self) -> State {
-        let _ = self.spend(self.state.variables.values().flatten().map(|(key, value)| key.len() + value.len()).sum());
+        let _ = self.spend(
+            self.state
+                .variables
+                .values()
+                .flatten()
+                .map(|(key, value)| key.len() + value.len())
+                .sum(),
+        );
         self.state.clone()
     }
 
@@ -177,7 +191,8 @@ impl Shell<'_> {
         let blank_lines = if name.is_some() { 0 } else { outer.1 - 1 };
         self.place.0 = name.map_or_else(|| Rc::clone(&outer.0), Rc::from);
         // The grammar takes a NUL for the end of the text.
-        let flow = self.run(&syntax::parse(&("\n".repeat(blank_lines) + &text.replace(UNKNOWN, "${RANDOM}"))));
+        let flow = self
+            .run(&syntax::parse(&("\n".repeat(blank_lines) + &text.replace(UNKNOWN, "${RANDOM}"))));
         self.place = outer;
         flow
     }
@@ -188,8 +203,15 @@ impl Shell<'_> {
         self.depth += 1;
         let flow = self.run_kind(&statement.kind);
         self.depth -= 1;
-        let can_fail = matches!(statement.kind, Kind::Command { .. } | Kind::Pipeline(_) | Kind::Arithmetic(_));
-        if flow.is_ok() && can_fail && self.status == Some(false) && self.state.exits_on_error && !self.is_in_condition
+        let can_fail = matches!(
+            statement.kind,
+            Kind::Command { .. } | Kind::Pipeline(_) | Kind::Arithmetic(_)
+        );
+        if flow.is_ok()
+            && can_fail
+            && self.status == Some(false)
+            && self.state.exits_on_error
+            && !self.is_in_condition
         {
             self.remark("the commands after one that fails under set -e");
             return Err(Jump::Exit);
@@ -203,7 +225,9 @@ impl Shell<'_> {
             Kind::Declaration { assignments, words } => self.declare(assignments, words),
             Kind::Arithmetic(text) => self.status = self.arithmetic(text).map(|value| value != 0),
             Kind::Sequence(statements) if statements.is_empty() => self.status = Some(true),
-            Kind::Sequence(statements) => statements.iter().try_for_each(|statement| self.run(statement))?,
+            Kind::Sequence(statements) => {
+                statements.iter().try_for_each(|statement| self.run(statement))?
+            }
             Kind::Pipeline(parts) => self.run_pipeline(parts),
             Kind::Not(inner) => self.status = self.run_condition(inner)?.map(|status| !status),
             Kind::AndOr(first, rest) => {
@@ -260,9 +284,15 @@ impl Shell<'_> {
             let before = self.copy_state();
             let _ = self.run(branch);
             let after = std::mem::replace(&mut self.state, before).variables;
-            changed.extend(after.into_iter().filter(|(name, value)| self.state.variables.get(name) != Some(value)));
+            changed.extend(
+                after
+                    .into_iter()
+                    .filter(|(name, value)| self.state.variables.get(name) != Some(value)),
+            );
         }
-        self.state.variables.extend(changed.into_iter().map(|(name, _)| (name, scalar(UNKNOWN.into()))));
+        self.state
+            .variables
+            .extend(changed.into_iter().map(|(name, _)| (name, scalar(UNKNOWN.into()))));
         self.status = None;
     }
 
@@ -320,7 +350,8 @@ impl Shell<'_> {
     }
 
     fn run_with_input(&mut self, text: &str, body: &Statement) -> Flow {
-        let lines = (!text.contains(UNKNOWN)).then(|| text.split_inclusive('\n').map(str::to_owned).collect());
+        let lines = (!text.contains(UNKNOWN))
+            .then(|| text.split_inclusive('\n').map(str::to_owned).collect());
         let outer = std::mem::replace(&mut self.input, lines);
         let flow = self.run(body);
         self.input = outer;
@@ -364,12 +395,18 @@ impl Shell<'_> {
         }
         let words = self.expand_words(words);
         let earlier = Vec::from_iter(
-            assignments.iter().map(|one| (one.name.clone(), self.state.variables.get(&one.name).cloned())),
+            assignments
+                .iter()
+                .map(|one| (one.name.clone(), self.state.variables.get(&one.name).cloned())),
         );
         assignments.iter().for_each(|assignment| self.assign(assignment));
         if words.is_empty() {
             // An assignment has the status of its last substitution.
-            if !assignments.iter().flat_map(|one| &one.words).any(|word| word.replace("$((", "").contains("$(")) {
+            if !assignments
+                .iter()
+                .flat_map(|one| &one.words)
+                .any(|word| word.replace("$((", "").contains("$("))
+            {
                 self.status = Some(true);
             }
             return Ok(());
@@ -404,22 +441,33 @@ impl Shell<'_> {
                 self.locals.push((name.clone(), self.state.variables.get(name).cloned()));
             }
         }
-        bare.iter().filter(|_| keyword == "local").for_each(|name| drop(self.state.variables.remove(*name)));
+        bare.iter()
+            .filter(|_| keyword == "local")
+            .for_each(|name| drop(self.state.variables.remove(*name)));
         assignments.iter().for_each(|assignment| self.assign(assignment));
         self.status = Some(true);
     }
 
     fn assign(&mut self, assignment: &Assignment) {
-        let (name, subscript) =
-            assignment.name.trim_end_matches(']').split_once('[').unwrap_or((&assignment.name, "0"));
+        let (name, subscript) = assignment
+            .name
+            .trim_end_matches(']')
+            .split_once('[')
+            .unwrap_or((&assignment.name, "0"));
         let mut new: Vec<(Option<String>, String)> = Vec::new();
         for word in &assignment.words {
             match word.strip_prefix('[').and_then(|rest| rest.split_once("]=")) {
-                _ if !assignment.is_array => new.push((Some(self.subscript(name, subscript)), self.expand_text(word))),
-                Some((subscript, value)) => new.push((Some(self.subscript(name, subscript)), self.expand_text(value))),
-                None => {
-                    new.extend(self.expand_words(std::slice::from_ref(word)).into_iter().map(|value| (None, value)))
+                _ if !assignment.is_array => {
+                    new.push((Some(self.subscript(name, subscript)), self.expand_text(word)))
                 }
+                Some((subscript, value)) => {
+                    new.push((Some(self.subscript(name, subscript)), self.expand_text(value)))
+                }
+                None => new.extend(
+                    self.expand_words(std::slice::from_ref(word))
+                        .into_iter()
+                        .map(|value| (None, value)),
+                ),
             }
         }
         let elements = self.state.variables.entry(name.to_owned()).or_default();
@@ -428,7 +476,9 @@ impl Shell<'_> {
         }
         for (key, value) in new {
             match key.as_ref().and_then(|key| elements.iter_mut().find(|(other, _)| other == key)) {
-                Some((_, old)) if assignment.appends && !assignment.is_array => old.push_str(&value),
+                Some((_, old)) if assignment.appends && !assignment.is_array => {
+                    old.push_str(&value)
+                }
                 Some((_, old)) => *old = value,
                 None => elements.push((key.unwrap_or_else(|| elements.len().to_string()), value)),
             }
@@ -437,7 +487,10 @@ impl Shell<'_> {
 
     /// Follows a command whose words are expanded.
     fn call(&mut self, words: &[String]) -> Flow {
-        let wrappers = words.iter().take_while(|word| ["exec", "time", "nohup"].contains(&word.as_str())).count();
+        let wrappers = words
+            .iter()
+            .take_while(|word| ["exec", "time", "nohup"].contains(&word.as_str()))
+            .count();
         let Some((program, arguments)) = words[wrappers..].split_first() else { return Ok(()) };
         if let Some((script, body)) = self.functions.get(program).cloned() {
             let outer_arguments = std::mem::replace(&mut self.state.arguments, arguments.to_vec());
@@ -448,7 +501,8 @@ impl Shell<'_> {
             self.restore(locals);
             self.state.arguments = outer_arguments;
             self.place.0 = outer_script;
-            return flow.or_else(|jump| if matches!(jump, Jump::Return) { Ok(()) } else { Err(jump) });
+            return flow
+                .or_else(|jump| if matches!(jump, Jump::Return) { Ok(()) } else { Err(jump) });
         }
         let name = program.rsplit('/').next().unwrap_or_default();
         if self.run_builtin(name, arguments)? || self.run_child_shell(name, &words[wrappers..]) {
@@ -466,11 +520,16 @@ impl Shell<'_> {
                 (Some(true), UNKNOWN.into())
             }
             ProgramResult::Unknown => {
-                let script =
-                    arguments.first().filter(|first| first.ends_with(".sh")).map(|script| format!(" {script}"));
+                let script = arguments
+                    .first()
+                    .filter(|first| first.ends_with(".sh"))
+                    .map(|script| format!(" {script}"));
                 // The rest may be the value of a variable.
-                let name =
-                    name.split([' ', '=', UNKNOWN]).next().filter(|name| !name.is_empty()).unwrap_or("a command");
+                let name = name
+                    .split([' ', '=', UNKNOWN])
+                    .next()
+                    .filter(|name| !name.is_empty())
+                    .unwrap_or("a command");
                 self.remark(&format!("{name}{}", script.unwrap_or_default().replace(UNKNOWN, "…")));
                 (None, UNKNOWN.into())
             }
@@ -483,14 +542,21 @@ impl Shell<'_> {
     /// Follows `sh -c` and mounted scripts. Returns whether the command is one.
     fn run_child_shell(&mut self, name: &str, words: &[String]) -> bool {
         let is_shell = matches!(name, "sh" | "bash" | "ash" | "dash");
-        let option_count = words[1..].iter().take_while(|word| word.starts_with('-') || *word == "pipefail").count();
+        let option_count = words[1..]
+            .iter()
+            .take_while(|word| word.starts_with('-') || *word == "pipefail")
+            .count();
         let (options, rest) = words.split_at(if is_shell { 1 + option_count } else { 0 });
         let has = |letter| {
-            options.iter().any(|word| word.starts_with('-') && !word.starts_with("--") && word.contains(letter))
+            options.iter().any(|word| {
+                word.starts_with('-') && !word.starts_with("--") && word.contains(letter)
+            })
         };
         let Some((first, arguments)) = rest.split_first() else { return false };
         let is_of_shell = |text: &String| {
-            text.lines().next().is_none_or(|line| is_shell || !line.starts_with("#!") || line.contains("sh"))
+            text.lines()
+                .next()
+                .is_none_or(|line| is_shell || !line.starts_with("#!") || line.contains("sh"))
         };
         let script = match has('c') {
             true => Some(first.clone()),
@@ -504,7 +570,9 @@ impl Shell<'_> {
             let State { variables, exported, .. } = &mut shell.state;
             variables.retain(|name, _| exported.contains(name) && name != "IFS");
             let own_name = if has('c') { arguments.first().unwrap_or(&words[0]) } else { first };
-            variables.extend(["0", "BASH_SOURCE"].map(|name| (name.to_owned(), scalar(own_name.clone()))));
+            variables.extend(
+                ["0", "BASH_SOURCE"].map(|name| (name.to_owned(), scalar(own_name.clone()))),
+            );
             shell.state.arguments = arguments.iter().skip(usize::from(has('c'))).cloned().collect();
             shell.state.exits_on_error = has('e');
             shell.run_script((!has('c')).then_some(first), &script)

@@ -76,10 +76,15 @@ pub(super) fn parse(script: &str) -> Statement {
     let mut parser = Parser::new();
     parser.set_language(&tree_sitter_bash::LANGUAGE.into()).expect("the grammar fits the library");
     let mut reports = 0..PROGRESS_MAX;
-    let mut on_progress =
-        |_: &ParseState| if reports.next().is_some() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) };
+    let mut on_progress = |_: &ParseState| {
+        if reports.next().is_some() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    };
     let options = ParseOptions::new().progress_callback(&mut on_progress);
-    match parser.parse_with_options(&mut |at, _| source.as_bytes().get(at..).unwrap_or_default(), None, Some(options)) {
+    match parser.parse_with_options(
+        &mut |at, _| source.as_bytes().get(at..).unwrap_or_default(),
+        None,
+        Some(options),
+    ) {
         Some(tree) => Converter { source: &source, depth: 0 }.statement(tree.root_node()),
         None => Statement { line: 1, kind: Kind::Unsupported(Vec::new()) },
     }
@@ -114,13 +119,18 @@ impl Converter<'_> {
 
     /// Nodes without a blank between them are one word.
     fn words(self, nodes: &[Node<'_>]) -> Vec<String> {
-        let words = nodes.chunk_by(|one, next| matches!(&*self.text(one.end_byte()..next.start_byte()), "" | "\\\n"));
-        words.map(|parts| self.text(parts[0].start_byte()..parts[parts.len() - 1].end_byte())).collect()
+        let words = nodes.chunk_by(|one, next| {
+            matches!(&*self.text(one.end_byte()..next.start_byte()), "" | "\\\n")
+        });
+        words
+            .map(|parts| self.text(parts[0].start_byte()..parts[parts.len() - 1].end_byte()))
+            .collect()
     }
 
     fn statements(self, nodes: &[Node<'_>]) -> Vec<Statement> {
         let named = nodes.iter().enumerate().filter(|(_, node)| node.is_named());
-        let convert = |(index, node): (usize, &Node<'_>)| match nodes.get(index + 1).map(Node::kind) {
+        let convert = |(index, node): (usize, &Node<'_>)| match nodes.get(index + 1).map(Node::kind)
+        {
             Some("&") => at(*node, Kind::Pipeline(vec![self.statement(*node)])),
             _ => self.statement(*node),
         };
@@ -139,8 +149,11 @@ impl Converter<'_> {
         let parts = children(node);
         let statement = fields(node, "redirect")
             .into_iter()
-            .fold(at(node, inner.kind(node, &parts)), |body, redirect| inner.redirect(body, redirect));
-        let is_damaged = node.kind() != "program" && parts.iter().any(|part| part.is_error() || part.is_missing());
+            .fold(at(node, inner.kind(node, &parts)), |body, redirect| {
+                inner.redirect(body, redirect)
+            });
+        let is_damaged = node.kind() != "program"
+            && parts.iter().any(|part| part.is_error() || part.is_missing());
         if is_damaged { at(node, Kind::Unsupported(vec![statement])) } else { statement }
     }
 
@@ -148,30 +161,51 @@ impl Converter<'_> {
         let part = |name| self.sequence(node, &fields(node, name));
         let keyword = parts.first().map_or("", Node::kind);
         match node.kind() {
-            "compound_statement" | "test_command" if keyword == "((" => Kind::Arithmetic(self.text(node.byte_range())),
-            "program" | "compound_statement" | "do_group" | "else_clause" => Kind::Sequence(self.statements(parts)),
-            "command" | "variable_assignments" | "unset_command" | "declaration_command" => self.command(node, parts),
+            "compound_statement" | "test_command" if keyword == "((" => {
+                Kind::Arithmetic(self.text(node.byte_range()))
+            }
+            "program" | "compound_statement" | "do_group" | "else_clause" => {
+                Kind::Sequence(self.statements(parts))
+            }
+            "command" | "variable_assignments" | "unset_command" | "declaration_command" => {
+                self.command(node, parts)
+            }
             "variable_assignment" => self.command(node, &[node]),
-            "test_command" => Kind::Command { assignments: Vec::new(), words: self.words(&operands(node)) },
-            "redirected_statement" => {
-                node.child_by_field_name("body").map_or(Kind::Sequence(Vec::new()), |body| self.statement(body).kind)
+            "test_command" => {
+                Kind::Command { assignments: Vec::new(), words: self.words(&operands(node)) }
             }
+            "redirected_statement" => node
+                .child_by_field_name("body")
+                .map_or(Kind::Sequence(Vec::new()), |body| self.statement(body).kind),
             "subshell" => Kind::Pipeline(vec![self.sequence(node, parts)]),
-            "pipeline" => {
-                self.statements(parts).into_iter().reduce(pipe).map_or(Kind::Sequence(Vec::new()), |joined| joined.kind)
-            }
+            "pipeline" => self
+                .statements(parts)
+                .into_iter()
+                .reduce(pipe)
+                .map_or(Kind::Sequence(Vec::new()), |joined| joined.kind),
             "negated_command" => Kind::Not(Box::new(self.sequence(node, parts))),
             "list" => self.list(node),
             "if_statement" => self.branches(node, parts).kind,
             "for_statement" if keyword == "for" => {
                 let has_list = parts.iter().any(|part| part.kind() == "in");
-                let words = if has_list { self.words(&fields(node, "value")) } else { vec!["\"$@\"".to_owned()] };
-                Kind::For { name: self.field_text(node, "variable"), words, body: Box::new(part("body")) }
+                let words = if has_list {
+                    self.words(&fields(node, "value"))
+                } else {
+                    vec!["\"$@\"".to_owned()]
+                };
+                Kind::For {
+                    name: self.field_text(node, "variable"),
+                    words,
+                    body: Box::new(part("body")),
+                }
             }
             "c_style_for_statement" => {
                 let [start, condition, step] = ["initializer", "condition", "update"]
                     .map(|name| at(node, Kind::Arithmetic(self.field_text(node, name))));
-                Kind::Sequence(vec![start, at(node, Kind::While(Box::new([condition, part("body"), step])))])
+                Kind::Sequence(vec![
+                    start,
+                    at(node, Kind::While(Box::new([condition, part("body"), step]))),
+                ])
             }
             "while_statement" => {
                 let condition = if keyword == "until" {
@@ -181,14 +215,20 @@ impl Converter<'_> {
                 };
                 Kind::While(Box::new([condition, part("body"), self.sequence(node, &[])]))
             }
-            "case_statement" if parts.iter().all(|item| item.child_by_field_name("fallthrough").is_none()) => {
+            "case_statement"
+                if parts.iter().all(|item| item.child_by_field_name("fallthrough").is_none()) =>
+            {
                 let items = parts.iter().filter(|item| item.kind() == "case_item").map(|item| {
-                    let body = Vec::from_iter(children(*item).into_iter().skip_while(|part| part.kind() != ")"));
+                    let body = Vec::from_iter(
+                        children(*item).into_iter().skip_while(|part| part.kind() != ")"),
+                    );
                     (self.words(&fields(*item, "value")), self.sequence(*item, &body))
                 });
                 Kind::Case { word: self.field_text(node, "value"), items: items.collect() }
             }
-            "function_definition" => Kind::Function(self.field_text(node, "name"), Rc::new(part("body"))),
+            "function_definition" => {
+                Kind::Function(self.field_text(node, "name"), Rc::new(part("body")))
+            }
             _ => Kind::Unsupported(self.statements(parts)),
         }
     }
@@ -204,14 +244,18 @@ impl Converter<'_> {
             node = left;
         }
         rest.into_iter()
-            .rfold(self.statement(node), |list, (needs_success, next)| and_or(list, needs_success, next))
+            .rfold(self.statement(node), |list, (needs_success, next)| {
+                and_or(list, needs_success, next)
+            })
             .kind
     }
 
     fn command(self, node: Node<'_>, parts: &[Node<'_>]) -> Kind {
         let mut assignments = Vec::new();
         let mut words = Vec::new();
-        let parts = Vec::from_iter(parts.iter().copied().filter(|part| !part.kind().ends_with("_redirect")));
+        let parts = Vec::from_iter(
+            parts.iter().copied().filter(|part| !part.kind().ends_with("_redirect")),
+        );
         for word in parts.chunk_by(|one, next| one.end_byte() == next.start_byte()) {
             if word[0].kind() != "variable_assignment" {
                 words.extend(word);
@@ -219,15 +263,19 @@ impl Converter<'_> {
             }
             let text = self.words(word).concat();
             let (name, value) = text.split_once('=').unwrap_or((&text, ""));
-            let array = word[0].child_by_field_name("value").filter(|value| value.kind() == "array");
+            let array =
+                word[0].child_by_field_name("value").filter(|value| value.kind() == "array");
             let elements = array.map(|array| {
-                Vec::from_iter(children(array).into_iter().filter(|part| !matches!(part.kind(), "(" | ")")))
+                Vec::from_iter(
+                    children(array).into_iter().filter(|part| !matches!(part.kind(), "(" | ")")),
+                )
             });
             assignments.push(Assignment {
                 name: name.trim_end_matches('+').to_owned(),
                 appends: name.ends_with('+'),
                 is_array: array.is_some(),
-                words: elements.map_or_else(|| vec![value.to_owned()], |elements| self.words(&elements)),
+                words: elements
+                    .map_or_else(|| vec![value.to_owned()], |elements| self.words(&elements)),
             });
         }
         let words = self.words(&words);
@@ -240,21 +288,33 @@ impl Converter<'_> {
 
     /// `parts`: a condition, `then`, its statements, and the further clauses.
     fn branches(self, node: Node<'_>, parts: &[Node<'_>]) -> Statement {
-        let (own, clauses) =
-            parts.split_at(parts.iter().position(|part| part.kind().ends_with("_clause")).unwrap_or(parts.len()));
-        let (condition, body) = own.split_at(own.iter().position(|part| part.kind() == "then").unwrap_or(0));
+        let (own, clauses) = parts.split_at(
+            parts.iter().position(|part| part.kind().ends_with("_clause")).unwrap_or(parts.len()),
+        );
+        let (condition, body) =
+            own.split_at(own.iter().position(|part| part.kind() == "then").unwrap_or(0));
         let otherwise = match clauses {
             [first, rest @ ..] if first.kind() == "elif_clause" && self.depth < DEPTH_MAX => {
-                Converter { depth: self.depth + 1, ..self }.branches(*first, &[&children(*first), rest].concat())
+                Converter { depth: self.depth + 1, ..self }
+                    .branches(*first, &[&children(*first), rest].concat())
             }
             _ => self.sequence(node, clauses),
         };
-        at(node, Kind::If(Box::new([self.sequence(node, condition), self.sequence(node, body), otherwise])))
+        at(
+            node,
+            Kind::If(Box::new([
+                self.sequence(node, condition),
+                self.sequence(node, body),
+                otherwise,
+            ])),
+        )
     }
 
     fn redirect(self, mut body: Statement, node: Node<'_>) -> Statement {
         let parts = children(node);
-        let text_of = |kind| parts.iter().find(|part| part.kind() == kind).map(|part| self.text(part.byte_range()));
+        let text_of = |kind| {
+            parts.iter().find(|part| part.kind() == kind).map(|part| self.text(part.byte_range()))
+        };
         let mut destinations = self.words(&fields(node, "destination")).into_iter();
         let target = destinations.next().unwrap_or_default();
         let redirect = match node.kind() {
@@ -281,8 +341,13 @@ impl Converter<'_> {
             last.kind = Kind::Redirected(redirect, Box::new(inner));
         }
         // The rest of the line stands inside the node of a here-document.
-        body = fields(node, "redirect").into_iter().fold(body, |body, redirect| self.redirect(body, redirect));
-        match (parts.iter().find(|part| part.kind() == "pipeline"), node.child_by_field_name("right")) {
+        body = fields(node, "redirect")
+            .into_iter()
+            .fold(body, |body, redirect| self.redirect(body, redirect));
+        match (
+            parts.iter().find(|part| part.kind() == "pipeline"),
+            node.child_by_field_name("right"),
+        ) {
             (Some(next), _) => pipe(body, self.statement(*next)),
             (_, Some(next)) => and_or(body, text_of("&&").is_some(), self.statement(next)),
             _ => body,
@@ -338,9 +403,10 @@ fn operands(test: Node<'_>) -> Vec<Node<'_>> {
     let mut stack = vec![test];
     while let Some(node) = stack.pop() {
         match node.kind() {
-            "test_command" | "binary_expression" | "unary_expression" | "parenthesized_expression" => {
-                stack.extend(children(node).into_iter().rev())
-            }
+            "test_command"
+            | "binary_expression"
+            | "unary_expression"
+            | "parenthesized_expression" => stack.extend(children(node).into_iter().rev()),
             _ => found.push(node),
         }
     }

@@ -7,20 +7,26 @@ use proptest::sample::select;
 /// The arguments of each call of the program `x`, and the remarks.
 fn calls(script: &str) -> (Vec<String>, Vec<String>) {
     let mut calls = Vec::new();
-    let evaluation = evaluate(&["bash", "-c", script].map(str::to_owned), &Service::new("setup"), &mut |words| {
-        if words[0] != "x" {
-            return ProgramResult::Unknown;
-        }
-        calls.push(words[1..].join("|").replace(UNKNOWN, "?"));
-        ProgramResult::Output(String::new())
-    });
+    let evaluation = evaluate(
+        &["bash", "-c", script].map(str::to_owned),
+        &Service::new("setup"),
+        &mut |words| {
+            if words[0] != "x" {
+                return ProgramResult::Unknown;
+            }
+            calls.push(words[1..].join("|").replace(UNKNOWN, "?"));
+            ProgramResult::Output(String::new())
+        },
+    );
     (calls, evaluation.remarks.iter().map(|(what, place)| format!("{place}: {what}")).collect())
 }
 
 fn calls_in_bash(script: &str) -> Vec<String> {
-    let script =
-        format!("exec 3>&1 >/dev/null\nx() {{ local IFS='|'; printf '%s\\0' \"$*\" >&3; }}\nexport -f x\n{script}");
-    let output = std::process::Command::new("bash").args(["-c", &script]).output().expect("bash runs");
+    let script = format!(
+        "exec 3>&1 >/dev/null\nx() {{ local IFS='|'; printf '%s\\0' \"$*\" >&3; }}\nexport -f x\n{script}"
+    );
+    let output =
+        std::process::Command::new("bash").args(["-c", &script]).output().expect("bash runs");
     String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(str::to_owned).collect()
 }
 
@@ -99,13 +105,17 @@ const COMPOUNDS: [&str; 11] = [
 ];
 
 fn any_script() -> impl Strategy<Value = String> {
-    let command = (select(&COMMANDS[..]), select(&WORDS[..])).prop_map(|(command, word)| command.replace('W', word));
+    let command = (select(&COMMANDS[..]), select(&WORDS[..]))
+        .prop_map(|(command, word)| command.replace('W', word));
     command.prop_recursive(3, 12, 2, |inner| {
-        (select(&COMPOUNDS[..]), select(&WORDS[..]), select(&CONDITIONS[..]), inner.clone(), inner).prop_map(
-            |(compound, word, condition, first, second)| {
-                compound.replace('W', word).replace("«C»", condition).replace("«A»", &first).replace("«B»", &second)
-            },
-        )
+        (select(&COMPOUNDS[..]), select(&WORDS[..]), select(&CONDITIONS[..]), inner.clone(), inner)
+            .prop_map(|(compound, word, condition, first, second)| {
+                compound
+                    .replace('W', word)
+                    .replace("«C»", condition)
+                    .replace("«A»", &first)
+                    .replace("«B»", &second)
+            })
     })
 }
 
@@ -116,12 +126,17 @@ fn with_prelude(script: &str) -> String {
 #[test]
 fn each_supported_form_has_the_result_of_bash_without_a_remark() {
     let words = WORDS.map(|word| format!("x {word}"));
-    let conditions = CONDITIONS.map(|condition| format!("if {condition}; then x yes; else x no; fi"));
-    let statements = COMMANDS
-        .iter()
-        .chain(&COMPOUNDS)
-        .map(|form| form.replace('W', "$b").replace("«C»", "true").replace("«A»", "x $b").replace("«B»", "x other"));
-    for script in words.into_iter().chain(conditions).chain(statements).map(|script| with_prelude(&script)) {
+    let conditions =
+        CONDITIONS.map(|condition| format!("if {condition}; then x yes; else x no; fi"));
+    let statements = COMMANDS.iter().chain(&COMPOUNDS).map(|form| {
+        form.replace('W', "$b")
+            .replace("«C»", "true")
+            .replace("«A»", "x $b")
+            .replace("«B»", "x other")
+    });
+    for script in
+        words.into_iter().chain(conditions).chain(statements).map(|script| with_prelude(&script))
+    {
         assert_eq!(calls(&script), (calls_in_bash(&script), Vec::new()), "{script}");
     }
     // The Bash of macOS has no such arrays.
@@ -133,10 +148,16 @@ fn each_supported_form_has_the_result_of_bash_without_a_remark() {
 
 #[test]
 fn what_is_unknown_is_named_with_its_line() {
-    let (found, remarks) =
-        calls("p=delete\nif curl host; then p=compact; fi\nx $p $(jq .n)\nselect s in a; do :; done");
+    let (found, remarks) = calls(
+        "p=delete\nif curl host; then p=compact; fi\nx $p $(jq .n)\nselect s in a; do :; done",
+    );
     assert_eq!(found, ["?|?"]);
-    for expected in ["line 2: curl", "line 2: the result of a condition", "line 3: jq", "line 4: a statement beyond"] {
+    for expected in [
+        "line 2: curl",
+        "line 2: the result of a condition",
+        "line 3: jq",
+        "line 4: a statement beyond",
+    ] {
         assert!(remarks.concat().contains(expected), "{expected}: {remarks:?}");
     }
 }
@@ -144,7 +165,8 @@ fn what_is_unknown_is_named_with_its_line() {
 #[test]
 #[ignore = "slow"]
 fn endless_scripts_end_with_a_remark() {
-    let nested = |open: &str, close: &str| format!("x {}{}", open.repeat(2_000), close.repeat(2_000));
+    let nested =
+        |open: &str, close: &str| format!("x {}{}", open.repeat(2_000), close.repeat(2_000));
     for script in [
         "f() { f; f; }; f".to_owned(),
         format!("A=aa; {}", "A=$A$A; ".repeat(99)),

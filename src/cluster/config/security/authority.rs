@@ -53,7 +53,8 @@ fn generate_key() -> KeyPair {
 
 /// The time from a day ago until this many hours from now.
 fn validity_for_hours(hours: i64) -> CertValidity {
-    let after = |hours: i64| Timestamp::now().checked_add(Span::new().hours(hours)).expect("this century");
+    let after =
+        |hours: i64| Timestamp::now().checked_add(Span::new().hours(hours)).expect("this century");
     CertValidity { from: after(-BACKDATE_HOURS), until: after(hours) }
 }
 
@@ -63,7 +64,8 @@ impl CertAuthority {
         let mut number = [0; 4];
         SystemRandom::new().fill(&mut number).expect("the system has randomness");
         let name = format!("kafkarium {:08x}", u32::from_be_bytes(number));
-        let params = cert_params(&name, &[], CertPurpose::Authority, validity_for_hours(CA_VALIDITY_HOURS));
+        let params =
+            cert_params(&name, &[], CertPurpose::Authority, validity_for_hours(CA_VALIDITY_HOURS));
         let key = generate_key();
         let certificate = params.self_signed(&key).expect("valid parameters").into();
         CertAuthority { certificate, issuer: Issuer::new(params, key) }
@@ -78,7 +80,10 @@ impl CertAuthority {
             Ok(text) => {
                 let damaged = || {
                     let advice = "it is damaged. Delete it to get a new CA, and give clients the new certificate";
-                    io::Error::new(io::ErrorKind::InvalidData, format!("{}: {advice}", path.display()))
+                    io::Error::new(
+                        io::ErrorKind::InvalidData,
+                        format!("{}: {advice}", path.display()),
+                    )
                 };
                 let found = CertAuthority::from_pem(&text).ok_or_else(damaged)?;
                 if !found.has_expired() {
@@ -127,17 +132,28 @@ impl CertAuthority {
         validity: Option<CertValidity>,
     ) -> IssuedCert {
         let key = generate_key();
-        let params =
-            cert_params(name, hosts, purpose, validity.unwrap_or_else(|| validity_for_hours(CERT_VALIDITY_HOURS)));
+        let params = cert_params(
+            name,
+            hosts,
+            purpose,
+            validity.unwrap_or_else(|| validity_for_hours(CERT_VALIDITY_HOURS)),
+        );
         let certificate = params.signed_by(&key, &self.issuer).expect("valid parameters").into();
         IssuedCert { key, certificate }
     }
 
     /// Signs a certificate that expired a minute ago.
-    pub(crate) fn issue_expired(&self, name: &str, hosts: &[String], purpose: CertPurpose) -> IssuedCert {
+    pub(crate) fn issue_expired(
+        &self,
+        name: &str,
+        hosts: &[String],
+        purpose: CertPurpose,
+    ) -> IssuedCert {
         let ago = |span: Span| Timestamp::now().checked_sub(span).expect("this century");
-        let validity =
-            CertValidity { from: ago(Span::new().hours(CERT_VALIDITY_HOURS)), until: ago(Span::new().minutes(1)) };
+        let validity = CertValidity {
+            from: ago(Span::new().hours(CERT_VALIDITY_HOURS)),
+            until: ago(Span::new().minutes(1)),
+        };
         self.issue(name, hosts, purpose, Some(validity))
     }
 }
@@ -145,7 +161,9 @@ impl CertAuthority {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth};
+    use crate::security::cert_resolver::{
+        CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth,
+    };
     use crate::security::{keystore, subject};
     use kafkarium_client::secret::Secret;
     use kafkarium_net::client_config::keystores;
@@ -159,7 +177,8 @@ mod tests {
     use x509_parser::extensions::ParsedExtension;
 
     fn fixture(name: &str) -> String {
-        fs::read_to_string(format!("{}/../../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR"))).expect(name)
+        fs::read_to_string(format!("{}/../../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR")))
+            .expect(name)
     }
 
     fn names() -> Vec<String> {
@@ -182,8 +201,10 @@ mod tests {
         let config = match client {
             Some(certified) => {
                 // Without a check that the key is the certificate's.
-                let key = crypto_provider().key_provider.load_private_key(certified.private_key())?;
-                let own = SingleCertAndKey::from(CertifiedKey::new(vec![certified.certificate], key));
+                let key =
+                    crypto_provider().key_provider.load_private_key(certified.private_key())?;
+                let own =
+                    SingleCertAndKey::from(CertifiedKey::new(vec![certified.certificate], key));
                 builder.with_client_cert_resolver(Arc::new(own))
             }
             None => builder.with_no_client_auth(),
@@ -228,14 +249,21 @@ mod tests {
         for name in names() {
             assert_eq!(handshake(&authority, &resolver, &name, None), Ok(None), "{name}");
         }
-        let error_of = |trusted: &CertAuthority, name: &str| match handshake(trusted, &resolver, name, None) {
-            Err(Error::InvalidCertificate(reason)) => reason,
-            other => panic!("{other:?}"),
-        };
-        assert!(matches!(error_of(&authority, "elsewhere"), CertificateError::NotValidForNameContext { .. }));
+        let error_of =
+            |trusted: &CertAuthority, name: &str| match handshake(trusted, &resolver, name, None) {
+                Err(Error::InvalidCertificate(reason)) => reason,
+                other => panic!("{other:?}"),
+            };
+        assert!(matches!(
+            error_of(&authority, "elsewhere"),
+            CertificateError::NotValidForNameContext { .. }
+        ));
         assert_eq!(error_of(&CertAuthority::new(), "localhost"), CertificateError::UnknownIssuer);
         resolver.reissue(CertExpiryStatus::Expired);
-        assert!(matches!(error_of(&authority, "localhost"), CertificateError::ExpiredContext { .. }));
+        assert!(matches!(
+            error_of(&authority, "localhost"),
+            CertificateError::ExpiredContext { .. }
+        ));
         resolver.reissue(CertExpiryStatus::Valid);
         assert_eq!(handshake(&authority, &resolver, "localhost", None), Ok(None));
     }
@@ -244,15 +272,28 @@ mod tests {
     fn a_broker_that_requires_a_certificate_takes_those_of_its_own_authority() {
         let authority = Arc::new(CertAuthority::new());
         let show = |auth| {
-            CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), auth, ListenerStores::default())
+            CertResolver::new(
+                Arc::clone(&authority),
+                "broker 1".to_owned(),
+                names(),
+                auth,
+                ListenerStores::default(),
+            )
         };
         let required = show(SslClientAuth::Required);
         let requested = show(SslClientAuth::Requested);
-        let issue = |authority: &CertAuthority| Some(authority.issue("app", &[], CertPurpose::Client, None));
+        let issue = |authority: &CertAuthority| {
+            Some(authority.issue("app", &[], CertPurpose::Client, None))
+        };
         let known = handshake(&authority, &required, "localhost", issue(&authority));
         assert_eq!(known, Ok(Some("CN=app".to_owned())));
-        assert_eq!(handshake(&authority, &required, "localhost", None), Err(Error::NoCertificatesPresented));
-        assert!(handshake(&authority, &required, "localhost", issue(&CertAuthority::new())).is_err());
+        assert_eq!(
+            handshake(&authority, &required, "localhost", None),
+            Err(Error::NoCertificatesPresented)
+        );
+        assert!(
+            handshake(&authority, &required, "localhost", issue(&CertAuthority::new())).is_err()
+        );
         assert_eq!(handshake(&authority, &requested, "localhost", None), Ok(None));
     }
 
@@ -263,7 +304,9 @@ mod tests {
         let made = CertAuthority::open(&path).expect("made");
         let again = CertAuthority::open(&path).expect("read");
         assert_eq!(again.certificate(), made.certificate());
-        assert!(!format!("{again:?}").contains(&format!("{:?}", again.issuer.key().serialized_der())));
+        assert!(
+            !format!("{again:?}").contains(&format!("{:?}", again.issuer.key().serialized_der()))
+        );
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
         fs::write(&path, "no certificate").expect("written");
         let refused = CertAuthority::open(&path).expect_err("damaged").to_string();
@@ -278,22 +321,35 @@ mod tests {
         fs::write(&path, &text).expect("written");
         CertAuthority::open(&path).expect("read");
         assert_eq!(fs::read_to_string(&path).expect("there"), text);
-        assert!(CertAuthority::from_pem((fixture("x509/ca.pem") + &fixture("x509/leaf.key")).as_bytes()).is_none());
+        assert!(
+            CertAuthority::from_pem(
+                (fixture("x509/ca.pem") + &fixture("x509/leaf.key")).as_bytes()
+            )
+            .is_none()
+        );
     }
 
     /// Its key identifier is not the one that `rcgen` would compute. OpenSSL and Java find the issuer by it.
     #[test]
     fn a_ca_of_version_0_1_issues_certificates_with_its_key_identifier() {
-        let authority = Arc::new(CertAuthority::from_pem(fixture("authority-0.1.pem").as_bytes()).expect("read"));
+        let authority = Arc::new(
+            CertAuthority::from_pem(fixture("authority-0.1.pem").as_bytes()).expect("read"),
+        );
         let certified = authority.issue("app", &[], CertPurpose::Client, None);
         let ca = x509::parse(authority.certificate());
         let issued = x509::parse(&certified.certificate);
-        let own = ca.expect("valid").iter_extensions().find_map(|extension| match extension.parsed_extension() {
-            ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
-            _ => None,
+        let own = ca.expect("valid").iter_extensions().find_map(|extension| {
+            match extension.parsed_extension() {
+                ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
+                _ => None,
+            }
         });
-        let named = issued.expect("valid").iter_extensions().find_map(|extension| match extension.parsed_extension() {
-            ParsedExtension::AuthorityKeyIdentifier(issuer) => Some(issuer.key_identifier.as_ref()?.0.to_vec()),
+        let named = issued.expect("valid").iter_extensions().find_map(|extension| match extension
+            .parsed_extension()
+        {
+            ParsedExtension::AuthorityKeyIdentifier(issuer) => {
+                Some(issuer.key_identifier.as_ref()?.0.to_vec())
+            }
             _ => None,
         });
         assert!(own.is_some() && own == named, "{own:?} {named:?}");
@@ -304,12 +360,16 @@ mod tests {
             SslClientAuth::Required,
             ListenerStores::default(),
         );
-        assert_eq!(handshake(&authority, &resolver, "localhost", Some(certified)), Ok(Some("CN=app".to_owned())));
+        assert_eq!(
+            handshake(&authority, &resolver, "localhost", Some(certified)),
+            Ok(Some("CN=app".to_owned()))
+        );
     }
 
     #[test]
     fn a_client_certificate_of_version_1_needs_the_ca_its_validity_and_its_key() {
-        let authority = CertAuthority::from_pem((fixture("x509/ca.pem") + &fixture("x509/ca.key")).as_bytes());
+        let authority =
+            CertAuthority::from_pem((fixture("x509/ca.pem") + &fixture("x509/ca.key")).as_bytes());
         let authority = Arc::new(authority.expect("read"));
         let resolver = CertResolver::new(
             Arc::clone(&authority),
@@ -326,8 +386,10 @@ mod tests {
         ] {
             let client = IssuedCert {
                 key: KeyPair::from_pem(&fixture(&format!("x509/{key}.key"))).expect("a key"),
-                certificate: CertificateDer::from_pem_slice(fixture(&format!("x509/{certificate}.pem")).as_bytes())
-                    .expect("PEM"),
+                certificate: CertificateDer::from_pem_slice(
+                    fixture(&format!("x509/{certificate}.pem")).as_bytes(),
+                )
+                .expect("PEM"),
             };
             let result = handshake(&authority, &resolver, "localhost", Some(client));
             assert_eq!(result, expected.map_err(Error::from), "{certificate} with {key}");
@@ -341,12 +403,16 @@ mod tests {
         let chain = [certified.certificate.clone(), authority.certificate().clone()];
         let password = Secret::from("changeit");
         let stored = keystore::build_keystore("app", &certified.key, &chain, "changeit");
-        let found = keystores::parse_client_identity(&stored, Some(&password), None).expect("opened");
+        let found =
+            keystores::parse_client_identity(&stored, Some(&password), None).expect("opened");
         assert_eq!((found.key, found.chain), (certified.private_key(), chain.to_vec()));
         let trusted = keystore::build_truststore(authority.certificate(), "changeit");
         let ca = authority.certificate();
         assert_eq!(keystores::parse_certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));
-        assert!(trusted.windows(ca.len()).any(|bytes| bytes == ca.as_ref()), "Java reads it without a password");
+        assert!(
+            trusted.windows(ca.len()).any(|bytes| bytes == ca.as_ref()),
+            "Java reads it without a password"
+        );
         assert!(keystores::parse_certificates(&trusted, Some(&Secret::from("another"))).is_err());
     }
 }

@@ -50,7 +50,8 @@ pub struct ListenerStores {
 
 impl PartialEq for ListenerStores {
     fn eq(&self, other: &ListenerStores) -> bool {
-        let [chain, other_chain] = [self, other].map(|stores| stores.identity.as_ref().map(|identity| &identity.cert));
+        let [chain, other_chain] =
+            [self, other].map(|stores| stores.identity.as_ref().map(|identity| &identity.cert));
         chain == other_chain && self.trusted_cas == other.trusted_cas
     }
 }
@@ -63,12 +64,19 @@ impl ListenerStores {
     /// # Errors
     /// Which store cannot be used, and why.
     pub fn load(settings: &ClientProperties) -> Result<ListenerStores, String> {
-        let identity = settings.load_identity()?.map(|identity| identity.into_certified_key(&crypto_provider()));
-        let identity = identity.transpose().map_err(|reason| format!("ssl.keystore.location: {reason}"))?;
+        let identity = settings
+            .load_identity()?
+            .map(|identity| identity.into_certified_key(&crypto_provider()));
+        let identity =
+            identity.transpose().map_err(|reason| format!("ssl.keystore.location: {reason}"))?;
         let trusted_cas = settings.load_trusted_certificates("")?;
-        if trusted_cas.as_ref().is_some_and(|cas| RootCertStore::empty().add_parsable_certificates(cas.clone()).0 == 0)
+        if trusted_cas
+            .as_ref()
+            .is_some_and(|cas| RootCertStore::empty().add_parsable_certificates(cas.clone()).0 == 0)
         {
-            return Err("ssl.truststore.location: it has no certificate that can sign others".to_owned());
+            return Err(
+                "ssl.truststore.location: it has no certificate that can sign others".to_owned()
+            );
         }
         Ok(ListenerStores { identity: identity.map(Arc::new), trusted_cas })
     }
@@ -138,10 +146,17 @@ impl CertResolver {
     /// Replaces its certificate and key by new ones.
     pub fn reissue(&self, cert_state: CertExpiryStatus) {
         let certified = match cert_state {
-            CertExpiryStatus::Valid => self.authority.issue(&self.name, &self.hosts, CertPurpose::Broker, None),
-            CertExpiryStatus::Expired => self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker),
+            CertExpiryStatus::Valid => {
+                self.authority.issue(&self.name, &self.hosts, CertPurpose::Broker, None)
+            }
+            CertExpiryStatus::Expired => {
+                self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker)
+            }
         };
-        *self.lock() = (cert_state, build_server_config(&self.authority, &certified, self.client_auth, &self.stores));
+        *self.lock() = (
+            cert_state,
+            build_server_config(&self.authority, &certified, self.client_auth, &self.stores),
+        );
     }
 }
 
@@ -152,20 +167,27 @@ fn build_server_config(
     stores: &ListenerStores,
 ) -> Arc<ServerConfig> {
     let provider = Arc::new(crypto_provider());
-    let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
+    let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
+        .with_safe_default_protocol_versions();
     let builder = builder.expect("the cipher suites are those of both versions");
     let builder = if client_auth == SslClientAuth::None {
         builder.with_no_client_auth()
     } else {
-        let cas = stores.trusted_cas.clone().unwrap_or_else(|| vec![authority.certificate().clone()]);
-        let verifier = CaClientCertVerifier::new(cas, client_auth == SslClientAuth::Required, provider);
+        let cas =
+            stores.trusted_cas.clone().unwrap_or_else(|| vec![authority.certificate().clone()]);
+        let verifier =
+            CaClientCertVerifier::new(cas, client_auth == SslClientAuth::Required, provider);
         builder.with_client_cert_verifier(Arc::new(verifier))
     };
     let mut config = match &stores.identity {
-        Some(identity) => builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(identity)))),
+        Some(identity) => {
+            builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(identity))))
+        }
         None => {
             let chain = vec![certified.certificate.clone()];
-            builder.with_single_cert(chain, certified.private_key()).expect("a certificate and its key")
+            builder
+                .with_single_cert(chain, certified.private_key())
+                .expect("a certificate and its key")
         }
     };
     // A session that is resumed shows no certificate, and its memory would be one for each client.

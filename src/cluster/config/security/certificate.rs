@@ -41,13 +41,19 @@ pub(crate) fn cert_params(
     let mut params = CertificateParams::new(hosts).expect("host names are ASCII");
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
-    let time = |at: Timestamp| ASN1Time::from_timestamp(at.as_second()).expect("before the year 10000").to_datetime();
+    let time = |at: Timestamp| {
+        ASN1Time::from_timestamp(at.as_second()).expect("before the year 10000").to_datetime()
+    };
     params.not_before = time(validity.from);
     params.not_after = time(validity.until);
     params.use_authority_key_identifier_extension = true;
     (params.is_ca, params.key_usages, params.extended_key_usages) = match purpose {
-        CertPurpose::Authority => (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyCertSign, CrlSign], Vec::new()),
-        CertPurpose::Broker => (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ServerAuth, ClientAuth]),
+        CertPurpose::Authority => {
+            (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyCertSign, CrlSign], Vec::new())
+        }
+        CertPurpose::Broker => {
+            (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ServerAuth, ClientAuth])
+        }
         CertPurpose::Client => (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ClientAuth]),
     };
     params

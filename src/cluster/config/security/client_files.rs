@@ -87,9 +87,13 @@ impl UserClientFileInputs<'_> {
         } else {
             String::new()
         };
-        let own = [("ssl.keystore.type", kind.to_owned()), ("ssl.keystore.location", self.user_file_path(own))];
+        let own = [
+            ("ssl.keystore.type", kind.to_owned()),
+            ("ssl.keystore.location", self.user_file_path(own)),
+        ];
         let own_password = [("ssl.keystore.password", STORE_PASSWORD.to_owned())];
-        let own = format_properties(&own) + &if is_store { format_properties(&own_password) } else { String::new() };
+        let own = format_properties(&own)
+            + &if is_store { format_properties(&own_password) } else { String::new() };
         format!(
             "# {}\n{common}{trusted}{trusted_password}# Shown to brokers that ask for a certificate:\n{own}",
             self.header_line()
@@ -113,7 +117,10 @@ impl UserClientFileInputs<'_> {
     }
 
     fn librdkafka_json(&self) -> Value {
-        self.librdkafka_properties().into_iter().map(|(name, value)| (name.to_owned(), Value::from(value))).collect()
+        self.librdkafka_properties()
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), Value::from(value)))
+            .collect()
     }
 
     fn servers_json(&self) -> Value {
@@ -145,7 +152,8 @@ impl UserClientFileInputs<'_> {
     }
 
     fn go_source(&self) -> String {
-        let servers: Vec<String> = self.servers.split(',').map(|server| format!("{server:?}")).collect();
+        let servers: Vec<String> =
+            self.servers.split(',').map(|server| format!("{server:?}")).collect();
         format!(
             "// Package settings connects a client to the cluster. {}\n//\n\
              //\tfranz-go: kgo.SeedBrokers(settings.Servers...), kgo.DialTLSConfig(settings.TLS()),\n\
@@ -205,7 +213,10 @@ impl UserClientFileInputs<'_> {
         match kind {
             ClientLibrary::Java => self.java_properties("PEM", CA_FILE, "identity.pem"),
             ClientLibrary::Librdkafka => {
-                let own = [("ssl.certificate.location", "certificate.pem"), ("ssl.key.location", "key.pem")];
+                let own = [
+                    ("ssl.certificate.location", "certificate.pem"),
+                    ("ssl.key.location", "key.pem"),
+                ];
                 let own = own.map(|(name, file)| (name, self.user_file_path(file)));
                 let title = self.header_line();
                 format!(
@@ -265,17 +276,31 @@ pub fn write_user_files(
         files::write_private(&folder.join("key.pem"), key.as_bytes())?;
         // Java wants both in one file.
         files::write_private(&folder.join("identity.pem"), (key + &certificate).as_bytes())?;
-        let settings = UserClientFileInputs { servers, user, permissions, password, root, authority: &authority_pem };
+        let settings = UserClientFileInputs {
+            servers,
+            user,
+            permissions,
+            password,
+            root,
+            authority: &authority_pem,
+        };
         files::write_private(
             &folder.join("client-pkcs12.properties"),
             settings.java_properties("PKCS12", TRUSTSTORE_FILE, "keystore.p12").as_bytes(),
         )?;
         // These kinds of settings only support a login.
-        let logs_in =
-            |kind: &ClientLibrary| matches!(kind, ClientLibrary::Python | ClientLibrary::Go | ClientLibrary::Node);
-        for kind in ClientLibrary::value_variants().iter().copied().filter(|kind| password.is_some() || !logs_in(kind))
+        let logs_in = |kind: &ClientLibrary| {
+            matches!(kind, ClientLibrary::Python | ClientLibrary::Go | ClientLibrary::Node)
+        };
+        for kind in ClientLibrary::value_variants()
+            .iter()
+            .copied()
+            .filter(|kind| password.is_some() || !logs_in(kind))
         {
-            files::write_private(&folder.join(kind.settings_file_name()), settings.render(kind).as_bytes())?;
+            files::write_private(
+                &folder.join(kind.settings_file_name()),
+                settings.render(kind).as_bytes(),
+            )?;
         }
     }
     Ok(())

@@ -29,15 +29,23 @@ pub fn load_validator(config: &ClusterConfig) -> Result<Option<JwtValidator>, St
     let text = match url.strip_prefix("file:") {
         Some(path) => {
             let path = path.strip_prefix("//").unwrap_or(path);
-            read_utf8_file(Path::new(path), FileSizeLimit::SETTINGS).map_err(|error| format!("{path}: {error}"))?
+            read_utf8_file(Path::new(path), FileSizeLimit::SETTINGS)
+                .map_err(|error| format!("{path}: {error}"))?
         }
         None => fetch_key_set(url)?,
     };
-    let audiences = setting("sasl.oauthbearer.expected.audience").map(String::as_str).unwrap_or_default();
-    let clock_skew_s = setting("sasl.oauthbearer.clock.skew.seconds").and_then(|seconds| seconds.parse().ok());
+    let audiences =
+        setting("sasl.oauthbearer.expected.audience").map(String::as_str).unwrap_or_default();
+    let clock_skew_s =
+        setting("sasl.oauthbearer.clock.skew.seconds").and_then(|seconds| seconds.parse().ok());
     let expected = ExpectedJwtClaims {
         issuer: setting("sasl.oauthbearer.expected.issuer").cloned(),
-        audiences: audiences.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect(),
+        audiences: audiences
+            .split(',')
+            .map(str::trim)
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned)
+            .collect(),
         subject: setting("sasl.oauthbearer.sub.claim.name").cloned(),
         clock_skew_ms: clock_skew_s.unwrap_or(CLOCK_SKEW_S) * 1_000,
     };
@@ -49,7 +57,8 @@ fn fetch_key_set(url: &str) -> Result<String, String> {
         return Err(format!("{url} begins with none of https://, http:// and file:"));
     }
     let failed = |error: ureq::Error| format!("{url}: {error}");
-    let mut response = http::build_agent(url, None, FETCH_TIMEOUT)?.get(url).call().map_err(failed)?;
+    let mut response =
+        http::build_agent(url, None, FETCH_TIMEOUT)?.get(url).call().map_err(failed)?;
     if !response.status().is_success() {
         return Err(format!("{url} answers with {}", response.status()));
     }

@@ -43,7 +43,9 @@ impl ClusterSecrets {
         let folder = data.join(SECURITY_FOLDER);
         // Also if this start does not use the folder: the keys in it stay valid.
         restrict_to_owner(&folder);
-        if !options.is_secure && !options.listeners.iter().any(|listener| listener.protocol.uses_tls()) {
+        if !options.is_secure
+            && !options.listeners.iter().any(|listener| listener.protocol.uses_tls())
+        {
             return Ok(None);
         }
         files::create_private_dir(&folder)?;
@@ -82,8 +84,12 @@ impl ClusterSecrets {
 ///
 /// # Errors
 /// If that would give all rights to the anonymous clients of another listener too.
-pub fn add_anonymous_super_user(options: &ClusterOptions, super_users: &mut BTreeSet<String>) -> Result<(), String> {
-    if !(options.is_secure || options.is_plain_listener_internal) || super_users.contains(ANONYMOUS) {
+pub fn add_anonymous_super_user(
+    options: &ClusterOptions,
+    super_users: &mut BTreeSet<String>,
+) -> Result<(), String> {
+    if !(options.is_secure || options.is_plain_listener_internal) || super_users.contains(ANONYMOUS)
+    {
         return Ok(());
     }
     let is_anonymous = |listener: &&ExtraListenerOptions| {
@@ -123,7 +129,10 @@ mod tests {
             for entry in fs::read_dir(folder).expect("a folder") {
                 let path = entry.expect("an entry").path();
                 let mode = fs::metadata(&path).expect("it exists").permissions().mode() & 0o777;
-                found.insert(path.strip_prefix(data).expect("inside").to_owned(), (mode, fs::read(&path).ok()));
+                found.insert(
+                    path.strip_prefix(data).expect("inside").to_owned(),
+                    (mode, fs::read(&path).ok()),
+                );
                 folders.extend(path.is_dir().then_some(path));
             }
         }
@@ -147,8 +156,13 @@ mod tests {
     fn start(data: &Path) -> ClusterSecrets {
         let options = ClusterOptions { is_secure: true, ..ClusterOptions::default() };
         let security = ClusterSecrets::open(data, &options).expect("it starts").expect("secured");
-        client_files::write_user_files(&security.folder, "localhost:1", &security.authority, &security.passwords)
-            .expect("written");
+        client_files::write_user_files(
+            &security.folder,
+            "localhost:1",
+            &security.authority,
+            &security.passwords,
+        )
+        .expect("written");
         security
     }
 
@@ -157,31 +171,61 @@ mod tests {
         let data = restore(before);
         let (sender, receiver) = std::sync::mpsc::channel();
         let path = data.path().to_owned();
-        let guard = observe_changes(data.path(), move || sender.send(snapshot(&path)).expect("a receiver"));
+        let guard =
+            observe_changes(data.path(), move || sender.send(snapshot(&path)).expect("a receiver"));
         start(data.path());
         drop(guard);
         let mut states: Vec<FolderSnapshot> = receiver.into_iter().collect();
         let complete = snapshot(data.path());
         states.dedup();
-        assert!(states.len() > 100 && states.last() == Some(&complete), "{} crash points", states.len());
+        assert!(
+            states.len() > 100 && states.last() == Some(&complete),
+            "{} crash points",
+            states.len()
+        );
         let file = |state: &FolderSnapshot, name: &str| {
-            state.get(&Path::new(SECURITY_FOLDER).join(name)).and_then(|(_, content)| content.clone())
+            state
+                .get(&Path::new(SECURITY_FOLDER).join(name))
+                .and_then(|(_, content)| content.clone())
         };
         for (point, state) in states.iter().enumerate() {
             let data = restore(state);
             let security = start(data.path());
             let after = snapshot(data.path());
-            assert!(after.keys().eq(complete.keys()), "point {point}: {:?}", after.keys().collect::<Vec<_>>());
-            assert!(after.values().all(|(mode, _)| mode & 0o077 == 0), "point {point}: others have permissions");
+            assert!(
+                after.keys().eq(complete.keys()),
+                "point {point}: {:?}",
+                after.keys().collect::<Vec<_>>()
+            );
+            assert!(
+                after.values().all(|(mode, _)| mode & 0o077 == 0),
+                "point {point}: others have permissions"
+            );
             for name in ["authority.pem", "passwords.json", "delegation-token.key"] {
                 // Clients may have a secret from the moment at which it is in its file.
                 let is_final = file(state, name) == file(&complete, name);
-                assert!(is_final || file(state, name) == file(before, name), "point {point}: {name} is incomplete");
-                assert!(!is_final || file(&after, name) == file(state, name), "point {point}: {name} is replaced");
-                assert!(!kept.contains(&name) || file(&after, name) == file(before, name), "point {point}: {name}");
+                assert!(
+                    is_final || file(state, name) == file(before, name),
+                    "point {point}: {name} is incomplete"
+                );
+                assert!(
+                    !is_final || file(&after, name) == file(state, name),
+                    "point {point}: {name} is replaced"
+                );
+                assert!(
+                    !kept.contains(&name) || file(&after, name) == file(before, name),
+                    "point {point}: {name}"
+                );
             }
-            let trusted = keystores::parse_certificates(&file(&after, client_files::CA_FILE).expect("written"), None);
-            assert_eq!(trusted, Ok(vec![security.authority.certificate().clone()]), "point {point}");
+            let trusted = keystores::parse_certificates(
+                &file(&after, client_files::CA_FILE).expect("written"),
+                None,
+            );
+            assert_eq!(
+                trusted,
+                Ok(vec![security.authority.certificate().clone()]),
+                "point {point}"
+            );
         }
     }
 
@@ -205,7 +249,10 @@ mod tests {
         before.retain(|path, _| !path.starts_with("secure/reader"));
         before.values_mut().for_each(|(mode, _)| *mode |= 0o044);
         start_after_each_crash(&before, &["authority.pem", "delegation-token.key"]);
-        assert_eq!(start(restore(&before).path()).passwords.get("app").map(Secret::reveal), Some("kept"));
+        assert_eq!(
+            start(restore(&before).path()).passwords.get("app").map(Secret::reveal),
+            Some("kept")
+        );
     }
 
     #[test]
@@ -225,24 +272,35 @@ mod tests {
         let mut before = started_with("notes.txt", "");
         before.values_mut().for_each(|(mode, _)| *mode |= 0o066);
         let data = restore(&before);
-        assert!(ClusterSecrets::open(data.path(), &ClusterOptions::default()).expect("it starts").is_none());
+        assert!(
+            ClusterSecrets::open(data.path(), &ClusterOptions::default())
+                .expect("it starts")
+                .is_none()
+        );
         assert!(snapshot(data.path()).values().all(|(mode, _)| mode & 0o077 == 0));
     }
 
     #[test]
     fn only_the_plain_listener_is_added_to_own_super_users() {
         let super_users = |settings: &[&str]| {
-            let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
-            let options = apply_own_settings(ClusterOptions { is_secure: true, settings, ..ClusterOptions::default() })
-                .expect("valid");
+            let settings =
+                settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
+            let options = apply_own_settings(ClusterOptions {
+                is_secure: true,
+                settings,
+                ..ClusterOptions::default()
+            })
+            .expect("valid");
             let mut users: BTreeSet<String> = ["User:deploy".to_owned()].into_iter().collect();
-            add_anonymous_super_user(&options, &mut users).map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))
+            add_anonymous_super_user(&options, &mut users)
+                .map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))
         };
         let listeners = "listeners=PLAINTEXT://:1,SSL://:11";
         let both = Ok("User:ANONYMOUS;User:deploy".to_owned());
         assert_eq!(super_users(&[]), both);
         assert_eq!(super_users(&[listeners, "ssl.client.auth=required"]), both);
-        let refused = super_users(&[listeners, "ssl.client.auth=requested"]).expect_err("anonymous clients");
+        let refused =
+            super_users(&[listeners, "ssl.client.auth=requested"]).expect_err("anonymous clients");
         assert!(refused.contains("super.users") && refused.contains("clients of SSL"), "{refused}");
     }
 }

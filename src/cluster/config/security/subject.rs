@@ -30,7 +30,8 @@ fn decode_string(value: &Any<'_>) -> Option<String> {
             Some(value.data.iter().copied().map(char::from).collect())
         }
         Tag::BmpString => {
-            let units = value.data.chunks(2).map(|pair| pair.try_into().map_or(0xFFFD, u16::from_be_bytes));
+            let units =
+                value.data.chunks(2).map(|pair| pair.try_into().map_or(0xFFFD, u16::from_be_bytes));
             Some(String::from_utf16_lossy(&units.collect::<Vec<_>>()))
         }
         _ => None,
@@ -40,12 +41,15 @@ fn decode_string(value: &Any<'_>) -> Option<String> {
 /// Escapes special characters anywhere, and spaces at both ends.
 fn escape_value(value: &str) -> String {
     const SPACES: [char; 2] = [' ', '\r'];
-    let inner = value.len() - value.trim_start_matches(SPACES).len()..value.trim_end_matches(SPACES).len();
+    let inner =
+        value.len() - value.trim_start_matches(SPACES).len()..value.trim_end_matches(SPACES).len();
     let mut output = String::new();
     for (at, character) in value.char_indices() {
         match character {
             '\0' => output.push_str("\\00"),
-            _ if ",=+<>#;\"\\".contains(character) || !inner.contains(&at) => output.extend(['\\', character]),
+            _ if ",=+<>#;\"\\".contains(character) || !inner.contains(&at) => {
+                output.extend(['\\', character])
+            }
             _ => output.push(character),
         }
     }
@@ -54,12 +58,14 @@ fn escape_value(value: &str) -> String {
 
 /// An object identifier with dots (X.690, section 8.19). The parser's own text is wrong for large numbers below arc 2.
 fn format_oid(oid: &[u8]) -> Option<String> {
-    let mut numbers = oid
-        .split_inclusive(|byte| byte & 0x80 == 0)
-        .map(|bytes| bytes.iter().fold(BigUint::default(), |number, byte| (number << 7_u8) + (byte & 0x7F)));
+    let mut numbers = oid.split_inclusive(|byte| byte & 0x80 == 0).map(|bytes| {
+        bytes.iter().fold(BigUint::default(), |number, byte| (number << 7_u8) + (byte & 0x7F))
+    });
     let first = numbers.next()?;
     let root = (&first / 40_u8).min(BigUint::from(2_u8));
-    Some(numbers.fold(format!("{root}.{}", first - &root * 40_u8), |arcs, number| format!("{arcs}.{number}")))
+    Some(numbers.fold(format!("{root}.{}", first - &root * 40_u8), |arcs, number| {
+        format!("{arcs}.{number}")
+    }))
 }
 
 fn format_attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
@@ -69,7 +75,11 @@ fn format_attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
         Some((keyword, decode_string)) => format!("{keyword}={}", escape_value(&decode_string)),
         // RFC 2253, section 2.4.
         None => {
-            format!("{}=#{}", keyword.unwrap_or(&oid), hex::encode(attribute.attr_value().to_der_vec().ok()?))
+            format!(
+                "{}=#{}",
+                keyword.unwrap_or(&oid),
+                hex::encode(attribute.attr_value().to_der_vec().ok()?)
+            )
         }
     })
 }

@@ -8,7 +8,9 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::CreateAclsRequest;
 use kafkarium_admin::{Transport, acls};
-use kafkarium_base::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use kafkarium_base::acl::{
+    Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
+};
 use kafkarium_base::secret_keys::DelegationSecretKey;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::secret::Secret;
@@ -62,7 +64,8 @@ pub fn generate_password() -> Secret {
 /// The error of the disk, or that the file is invalid.
 pub(crate) fn load_or_create_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
     let stored: BTreeMap<String, String> = match read_file(path, FileSizeLimit::SETTINGS) {
-        Ok(text) => serde_json::from_slice(&text).map_err(|error| files::error_with_path(path, &error.into()))?,
+        Ok(text) => serde_json::from_slice(&text)
+            .map_err(|error| files::error_with_path(path, &error.into()))?,
         Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
         Err(error) => return Err(files::error_with_path(path, &error)),
     };
@@ -96,7 +99,11 @@ pub(crate) fn load_or_create_token_key(path: &Path) -> io::Result<Option<Delegat
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn set_credentials(user: &str, password: &Secret, transport: &mut dyn Transport) -> Result<(), String> {
+pub fn set_credentials(
+    user: &str,
+    password: &Secret,
+    transport: &mut dyn Transport,
+) -> Result<(), String> {
     for mechanism in scram_users::MECHANISMS {
         scram_users::set_password(user, mechanism, ITERATIONS, password, transport)?;
     }
@@ -115,12 +122,17 @@ pub fn delete_credentials(user: &str, transport: &mut dyn Transport) -> Result<(
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn provision_users(passwords: &BTreeMap<String, Secret>, transport: &mut dyn Transport) -> Result<(), String> {
+pub fn provision_users(
+    passwords: &BTreeMap<String, Secret>,
+    transport: &mut dyn Transport,
+) -> Result<(), String> {
     let known = scram_users::describe_credentials(transport)?;
 
     // A locked user cannot log in, and is known by its rights.
-    let request = Request::DescribeAcls(acls::build_describe_request(&AclResourceFilter::default(), None));
-    let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+    let request =
+        Request::DescribeAcls(acls::build_describe_request(&AclResourceFilter::default(), None));
+    let response =
+        transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
     let Response::DescribeAcls(described) = response else {
         return Err("the answer to DescribeAcls is of another kind".to_owned());
     };
@@ -145,7 +157,8 @@ pub fn provision_users(passwords: &BTreeMap<String, Secret>, transport: &mut dyn
     if !rights.is_empty() {
         // First: a user that can log in before that would be refused.
         let request = Request::CreateAcls(CreateAclsRequest::default().with_creations(rights));
-        let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+        let response =
+            transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
         let Response::CreateAcls(response) = response else {
             return Err("the answer to CreateAcls is of another kind".to_owned());
         };

@@ -10,7 +10,10 @@ use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
+use rustls::{
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
+    SignatureScheme,
+};
 use std::sync::Arc;
 
 /// Accepts the client certificates that it trusts, or that one of its CAs has signed.
@@ -38,8 +41,12 @@ impl CaClientCertVerifier {
         let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
         let webpki = webpki.expect("the CAs were checked when they were read");
         let mut root_hints = webpki.root_hint_subjects().to_vec();
-        let leaves = cas.iter().filter_map(|trusted| x509::parse(trusted)).filter(|trusted| !trusted.is_ca());
-        root_hints.extend(leaves.map(|leaf| DistinguishedName::from(leaf.issuer().as_raw().to_vec())));
+        let leaves = cas
+            .iter()
+            .filter_map(|trusted| x509::parse(trusted))
+            .filter(|trusted| !trusted.is_ca());
+        root_hints
+            .extend(leaves.map(|leaf| DistinguishedName::from(leaf.issuer().as_raw().to_vec())));
         CaClientCertVerifier { cas, root_hints, webpki, algorithms, is_required }
     }
 }
@@ -63,7 +70,10 @@ impl ClientCertVerifier for CaClientCertVerifier {
         match x509::parse_v1(end_entity) {
             // Java trusts a certificate that is in the trust store, whatever has signed it.
             _ if is_trusted => {
-                x509::verify_validity_period(&x509::parse(end_entity).ok_or(CertificateError::BadEncoding)?, now)?;
+                x509::verify_validity_period(
+                    &x509::parse(end_entity).ok_or(CertificateError::BadEncoding)?,
+                    now,
+                )?;
             }
             Some(certificate) => x509::verify_v1(&certificate, &self.cas, now)?,
             None => self.webpki.verify_client_cert(end_entity, intermediates, now).map(drop)?,
@@ -114,8 +124,10 @@ mod tests {
         let expired = issue(2_000);
         let sibling = issue(4_000);
         let provider = Arc::new(kafkarium_net::tls::crypto_provider());
-        let verifier = CaClientCertVerifier::new(vec![trusted.clone(), expired.clone()], true, provider);
-        let is_accepted = |certificate| verifier.verify_client_cert(&certificate, &[], UnixTime::now()).is_ok();
+        let verifier =
+            CaClientCertVerifier::new(vec![trusted.clone(), expired.clone()], true, provider);
+        let is_accepted =
+            |certificate| verifier.verify_client_cert(&certificate, &[], UnixTime::now()).is_ok();
         assert_eq!([trusted, expired, sibling].map(is_accepted), [true, false, false]);
     }
 }

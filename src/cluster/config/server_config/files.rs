@@ -12,8 +12,20 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Words of the settings that differ between the nodes of any cluster.
-const NODE_WORDS: [&str; 12] =
-    ["dir", "dirs", "host", "id", "jmx", "listener", "listeners", "opts", "port", "rack", "roles", "ssl"];
+const NODE_WORDS: [&str; 12] = [
+    "dir",
+    "dirs",
+    "host",
+    "id",
+    "jmx",
+    "listener",
+    "listeners",
+    "opts",
+    "port",
+    "rack",
+    "roles",
+    "ssl",
+];
 /// The advertised hosts that lead a client on this machine to a listener on loopback.
 const LOCAL_HOSTS: [&str; 4] = ["", "0.0.0.0", "127.0.0.1", "localhost"];
 
@@ -60,10 +72,21 @@ pub fn read_config_files(
 
     let mut nodes = Vec::new();
     for id in ids {
-        let mut settings = merge(files.iter().filter(|file| file.id.is_none_or(|own| own == id)), options);
+        let mut settings =
+            merge(files.iter().filter(|file| file.id.is_none_or(|own| own == id)), options);
         add_overrides(&mut settings);
-        let file_name = files.iter().find(|file| file.id == Some(id)).expect("the id is of a file").name.clone();
-        nodes.push(ConfiguredNode { id, file_name, listeners: settings.client_listeners(), settings });
+        let file_name = files
+            .iter()
+            .find(|file| file.id == Some(id))
+            .expect("the id is of a file")
+            .name
+            .clone();
+        nodes.push(ConfiguredNode {
+            id,
+            file_name,
+            listeners: settings.client_listeners(),
+            settings,
+        });
     }
     join_nodes(&nodes, options)
 }
@@ -73,19 +96,31 @@ fn read_file(path: &Path) -> Result<PropertiesFile, String> {
     settings.add_file(path)?;
 
     // With `broker.id=-1`, ZooKeeper assigns an id.
-    let id = settings.value("node.id").or(settings.value("broker.id")).and_then(|id| id.parse().ok());
-    Ok(PropertiesFile { name: path.display().to_string(), id: id.filter(|id| *id >= 0).map(BrokerId), settings })
+    let id =
+        settings.value("node.id").or(settings.value("broker.id")).and_then(|id| id.parse().ok());
+    Ok(PropertiesFile {
+        name: path.display().to_string(),
+        id: id.filter(|id| *id >= 0).map(BrokerId),
+        settings,
+    })
 }
 
 /// The settings of one node's files, of which a later one overrides the earlier ones.
-fn merge<'a>(files: impl Iterator<Item = &'a PropertiesFile>, options: &mut ClusterOptions) -> BrokerSettings {
+fn merge<'a>(
+    files: impl Iterator<Item = &'a PropertiesFile>,
+    options: &mut ClusterOptions,
+) -> BrokerSettings {
     let mut merged = BrokerSettings::default();
     for file in files {
-        let is_replaced = |key: &&str| merged.value(key).is_some_and(|old| file.settings.value(key) != Some(old));
+        let is_replaced =
+            |key: &&str| merged.value(key).is_some_and(|old| file.settings.value(key) != Some(old));
         let replaced: Vec<&str> = file.settings.keys().filter(is_replaced).collect();
-        let remark = format!("{} overrides an earlier --config in {}", file.name, replaced.join(", "));
+        let remark =
+            format!("{} overrides an earlier --config in {}", file.name, replaced.join(", "));
         if replaced.contains(&"listeners") {
-            options.warnings.push(format!("{remark}: for a broker of its own, each file needs another node.id"));
+            options.warnings.push(format!(
+                "{remark}: for a broker of its own, each file needs another node.id"
+            ));
         } else if !replaced.is_empty() && !options.notices.contains(&remark) {
             options.notices.push(remark);
         }
@@ -96,38 +131,57 @@ fn merge<'a>(files: impl Iterator<Item = &'a PropertiesFile>, options: &mut Clus
 }
 
 /// The settings of the first broker, for a cluster of these nodes.
-fn join_nodes(nodes: &[ConfiguredNode], options: &mut ClusterOptions) -> Result<BrokerSettings, String> {
-    let brokers: Vec<&ConfiguredNode> = nodes.iter().filter(|node| node.has_role("broker")).collect();
-    let first = brokers.first().ok_or("no file of --config has the role broker: add the file of a broker")?;
-    let names: Vec<String> = nodes.iter().map(|node| format!("{} ({})", node.id, node.file_name)).collect();
+fn join_nodes(
+    nodes: &[ConfiguredNode],
+    options: &mut ClusterOptions,
+) -> Result<BrokerSettings, String> {
+    let brokers: Vec<&ConfiguredNode> =
+        nodes.iter().filter(|node| node.has_role("broker")).collect();
+    let first = brokers
+        .first()
+        .ok_or("no file of --config has the role broker: add the file of a broker")?;
+    let names: Vec<String> =
+        nodes.iter().map(|node| format!("{} ({})", node.id, node.file_name)).collect();
     options.notices.push(format!("--config has the nodes {}", names.join(", ")));
 
     for node in nodes {
-        let keys = node.settings.differing_keys(&first.settings, node.has_role("broker")).join(", ");
+        let keys =
+            node.settings.differing_keys(&first.settings, node.has_role("broker")).join(", ");
         if !keys.is_empty() {
-            let warning =
-                format!("{} gets these settings from {}, and not its own: {keys}", node.file_name, first.file_name);
+            let warning = format!(
+                "{} gets these settings from {}, and not its own: {keys}",
+                node.file_name, first.file_name
+            );
             options.warnings.push(warning);
         }
     }
 
     let mut settings = first.settings.clone();
-    let racks: Vec<&str> = brokers.iter().filter_map(|node| node.settings.value("broker.rack")).collect();
+    let racks: Vec<&str> =
+        brokers.iter().filter_map(|node| node.settings.value("broker.rack")).collect();
     if !racks.is_empty() {
         settings.add_value("broker.rack", &racks.join(","), "broker.rack");
     }
     settings.set_nodes(ClusterNodes {
         ids: brokers.iter().map(|node| node.id).collect(),
-        controllers: nodes.iter().filter(|node| node.has_role("controller")).map(|node| node.id).collect(),
+        controllers: nodes
+            .iter()
+            .filter(|node| node.has_role("controller"))
+            .map(|node| node.id)
+            .collect(),
         listeners: assign_ports(&brokers, options),
     });
     Ok(settings)
 }
 
 /// Gives each broker the listeners of the first, on the ports of its own file.
-fn assign_ports(brokers: &[&ConfiguredNode], options: &mut ClusterOptions) -> Vec<PublishedListener> {
+fn assign_ports(
+    brokers: &[&ConfiguredNode],
+    options: &mut ClusterOptions,
+) -> Vec<PublishedListener> {
     let first = brokers[0];
-    let declared_ports: BTreeSet<u16> = brokers.iter().flat_map(|node| &node.listeners).map(|own| own.port).collect();
+    let declared_ports: BTreeSet<u16> =
+        brokers.iter().flat_map(|node| &node.listeners).map(|own| own.port).collect();
     let mut taken = BTreeSet::new();
     let mut published = Vec::new();
     for listener in &first.listeners {
@@ -137,13 +191,16 @@ fn assign_ports(brokers: &[&ConfiguredNode], options: &mut ClusterOptions) -> Ve
         for node in brokers {
             let own = node.listeners.iter().find(|own| own.name == *name).unwrap_or(listener);
             // Files for several machines have the same port.
-            let is_free = |port: &u16| !taken.contains(port) && (*port == own.port || !declared_ports.contains(port));
+            let is_free = |port: &u16| {
+                !taken.contains(port) && (*port == own.port || !declared_ports.contains(port))
+            };
             let port = (own.port..=u16::MAX).find(is_free).filter(|_| own.port != 0).unwrap_or(0);
             taken.insert(port);
             ports.push(port);
 
             let is_as_declared = port == own.advertised_port
-                && (LOCAL_HOSTS.contains(&own.advertised_host.as_str()) || options.advertise.is_some());
+                && (LOCAL_HOSTS.contains(&own.advertised_host.as_str())
+                    || options.advertise.is_some());
             if !is_as_declared {
                 options.warnings.push(format!(
                     "{}: {name} is advertised as {}:{port}, not {}:{}; --listen and --advertise set the host of all brokers",
@@ -158,10 +215,17 @@ fn assign_ports(brokers: &[&ConfiguredNode], options: &mut ClusterOptions) -> Ve
     }
 
     for node in brokers {
-        for own in node.listeners.iter().filter(|own| published.iter().all(|listener| listener.name != own.name)) {
+        for own in node
+            .listeners
+            .iter()
+            .filter(|own| published.iter().all(|listener| listener.name != own.name))
+        {
             let DeclaredListener { name, port, .. } = own;
             let remedy = format!("add the listener to {}", first.file_name);
-            options.warnings.push(format!("{}: the port {port} of {name} is not opened: {remedy}", node.file_name));
+            options.warnings.push(format!(
+                "{}: the port {port} of {name} is not opened: {remedy}",
+                node.file_name
+            ));
         }
     }
     published
@@ -169,10 +233,18 @@ fn assign_ports(brokers: &[&ConfiguredNode], options: &mut ClusterOptions) -> Ve
 
 impl BrokerSettings {
     /// The settings in which a node differs from the first broker, whose settings all nodes get. Ids, ports and paths do not count.
-    pub fn differing_keys<'a>(&'a self, first: &'a BrokerSettings, is_broker: bool) -> Vec<&'a str> {
+    pub fn differing_keys<'a>(
+        &'a self,
+        first: &'a BrokerSettings,
+        is_broker: bool,
+    ) -> Vec<&'a str> {
         // A controller need not repeat the settings of brokers.
         let keys: BTreeSet<&str> = self.keys().chain(first.keys().filter(|_| is_broker)).collect();
-        let is_per_node = |key: &str| key == "create.topics" || key.split('.').any(|word| NODE_WORDS.contains(&word));
-        keys.into_iter().filter(|key| self.value(key) != first.value(key) && !is_per_node(key)).collect()
+        let is_per_node = |key: &str| {
+            key == "create.topics" || key.split('.').any(|word| NODE_WORDS.contains(&word))
+        };
+        keys.into_iter()
+            .filter(|key| self.value(key) != first.value(key) && !is_per_node(key))
+            .collect()
     }
 }

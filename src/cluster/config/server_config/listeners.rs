@@ -28,11 +28,14 @@ const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const LISTENER_PREFIX: &str = "listener.name.";
 
 /// The prefixes of the settings that describe a key store or a trust store.
-const STORE_PREFIXES: [&str; 4] = ["ssl.certificate.", "ssl.key.", "ssl.keystore.", "ssl.truststore."];
+const STORE_PREFIXES: [&str; 4] =
+    ["ssl.certificate.", "ssl.key.", "ssl.keystore.", "ssl.truststore."];
 /// The prefixes of the settings that Kafka has for each listener, and the brokers here for all listeners.
-const SHARED_PREFIXES: [&str; 3] = ["connections.max.reauth.ms", "sasl.oauthbearer.", "ssl.principal.mapping.rules"];
+const SHARED_PREFIXES: [&str; 3] =
+    ["connections.max.reauth.ms", "sasl.oauthbearer.", "ssl.principal.mapping.rules"];
 /// The prefixes of the settings for one SASL mechanism, after [`normalize`].
-const MECHANISM_PREFIXES: [&str; 5] = ["plain.", "scram.sha.256.", "scram.sha.512.", "oauthbearer.", "gssapi."];
+const MECHANISM_PREFIXES: [&str; 5] =
+    ["plain.", "scram.sha.256.", "scram.sha.512.", "oauthbearer.", "gssapi."];
 
 /// One listener of a list: `NAME://HOST:PORT`.
 #[derive(Clone)]
@@ -55,7 +58,8 @@ pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings)
     let declared = settings.listener_names();
     let configured = match settings.nodes.take() {
         Some(nodes) => {
-            let is_published = |name: &&str| nodes.listeners.iter().any(|listener| listener.name == *name);
+            let is_published =
+                |name: &&str| nodes.listeners.iter().any(|listener| listener.name == *name);
             portless.extend(declared.iter().map(String::as_str).filter(|name| !is_published(name)));
             Some(configure_published(nodes.listeners, options, settings))
         }
@@ -82,10 +86,13 @@ fn configure_published(
     options: &ClusterOptions,
     settings: &mut BrokerSettings,
 ) -> Vec<ExtraListenerOptions> {
-    let [listeners, advertised, protocols] = [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
+    let [listeners, advertised, protocols] =
+        [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
     for list in [listeners, advertised].iter().flatten().filter(|list| !list.is_imported()) {
         let reason = match options.project {
-            Some(_) => "the compose file decides the ports: set its variable, as in --set KAFKA_LISTENERS=…",
+            Some(_) => {
+                "the compose file decides the ports: set its variable, as in --set KAFKA_LISTENERS=…"
+            }
             None => "the files of --config decide the ports: change it there",
         };
         settings.refuse(list, reason);
@@ -95,7 +102,14 @@ fn configure_published(
         let protocol = protocol.map_err(|reason| settings.refuse_at(PROTOCOLS, reason)).ok()?;
         let host = Some(options.advertise.clone().unwrap_or(host));
         let defaults = ExtraListenerOptions::sasl_ssl(ports.first().copied(), 0);
-        Some(ExtraListenerOptions { name, protocol, host, ports, listen: Some(options.listen), ..defaults })
+        Some(ExtraListenerOptions {
+            name,
+            protocol,
+            host,
+            ports,
+            listen: Some(options.listen),
+            ..defaults
+        })
     };
     published.into_iter().filter_map(configure).collect()
 }
@@ -106,26 +120,43 @@ fn parse_configured(
     settings: &mut BrokerSettings,
     controllers: &[&str],
 ) -> Option<Vec<ExtraListenerOptions>> {
-    let [listeners, advertised, protocols] = [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
+    let [listeners, advertised, protocols] =
+        [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
     let origin = listeners.as_ref().or(advertised.as_ref())?;
     let mut parse = |list: &BrokerSetting| {
-        let specs = parse_listeners(&list.value).map_err(|reason| settings.refuse(list, reason)).ok()?;
-        Some(specs.into_iter().filter(|spec| !controllers.contains(&spec.name.as_str())).collect::<Vec<_>>())
+        let specs =
+            parse_listeners(&list.value).map_err(|reason| settings.refuse(list, reason)).ok()?;
+        Some(
+            specs
+                .into_iter()
+                .filter(|spec| !controllers.contains(&spec.name.as_str()))
+                .collect::<Vec<_>>(),
+        )
     };
-    let default = ListenerSpec { name: "PLAINTEXT".to_owned(), host: String::new(), port: options.first_port };
+    let default = ListenerSpec {
+        name: "PLAINTEXT".to_owned(),
+        host: String::new(),
+        port: options.first_port,
+    };
     let own = listeners.as_ref().map_or(Some(vec![default]), &mut parse);
     let public = advertised.as_ref().map_or(Some(Vec::new()), &mut parse);
     let own = own?;
     let public = public?;
-    if let Some((list, unknown)) = advertised.as_ref().zip(public.iter().find(|one| !is_named(&own, &one.name))) {
-        settings.refuse(list, format!("there is no listener {}: add it to {LISTENERS}", unknown.name));
+    if let Some((list, unknown)) =
+        advertised.as_ref().zip(public.iter().find(|one| !is_named(&own, &one.name)))
+    {
+        settings
+            .refuse(list, format!("there is no listener {}: add it to {LISTENERS}", unknown.name));
     }
     let mut configured = Vec::new();
     for spec in &own {
         let public = public.iter().find(|one| one.name == spec.name);
-        let protocol = listener_protocol(&spec.name, protocols.as_ref().map(|map| map.value.as_str()));
-        let protocol = protocol.map_err(|reason| settings.refuse(protocols.as_ref().unwrap_or(origin), reason));
-        let listen = listen_address(spec, options.listen).map_err(|reason| settings.refuse(origin, reason));
+        let protocol =
+            listener_protocol(&spec.name, protocols.as_ref().map(|map| map.value.as_str()));
+        let protocol = protocol
+            .map_err(|reason| settings.refuse(protocols.as_ref().unwrap_or(origin), reason));
+        let listen =
+            listen_address(spec, options.listen).map_err(|reason| settings.refuse(origin, reason));
         let (Ok(protocol), Ok(listen)) = (protocol, listen) else { continue };
         let is_imported = advertised.as_ref().is_some_and(BrokerSetting::is_imported);
         configured.push(ExtraListenerOptions {
@@ -137,7 +168,8 @@ fn parse_configured(
             ..ExtraListenerOptions::sasl_ssl(Some(spec.port), spec.port)
         });
     }
-    interleave_ports(&mut configured, options.brokers).unwrap_or_else(|reason| settings.refuse(origin, reason));
+    interleave_ports(&mut configured, options.brokers)
+        .unwrap_or_else(|reason| settings.refuse(origin, reason));
     Some(configured).filter(|configured| !configured.is_empty())
 }
 
@@ -165,9 +197,9 @@ pub(super) fn listener_protocol(name: &str, map: Option<&str>) -> Result<Securit
     let mut pairs = split_list(map.unwrap_or_default()).filter_map(|pair| pair.split_once(':'));
     match pairs.find(|(listener, _)| listener.trim().eq_ignore_ascii_case(name)) {
         Some((_, protocol)) => protocol.parse(),
-        None => name
-            .parse()
-            .map_err(|_| format!("the listener {name} has no protocol: add {name}:PLAINTEXT to {PROTOCOLS}")),
+        None => name.parse().map_err(|_| {
+            format!("the listener {name} has no protocol: add {name}:PLAINTEXT to {PROTOCOLS}")
+        }),
     }
 }
 
@@ -176,13 +208,20 @@ fn listen_address(spec: &ListenerSpec, default: IpAddr) -> Result<IpAddr, String
     let ListenerSpec { name, host, .. } = spec;
     match host.parse() {
         Ok(address) => Ok(address),
-        Err(_) if host == "localhost" => Ok(if default.is_loopback() { default } else { Ipv4Addr::LOCALHOST.into() }),
+        Err(_) if host == "localhost" => {
+            Ok(if default.is_loopback() { default } else { Ipv4Addr::LOCALHOST.into() })
+        }
         // All addresses include that of the name, which a container may not resolve.
         Err(_) if host.is_empty() || default.is_unspecified() => Ok(default),
         Err(_) => {
-            let resolved = (host.as_str(), 0).to_socket_addrs().ok().and_then(|mut addresses| addresses.next());
+            let resolved = (host.as_str(), 0)
+                .to_socket_addrs()
+                .ok()
+                .and_then(|mut addresses| addresses.next());
             let unknown = || {
-                format!("{name} listens on {host}, which has no address here: write localhost, or use --listen 0.0.0.0")
+                format!(
+                    "{name} listens on {host}, which has no address here: write localhost, or use --listen 0.0.0.0"
+                )
             };
             resolved.map(|address| address.ip()).ok_or_else(unknown)
         }
@@ -213,7 +252,8 @@ fn advertised_host(
 
 /// Gives each further broker the next ports that no listener has. Broker 1 keeps its ports, also if they are neighbours.
 fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Result<(), String> {
-    let mut fixed: Vec<_> = listeners.iter_mut().filter(|listener| listener.first_port != 0).collect();
+    let mut fixed: Vec<_> =
+        listeners.iter_mut().filter(|listener| listener.first_port != 0).collect();
     let mut taken = BTreeSet::new();
     for index in 0..brokers {
         for listener in &mut fixed {
@@ -221,10 +261,14 @@ fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Resu
             let first = listener.first_port;
             let last = if index == 0 { first } else { u16::MAX };
             let port = (first..=last).find(|port| taken.insert(*port));
-            listener.ports.push(port.ok_or_else(|| format!("{name} finds no port from {first} on: move it"))?);
+            listener.ports.push(
+                port.ok_or_else(|| format!("{name} finds no port from {first} on: move it"))?,
+            );
         }
     }
-    for listener in fixed.iter_mut().filter(|one| one.ports.windows(2).all(|pair| pair[0] + 1 == pair[1])) {
+    for listener in
+        fixed.iter_mut().filter(|one| one.ports.windows(2).all(|pair| pair[0] + 1 == pair[1]))
+    {
         listener.ports.clear();
     }
     Ok(())
@@ -234,7 +278,9 @@ fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Resu
 fn choose_plain_listener(options: &mut ClusterOptions, first_own: usize, is_imported: bool) {
     // The name of a container need not resolve where the console runs.
     let is_usable = |listener: &ExtraListenerOptions| {
-        !listener.is_secured() && listener.advertised_port.is_none() && (!is_imported || listener.advertises_loopback())
+        !listener.is_secured()
+            && listener.advertised_port.is_none()
+            && (!is_imported || listener.advertises_loopback())
     };
     let default_host = options.advertised_host();
     for listener in &mut options.listeners[..first_own] {
@@ -267,16 +313,22 @@ fn normalize(name: &str) -> String {
 fn apply_security(options: &mut ClusterOptions, settings: &mut BrokerSettings, portless: &[&str]) {
     logins::apply_general(options, settings);
     let is_general = |key: &str| key == CLIENT_AUTH || key == MECHANISMS || is_store_key(key);
-    let general: SecuritySettings =
-        settings.take_where(is_general).into_iter().map(|setting| (setting.key.clone(), setting)).collect();
+    let general: SecuritySettings = settings
+        .take_where(is_general)
+        .into_iter()
+        .map(|setting| (setting.key.clone(), setting))
+        .collect();
     let mut own = take_prefixed(options, settings, portless);
     // Without a listener that uses them, invalid values are refused all the same.
-    let general_auth = general.get(CLIENT_AUTH).and_then(|setting| parse_client_auth(setting, settings));
-    let general_mechanisms = general.get(MECHANISMS).and_then(|setting| parse_mechanisms(setting, settings));
+    let general_auth =
+        general.get(CLIENT_AUTH).and_then(|setting| parse_client_auth(setting, settings));
+    let general_mechanisms =
+        general.get(MECHANISMS).and_then(|setting| parse_mechanisms(setting, settings));
     for listener in &mut options.listeners {
         let own = own.remove(&listener.name).unwrap_or_default();
         if listener.protocol.uses_sasl() {
-            let mechanisms = own.get(MECHANISMS).and_then(|setting| parse_mechanisms(setting, settings));
+            let mechanisms =
+                own.get(MECHANISMS).and_then(|setting| parse_mechanisms(setting, settings));
             if let Some(mechanisms) = mechanisms.or(general_mechanisms.clone()) {
                 listener.mechanisms = mechanisms;
             }
@@ -284,21 +336,34 @@ fn apply_security(options: &mut ClusterOptions, settings: &mut BrokerSettings, p
         if listener.protocol.uses_tls() {
             // `SASL_SSL` takes it only with the listener's prefix (KIP-684).
             let general_auth = general_auth.filter(|_| listener.protocol == SecurityProtocol::Ssl);
-            let own_auth = own.get(CLIENT_AUTH).and_then(|setting| parse_client_auth(setting, settings));
+            let own_auth =
+                own.get(CLIENT_AUTH).and_then(|setting| parse_client_auth(setting, settings));
             listener.client_auth = own_auth.or(general_auth).unwrap_or_default();
             listener.stores = load_stores(&listener.name, general.iter().chain(&own), settings);
         }
         ignore_unused(&own, listener.protocol.uses_tls(), listener.protocol.uses_sasl(), settings);
     }
-    let any = |uses: fn(SecurityProtocol) -> bool| options.listeners.iter().any(|listener| uses(listener.protocol));
-    ignore_unused(&general, any(SecurityProtocol::uses_tls), any(SecurityProtocol::uses_sasl), settings);
+    let any = |uses: fn(SecurityProtocol) -> bool| {
+        options.listeners.iter().any(|listener| uses(listener.protocol))
+    };
+    ignore_unused(
+        &general,
+        any(SecurityProtocol::uses_tls),
+        any(SecurityProtocol::uses_sasl),
+        settings,
+    );
 }
 
 fn is_store_key(key: &str) -> bool {
     STORE_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
 }
 
-fn ignore_unused(security: &SecuritySettings, uses_tls: bool, uses_sasl: bool, settings: &mut BrokerSettings) {
+fn ignore_unused(
+    security: &SecuritySettings,
+    uses_tls: bool,
+    uses_sasl: bool,
+    settings: &mut BrokerSettings,
+) {
     for (key, setting) in security {
         if !(if key == MECHANISMS { uses_sasl } else { uses_tls }) {
             settings.ignore(setting);
@@ -312,7 +377,8 @@ fn take_prefixed(
     settings: &mut BrokerSettings,
     portless: &[&str],
 ) -> BTreeMap<String, SecuritySettings> {
-    let mut names: Vec<String> = options.listeners.iter().map(|listener| listener.name.clone()).collect();
+    let mut names: Vec<String> =
+        options.listeners.iter().map(|listener| listener.name.clone()).collect();
     names.extend(portless.iter().map(|name| (*name).to_owned()));
     // `SASL_SSL` before `SASL`.
     names.sort_by_key(|name| std::cmp::Reverse(name.len()));
@@ -320,15 +386,20 @@ fn take_prefixed(
     let mut shared = BTreeMap::new();
     for setting in settings.take_where(|key| key.starts_with(LISTENER_PREFIX)) {
         let rest = normalize(&setting.key[LISTENER_PREFIX.len()..]);
-        let found = names.iter().find_map(|name| Some((name, rest.strip_prefix(&format!("{}.", normalize(name)))?)));
+        let found = names
+            .iter()
+            .find_map(|name| Some((name, rest.strip_prefix(&format!("{}.", normalize(name)))?)));
         let Some((name, key)) = found else {
             match setting.origin {
-                SettingOrigin::Option => settings.refuse(&setting, format!("{LISTENERS} has no listener of this name")),
+                SettingOrigin::Option => {
+                    settings.refuse(&setting, format!("{LISTENERS} has no listener of this name"))
+                }
                 _ => settings.ignore_because(&setting, "there is no such listener"),
             }
             continue;
         };
-        let key = MECHANISM_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(key);
+        let key =
+            MECHANISM_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(key);
         if portless.contains(&name.as_str()) {
             settings.note_unneeded(&setting);
         } else if key == CLIENT_AUTH || key == MECHANISMS || is_store_key(key) {
@@ -339,8 +410,14 @@ fn take_prefixed(
             settings.refuse(&setting, reason);
         } else if !SHARED_PREFIXES.iter().any(|prefix| key.starts_with(prefix)) {
             settings.ignore(&setting);
-        } else if shared.insert(key.to_owned(), setting.value.clone()).is_some_and(|other| other != setting.value) {
-            settings.refuse(&setting, "another listener has another value: this setting applies to all listeners here");
+        } else if shared
+            .insert(key.to_owned(), setting.value.clone())
+            .is_some_and(|other| other != setting.value)
+        {
+            settings.refuse(
+                &setting,
+                "another listener has another value: this setting applies to all listeners here",
+            );
         } else {
             settings.add(BrokerSetting { key: key.to_owned(), ..setting });
         }
@@ -348,7 +425,10 @@ fn take_prefixed(
     own
 }
 
-fn parse_client_auth(setting: &BrokerSetting, settings: &mut BrokerSettings) -> Option<SslClientAuth> {
+fn parse_client_auth(
+    setting: &BrokerSetting,
+    settings: &mut BrokerSettings,
+) -> Option<SslClientAuth> {
     let parsed = SslClientAuth::parse(&setting.value);
     if parsed.is_none() {
         settings.refuse(setting, "write none, requested or required");
@@ -356,8 +436,12 @@ fn parse_client_auth(setting: &BrokerSetting, settings: &mut BrokerSettings) -> 
     parsed
 }
 
-fn parse_mechanisms(setting: &BrokerSetting, settings: &mut BrokerSettings) -> Option<Vec<SaslMechanism>> {
-    let parsed: Result<Vec<SaslMechanism>, _> = split_list(&setting.value).map(str::parse).collect();
+fn parse_mechanisms(
+    setting: &BrokerSetting,
+    settings: &mut BrokerSettings,
+) -> Option<Vec<SaslMechanism>> {
+    let parsed: Result<Vec<SaslMechanism>, _> =
+        split_list(&setting.value).map(str::parse).collect();
     parsed.map_err(|reason| settings.refuse(setting, reason)).ok()
 }
 
@@ -367,9 +451,14 @@ fn load_stores<'a>(
     security: impl Iterator<Item = (&'a String, &'a BrokerSetting)>,
     settings: &mut BrokerSettings,
 ) -> ListenerStores {
-    let values =
-        security.filter(|(key, _)| is_store_key(key)).map(|(key, setting)| (key.as_str(), setting.value.as_str()));
-    let properties = ClientProperties::from_values(format!("the listener {listener}"), settings.folder.clone(), values);
+    let values = security
+        .filter(|(key, _)| is_store_key(key))
+        .map(|(key, setting)| (key.as_str(), setting.value.as_str()));
+    let properties = ClientProperties::from_values(
+        format!("the listener {listener}"),
+        settings.folder.clone(),
+        values,
+    );
     ListenerStores::load(&properties).unwrap_or_else(|reason| {
         let (location, reason) = reason.split_once(": ").unwrap_or((listener, &reason));
         settings.refuse_at(location, reason);

@@ -21,7 +21,13 @@ const KNOWN_MODULES: [&str; 3] = ["OAuthBearerLoginModule", "PlainLoginModule", 
 /// Applies the JAAS settings that are for all listeners.
 pub(super) fn apply_general(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
     for user in settings.take_where(|key| key.starts_with(USER_PREFIX)) {
-        add_user(&user.key[USER_PREFIX.len()..], user.value.as_str().into(), &user, options, settings);
+        add_user(
+            &user.key[USER_PREFIX.len()..],
+            user.value.as_str().into(),
+            &user,
+            options,
+            settings,
+        );
     }
     if let Some(line) = settings.take("sasl.jaas.config") {
         apply_line(&line, options, settings);
@@ -40,7 +46,11 @@ pub(super) fn apply_general(options: &mut ClusterOptions, settings: &mut BrokerS
 }
 
 /// Applies a `sasl.jaas.config`.
-pub(super) fn apply_line(line: &BrokerSetting, options: &mut ClusterOptions, settings: &mut BrokerSettings) {
+pub(super) fn apply_line(
+    line: &BrokerSetting,
+    options: &mut ClusterOptions,
+    settings: &mut BrokerSettings,
+) {
     match jaas::parse(&line.value) {
         Ok(login) => apply_login(&login, line, options, settings),
         Err(reason) => settings.refuse(line, reason),
@@ -53,7 +63,8 @@ fn apply_login(
     options: &mut ClusterOptions,
     settings: &mut BrokerSettings,
 ) {
-    let class = login.module.strip_prefix("org.apache.kafka.").and_then(|name| name.rsplit('.').next());
+    let class =
+        login.module.strip_prefix("org.apache.kafka.").and_then(|name| name.rsplit('.').next());
     if !class.is_some_and(|class| KNOWN_MODULES.contains(&class)) {
         let reason = "the brokers cannot run its login module: use Kafka's PlainLoginModule with user_NAME=\"PASSWORD\", \
                       or `kafkarium users add`";
@@ -77,19 +88,36 @@ fn add_user(
     if user.is_empty() || password.reveal().is_empty() {
         return settings.refuse(origin, "each user needs a name and a password");
     }
-    if options.users.insert(user.to_owned(), password.clone()).is_some_and(|other| other != password) {
-        settings.refuse(origin, format!("{user} has another password on another listener: a user has one for all"));
+    if options
+        .users
+        .insert(user.to_owned(), password.clone())
+        .is_some_and(|other| other != password)
+    {
+        settings.refuse(
+            origin,
+            format!("{user} has another password on another listener: a user has one for all"),
+        );
     }
 }
 
 /// Refuses ACL settings under which the cluster could not create the users. It does that without a login.
-pub(super) fn check_provisioning(options: &ClusterOptions, config: &ClusterConfig, settings: &mut BrokerSettings) {
-    if options.users.is_empty() || !config.has_authorizer || config.access.allow_everyone_if_no_acl_found {
+pub(super) fn check_provisioning(
+    options: &ClusterOptions,
+    config: &ClusterConfig,
+    settings: &mut BrokerSettings,
+) {
+    if options.users.is_empty()
+        || !config.has_authorizer
+        || config.access.allow_everyone_if_no_acl_found
+    {
         return;
     }
     let mut super_users = config.access.super_users.clone();
     let is_added = add_anonymous_super_user(options, &mut super_users).is_ok();
     if !(is_added && super_users.contains("User:ANONYMOUS")) {
-        settings.refuse_at("super.users", "add User:ANONYMOUS: the cluster creates its users through a plain listener");
+        settings.refuse_at(
+            "super.users",
+            "add User:ANONYMOUS: the cluster creates its users through a plain listener",
+        );
     }
 }

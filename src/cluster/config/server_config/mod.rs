@@ -98,7 +98,9 @@ pub fn apply_settings(
     let mut scratch = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));
     for setting in settings.take_all() {
         let is_imported = setting.is_imported();
-        let Some(setting) = check_engine_setting(setting, &mut scratch, &mut settings) else { continue };
+        let Some(setting) = check_engine_setting(setting, &mut scratch, &mut settings) else {
+            continue;
+        };
         options.imported_keys.extend(is_imported.then(|| setting.key.clone()));
         options.settings.push(setting);
     }
@@ -113,14 +115,20 @@ pub fn implied_broker_count(settings: &BrokerSettings) -> Option<u8> {
     if let Some(nodes) = &settings.nodes {
         return u8::try_from(nodes.ids.len()).ok();
     }
-    let replicas = REPLICATION_FACTORS.iter().filter_map(|name| settings.get(name)?.value.trim().parse().ok());
+    let replicas =
+        REPLICATION_FACTORS.iter().filter_map(|name| settings.get(name)?.value.trim().parse().ok());
     let count = voter_count(settings).or(settings.describes_node().then_some(1))?;
     Some(replicas.fold(count, u8::max).min(ClusterOptions::MAX_BROKERS))
 }
 
 fn voter_count(settings: &BrokerSettings) -> Option<u8> {
-    let lists = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"].map(|name| settings.get(name));
-    let count = lists.into_iter().flatten().map(|list| split_list(&list.value).count()).find(|count| *count > 0)?;
+    let lists = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"]
+        .map(|name| settings.get(name));
+    let count = lists
+        .into_iter()
+        .flatten()
+        .map(|list| split_list(&list.value).count())
+        .find(|count| *count > 0)?;
     Some(u8::try_from(count).unwrap_or(u8::MAX))
 }
 
@@ -138,7 +146,11 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
         }
     }
     options.broker_ids = settings.nodes.as_ref().map(|nodes| nodes.ids.clone()).unwrap_or_default();
-    for name in ["controller.quorum.voters", "controller.quorum.bootstrap.servers", "inter.broker.listener.name"] {
+    for name in [
+        "controller.quorum.voters",
+        "controller.quorum.bootstrap.servers",
+        "inter.broker.listener.name",
+    ] {
         settings.take(name);
     }
     for id in ["node.id", "broker.id"].map(|name| settings.take(name)).into_iter().flatten() {
@@ -156,7 +168,8 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
         match rack.value.parse() {
             // A compose file has one for each broker.
             Ok(racks)
-                if (options.brokers == 1 || split_list(&rack.value).count() == usize::from(options.brokers))
+                if (options.brokers == 1
+                    || split_list(&rack.value).count() == usize::from(options.brokers))
                     && options.racks.is_none() =>
             {
                 options.racks = Some(racks)
@@ -164,21 +177,32 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
             _ => settings.ignore_because(&rack, "use --racks"),
         }
     }
-    for folder in ["log.dirs", "log.dir", "metadata.log.dir"].map(|name| settings.take(name)).into_iter().flatten() {
+    for folder in ["log.dirs", "log.dir", "metadata.log.dir"]
+        .map(|name| settings.take(name))
+        .into_iter()
+        .flatten()
+    {
         settings.note_unneeded(&folder);
     }
     if let Some(id) = settings.take("cluster.id") {
         let text = id.value.trim();
-        let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_+/=.".contains(&byte));
+        let is_plain =
+            text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_+/=.".contains(&byte));
         if is_plain && (1..=CLUSTER_ID_LENGTH_MAX).contains(&text.len()) {
             options.cluster_id = Some(text.to_owned());
         } else {
-            settings
-                .refuse(&id, format!("write 1 to {CLUSTER_ID_LENGTH_MAX} letters, digits and the characters -_+/=."));
+            settings.refuse(
+                &id,
+                format!(
+                    "write 1 to {CLUSTER_ID_LENGTH_MAX} letters, digits and the characters -_+/=."
+                ),
+            );
         }
     }
     if let Some(protocols) = settings.take("group.coordinator.rebalance.protocols")
-        && !["classic", "consumer", "streams"].iter().all(|name| split_list(&protocols.value).any(|one| one == *name))
+        && !["classic", "consumer", "streams"]
+            .iter()
+            .all(|name| split_list(&protocols.value).any(|one| one == *name))
     {
         settings.note_unneeded(&protocols);
     }
@@ -188,35 +212,47 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
 fn check_replication_factors(brokers: u8, settings: &mut BrokerSettings) {
     for name in REPLICATION_FACTORS {
         let too_many = settings.get(name).filter(|factor| factor.is_imported()).cloned();
-        let exceeds = |factor: &BrokerSetting| factor.value.trim().parse().is_ok_and(|n: u16| n > brokers.into());
+        let exceeds = |factor: &BrokerSetting| {
+            factor.value.trim().parse().is_ok_and(|n: u16| n > brokers.into())
+        };
         let Some(factor) = too_many.filter(exceeds) else { continue };
         if settings.nodes.is_some() {
             // The number of brokers is no choice of the user here.
             settings.ignore_because(&factor, "it is more than the number of brokers");
             settings.add(BrokerSetting { value: brokers.to_string(), ..factor });
         } else {
-            settings
-                .refuse(&factor, format!("it is more than the {brokers} of the cluster: lower it, or use --brokers"));
+            settings.refuse(
+                &factor,
+                format!("it is more than the {brokers} of the cluster: lower it, or use --brokers"),
+            );
         }
     }
 }
 
 /// The topics of `KAFKA_CREATE_TOPICS`, each as `NAME:PARTITIONS:REPLICAS:POLICY`.
 fn take_topics(settings: &mut BrokerSettings) -> Vec<InitialTopic> {
-    let separators = settings.take("create.topics.separator").map_or_else(|| ",".to_owned(), |setting| setting.value);
+    let separators = settings
+        .take("create.topics.separator")
+        .map_or_else(|| ",".to_owned(), |setting| setting.value);
     let Some(list) = settings.take("create.topics") else { return Vec::new() };
     let parse = |text: &str| {
         let mut fields = text.split(':').map(|field| Some(field).filter(|field| !field.is_empty()));
         let name = fields.next()??.to_owned();
         let partitions = fields.next().flatten().map(str::parse).transpose().ok()?;
         let replicas = fields.next().flatten().map(str::parse).transpose().ok()?;
-        let policy =
-            fields.next().flatten().map(|value| KeyValueArg { key: "cleanup.policy".into(), value: value.into() });
+        let policy = fields
+            .next()
+            .flatten()
+            .map(|value| KeyValueArg { key: "cleanup.policy".into(), value: value.into() });
         Some(InitialTopic { name, partitions, replicas, config: policy.into_iter().collect() })
     };
-    let entries = list.value.split(|character: char| character.is_whitespace() || separators.contains(character));
+    let entries = list
+        .value
+        .split(|character: char| character.is_whitespace() || separators.contains(character));
     let mut topics: Vec<InitialTopic> = Vec::new();
-    for entry in entries.map(|entry| entry.trim_matches(['"', '\''])).filter(|entry| !["", "--config"].contains(entry))
+    for entry in entries
+        .map(|entry| entry.trim_matches(['"', '\'']))
+        .filter(|entry| !["", "--config"].contains(entry))
     {
         // The image's script evaluates the policy, so files append `--config KEY=VALUE` to it.
         if let Some(((key, value), topic)) =
@@ -228,7 +264,9 @@ fn take_topics(settings: &mut BrokerSettings) -> Vec<InitialTopic> {
         match parse(entry) {
             Some(topic) => topics.push(topic),
             // The images start without such a topic too.
-            None => settings.ignore_because(&list, &format!("{entry} is not NAME:PARTITIONS:REPLICAS")),
+            None => {
+                settings.ignore_because(&list, &format!("{entry} is not NAME:PARTITIONS:REPLICAS"))
+            }
         }
     }
     topics
@@ -244,7 +282,9 @@ fn check_engine_setting(
         settings.refuse(&setting, reason);
         return None;
     }
-    if setting.key == "authorizer.class.name" && ZOOKEEPER_AUTHORIZERS.contains(&setting.value.trim()) {
+    if setting.key == "authorizer.class.name"
+        && ZOOKEEPER_AUTHORIZERS.contains(&setting.value.trim())
+    {
         AUTHORIZER.clone_into(&mut setting.value);
     }
     match set_static_config(scratch, &setting.key, &setting.value) {
@@ -256,7 +296,9 @@ fn check_engine_setting(
         }
         Err(StaticConfigError::NoEffect { .. }) => settings.ignore(&setting),
         // Kafka starts with unknown settings too. Files and variables have those of other versions, vendors and programs.
-        Err(StaticConfigError::UnknownName { .. }) if setting.is_imported() && is_of_environment(&setting.key) => {
+        Err(StaticConfigError::UnknownName { .. })
+            if setting.is_imported() && is_of_environment(&setting.key) =>
+        {
             settings.note_unneeded(&setting);
         }
         Err(StaticConfigError::UnknownName { nearest, .. }) if setting.is_imported() => {
@@ -290,6 +332,7 @@ fn unsupported_reason(key: &str, value: &str) -> Option<String> {
     }
     let (_, built_in) = PLUGIN_SETTINGS.iter().find(|(name, _)| *name == key)?;
     let class = value.rsplit('.').next().unwrap_or_default();
-    let is_supported = value.is_empty() || value.starts_with("org.apache.kafka.") && built_in.contains(&class);
+    let is_supported =
+        value.is_empty() || value.starts_with("org.apache.kafka.") && built_in.contains(&class);
     (!is_supported).then(|| "the brokers cannot run a Java class: remove the setting".to_owned())
 }

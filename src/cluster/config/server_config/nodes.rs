@@ -61,7 +61,8 @@ impl BrokerSettings {
     pub fn client_listeners(&mut self) -> Vec<DeclaredListener> {
         self.complete_listeners(DEFAULT_PORT);
         let controllers = self.value(CONTROLLER_NAMES).unwrap_or_default().to_ascii_uppercase();
-        let advertised: Vec<_> = split_listeners(self.value(ADVERTISED).unwrap_or_default()).collect();
+        let advertised: Vec<_> =
+            split_listeners(self.value(ADVERTISED).unwrap_or_default()).collect();
         let own = split_listeners(self.value(LISTENERS).unwrap_or("PLAINTEXT://:9092"));
         let declare = |(name, host, port): (String, &str, Option<u16>)| {
             let public = advertised.iter().find(|(other, ..)| *other == name);
@@ -75,7 +76,9 @@ impl BrokerSettings {
                 name,
             }
         };
-        own.filter(|(name, ..)| !split_list(&controllers).any(|one| one == name)).map(declare).collect()
+        own.filter(|(name, ..)| !split_list(&controllers).any(|one| one == name))
+            .map(declare)
+            .collect()
     }
 
     /// The names of all listeners that the settings declare.
@@ -87,7 +90,8 @@ impl BrokerSettings {
     pub(super) fn complete_listeners(&mut self, default_port: u16) {
         self.convert_host_and_port(default_port);
         let is_in_map = listener_protocol(CONTROLLER, self.value(PROTOCOLS)).is_ok();
-        let quorum = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+        let quorum =
+            ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
         // With ZooKeeper it can be a listener like any other.
         if !is_in_map || quorum.iter().any(|key| self.get(key).is_some()) {
             self.add_default(CONTROLLER_NAMES, CONTROLLER);
@@ -102,11 +106,12 @@ impl BrokerSettings {
             (describes_node || !setting.is_imported())
                 && (!setting.key.ends_with("port") || setting.value.trim().parse::<u16>().is_ok())
         };
-        for (list, keys) in
-            [(LISTENERS, ["host.name", "port"]), (ADVERTISED, ["advertised.host.name", "advertised.port"])]
-        {
-            let plain =
-                split_listeners(self.value(LISTENERS).unwrap_or("PLAINTEXT://")).find(|one| one.0 == "PLAINTEXT");
+        for (list, keys) in [
+            (LISTENERS, ["host.name", "port"]),
+            (ADVERTISED, ["advertised.host.name", "advertised.port"]),
+        ] {
+            let plain = split_listeners(self.value(LISTENERS).unwrap_or("PLAINTEXT://"))
+                .find(|one| one.0 == "PLAINTEXT");
             let plain_port = plain.map(|(.., port)| port.unwrap_or(default_port));
             let applies = self.get(list).is_none() && plain_port.is_some();
             let [host, port] = keys.map(|key| match self.take(key) {
@@ -116,9 +121,18 @@ impl BrokerSettings {
                 }
                 taken => taken,
             });
-            let Some(origin) = host.as_ref().or(port.as_ref()).map(|setting| setting.origin.clone()) else { continue };
-            let port = port.map_or_else(|| plain_port.unwrap_or(default_port).to_string(), |port| port.value);
-            let value = format!("PLAINTEXT://{}:{}", host.as_ref().map_or("", |host| host.value.trim()), port.trim());
+            let Some(origin) =
+                host.as_ref().or(port.as_ref()).map(|setting| setting.origin.clone())
+            else {
+                continue;
+            };
+            let port = port
+                .map_or_else(|| plain_port.unwrap_or(default_port).to_string(), |port| port.value);
+            let value = format!(
+                "PLAINTEXT://{}:{}",
+                host.as_ref().map_or("", |host| host.value.trim()),
+                port.trim()
+            );
             self.add(BrokerSetting { key: list.to_owned(), value, origin });
         }
     }

@@ -44,7 +44,9 @@ impl BrokerSetting {
     fn location(&self) -> String {
         match &self.origin {
             SettingOrigin::Option => format!("--set {}", self.key),
-            SettingOrigin::File { path, line } => format!("{}, line {line}: {}", path.display(), self.key),
+            SettingOrigin::File { path, line } => {
+                format!("{}, line {line}: {}", path.display(), self.key)
+            }
             SettingOrigin::Variable(name) => name.clone(),
             SettingOrigin::Default => self.key.clone(),
         }
@@ -112,7 +114,11 @@ impl BrokerSettings {
     /// Adds the default of an image, unless the setting has a value. No message lists it as one without effect.
     pub fn add_default(&mut self, key: &str, value: &str) {
         if self.get(key).is_none() {
-            self.add(BrokerSetting { key: key.to_owned(), value: value.to_owned(), origin: SettingOrigin::Default });
+            self.add(BrokerSetting {
+                key: key.to_owned(),
+                value: value.to_owned(),
+                origin: SettingOrigin::Default,
+            });
         }
     }
 
@@ -148,13 +154,16 @@ impl BrokerSettings {
 
     /// Whether a file or the variables name the listeners.
     pub(super) fn has_imported_listeners(&self) -> bool {
-        ["listeners", "advertised.listeners"].iter().any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
+        ["listeners", "advertised.listeners"]
+            .iter()
+            .any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
     }
 
     /// Whether a file or the variables are those of one node, and not only settings for any cluster.
     pub(super) fn describes_node(&self) -> bool {
         let keys = ["node.id", "broker.id", "zookeeper.connect", "advertised.host.name"];
-        self.has_imported_listeners() || keys.iter().any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
+        self.has_imported_listeners()
+            || keys.iter().any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
     }
 
     /// Removes a setting, which the caller applies.
@@ -175,8 +184,8 @@ impl BrokerSettings {
     pub(super) fn ignore(&mut self, setting: &BrokerSetting) {
         let has_any = |parts: &[&str]| parts.iter().any(|part| setting.key.contains(part));
         // Nodes exchange messages without sockets, so nothing between them needs to be secured.
-        let is_for_security =
-            has_any(&["sasl.", "security.", "ssl."]) && !has_any(&["inter.broker", "controller", "zookeeper"]);
+        let is_for_security = has_any(&["sasl.", "security.", "ssl."])
+            && !has_any(&["inter.broker", "controller", "zookeeper"]);
         if is_for_security {
             self.ignore_name(setting, setting.written_name().to_owned());
         } else {

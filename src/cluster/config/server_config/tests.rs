@@ -13,7 +13,8 @@ const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginMod
 
 fn apply_options(settings: &[&str]) -> Result<ClusterOptions, String> {
     let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
-    apply_own_settings(ClusterOptions { settings, ..ClusterOptions::default() }).map_err(|error| error.to_string())
+    apply_own_settings(ClusterOptions { settings, ..ClusterOptions::default() })
+        .map_err(|error| error.to_string())
 }
 
 fn to_variables(lines: &[&str]) -> BTreeMap<String, String> {
@@ -23,9 +24,11 @@ fn to_variables(lines: &[&str]) -> BTreeMap<String, String> {
 
 /// Applies variables as the image does, with all its folders at `mounted`.
 fn apply_variables(lines: &[&str], mounted: &Path) -> Result<ClusterOptions, String> {
-    let targets = ["/mnt/shared/config", "/etc/kafka/secrets", "/opt/bitnami/kafka/config/certs"].map(Path::new);
-    let folders =
-        ContainerFiles::from_mounts(targets.iter().chain([&mounted]).map(|at| (at.into(), mounted.into())).collect());
+    let targets = ["/mnt/shared/config", "/etc/kafka/secrets", "/opt/bitnami/kafka/config/certs"]
+        .map(Path::new);
+    let folders = ContainerFiles::from_mounts(
+        targets.iter().chain([&mounted]).map(|at| (at.into(), mounted.into())).collect(),
+    );
     let mut settings = BrokerSettings::default();
     folders.mounted_properties().map(|path| settings.add_file(&path)).transpose()?;
     settings.add_variables(&to_variables(lines), &folders);
@@ -53,10 +56,19 @@ fn listeners_are_read_as_kafka_writes_them() {
         "num.partitions=6",
     ])
     .expect("fine");
-    assert_eq!((options.first_port, options.settings.len(), options.start_warnings()), (19_092, 1, Vec::new()));
-    let listeners: Vec<_> =
-        options.listeners.iter().map(|one| (one.name.as_str(), one.protocol, one.first_port)).collect();
-    assert_eq!(listeners, [("CLIENTS", SecurityProtocol::SaslSsl, 19_192), ("SSL", SecurityProtocol::Ssl, 19_292)]);
+    assert_eq!(
+        (options.first_port, options.settings.len(), options.start_warnings()),
+        (19_092, 1, Vec::new())
+    );
+    let listeners: Vec<_> = options
+        .listeners
+        .iter()
+        .map(|one| (one.name.as_str(), one.protocol, one.first_port))
+        .collect();
+    assert_eq!(
+        listeners,
+        [("CLIENTS", SecurityProtocol::SaslSsl, 19_192), ("SSL", SecurityProtocol::Ssl, 19_292)]
+    );
     let clients = &options.listeners[0];
     assert_eq!(clients.host.as_deref(), Some("lab.example"));
     assert_eq!(
@@ -64,7 +76,10 @@ fn listeners_are_read_as_kafka_writes_them() {
         (SslClientAuth::None, &[SaslMechanism::ScramSha256][..])
     );
     assert_eq!(options.listeners[1].client_auth, SslClientAuth::Required);
-    assert_eq!(apply_options(&["num.partitions=6"]).map(|options| options.listeners), Ok(Vec::new()));
+    assert_eq!(
+        apply_options(&["num.partitions=6"]).map(|options| options.listeners),
+        Ok(Vec::new())
+    );
 }
 
 #[test]
@@ -79,10 +94,14 @@ fn settings_with_the_prefix_of_a_listener_override_the_general_ones() {
         "listener.name.ssl.ssl.client.auth=none",
     ])
     .expect("fine");
-    let client_auth: Vec<_> = options.listeners.iter().map(|listener| listener.client_auth).collect();
+    let client_auth: Vec<_> =
+        options.listeners.iter().map(|listener| listener.client_auth).collect();
     assert_eq!(client_auth, [SslClientAuth::Required, SslClientAuth::None]);
     assert_eq!(options.listeners[0].mechanisms, [SaslMechanism::Plain]);
-    assert_eq!(options.settings, ["sasl.oauthbearer.expected.audience=shop".parse().expect("a setting")]);
+    assert_eq!(
+        options.settings,
+        ["sasl.oauthbearer.expected.audience=shop".parse().expect("a setting")]
+    );
 }
 
 #[test]
@@ -97,19 +116,32 @@ fn settings_that_describe_what_the_cluster_does_are_accepted_without_a_warning()
         "group.coordinator.rebalance.protocols=classic,consumer,streams,share",
     ]);
     let advertise = Some("localhost".to_owned());
-    assert_eq!(options, Ok(ClusterOptions { advertise, has_configured_listeners: true, ..ClusterOptions::default() }));
+    assert_eq!(
+        options,
+        Ok(ClusterOptions {
+            advertise,
+            has_configured_listeners: true,
+            ..ClusterOptions::default()
+        })
+    );
 }
 
 #[test]
 fn one_error_has_every_setting_that_cannot_work() {
     let cases = [
-        ("listeners=PLAINTEXT://:9092,OUTSIDE://:9093", "add OUTSIDE:PLAINTEXT to listener.security.protocol.map"),
+        (
+            "listeners=PLAINTEXT://:9092,OUTSIDE://:9093",
+            "add OUTSIDE:PLAINTEXT to listener.security.protocol.map",
+        ),
         ("advertised.listeners=INSIDE://lab:9092", "there is no listener INSIDE"),
         ("process.roles=controller", "this node has no broker"),
         ("ssl.client.auth=perhaps", "none, requested or required"),
         ("sasl.enabled.mechanisms=GSSAPI", "GSSAPI"),
         ("listener.name.other.ssl.client.auth=none", "no listener of this name"),
-        ("sasl.jaas.config=com.example.Ldap required password=\"hunter2\";", "`kafkarium users add`"),
+        (
+            "sasl.jaas.config=com.example.Ldap required password=\"hunter2\";",
+            "`kafkarium users add`",
+        ),
         ("create.topic.policy.class.name=com.example.Policy", "cannot run a Java class"),
         ("remote.log.storage.system.enable=true", "no tiered storage"),
         ("num.partitions=none", "num.partitions"),
@@ -118,10 +150,16 @@ fn one_error_has_every_setting_that_cannot_work() {
     let refused = apply_options(&cases.map(|(setting, _)| setting)).expect_err("invalid");
     for (setting, reason) in cases {
         let place = format!("--set {}: ", setting.split('=').next().expect("a key"));
-        assert!(refused.lines().any(|line| line.contains(&place) && line.contains(reason)), "{setting}: {refused}");
+        assert!(
+            refused.lines().any(|line| line.contains(&place) && line.contains(reason)),
+            "{setting}: {refused}"
+        );
     }
     assert!(!refused.contains("hunter2"), "{refused}");
-    assert!(apply_options(&["listeners=9092"]).is_err_and(|reason| reason.contains("write NAME://HOST:PORT")));
+    assert!(
+        apply_options(&["listeners=9092"])
+            .is_err_and(|reason| reason.contains("write NAME://HOST:PORT"))
+    );
 }
 
 #[test]
@@ -158,7 +196,9 @@ fn the_variables_of_one_node_start_one_broker_and_list_what_has_no_effect() {
     );
     assert_eq!(
         options.notices,
-        ["not needed, and of no effect here: KAFKA_HEAP_OPTS, KAFKA_LOG_DIRS, KAFKA_NUM_IO_THREADS"]
+        [
+            "not needed, and of no effect here: KAFKA_HEAP_OPTS, KAFKA_LOG_DIRS, KAFKA_NUM_IO_THREADS"
+        ]
     );
 }
 
@@ -171,19 +211,30 @@ fn the_first_of_three_nodes_starts_three_brokers_on_mapped_ports() {
         "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://localhost:29092",
     ])
     .expect("fine");
-    assert_eq!((options.brokers, options.voter_count(), options.is_plain_listener_internal), (3, 3, true));
+    assert_eq!(
+        (options.brokers, options.voter_count(), options.is_plain_listener_internal),
+        (3, 3, true)
+    );
     assert_eq!((options.first_port, options.listen.is_loopback()), (0, true));
-    assert_eq!(options.listener_lines()[0], "PLAINTEXT on 0.0.0.0:9092-9094, advertised as localhost:29092-29094");
+    assert_eq!(
+        options.listener_lines()[0],
+        "PLAINTEXT on 0.0.0.0:9092-9094, advertised as localhost:29092-29094"
+    );
     let brokers = |lines: &[&str]| without_files(lines).map(|options| options.brokers);
-    assert_eq!(brokers(&["KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1", "KAFKA_DEFAULT_REPLICATION_FACTOR=2"]), Ok(2));
+    assert_eq!(
+        brokers(&["KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1", "KAFKA_DEFAULT_REPLICATION_FACTOR=2"]),
+        Ok(2)
+    );
     assert_eq!(brokers(&["KAFKA_NUM_PARTITIONS=2"]), Ok(3));
 }
 
 #[test]
 fn without_listeners_a_broker_listens_on_the_advertised_ports() {
-    let options = without_files(&["KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:29092"]).expect("fine");
+    let options =
+        without_files(&["KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:29092"]).expect("fine");
     assert_eq!((options.first_port, options.is_plain_listener_internal), (29_092, false));
-    let options = without_files(&["KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://:9092"]).expect("fine");
+    let options =
+        without_files(&["KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://:9092"]).expect("fine");
     let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
     assert!(options.listener_lines()[0].ends_with(&format!("advertised as {machine}:9092")));
 }
@@ -192,9 +243,16 @@ fn without_listeners_a_broker_listens_on_the_advertised_ports() {
 fn users_come_from_a_jaas_line_a_jaas_file_and_the_lists_of_bitnami() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("jaas.conf");
-    fs::write(&file, format!("KafkaServer {{ {PLAIN_MODULE} user_bo=\"2\"; }};\nClient {{ A required user_no=x; }};"))
-        .expect("written");
-    let line = format!("KAFKA_LISTENER_NAME_SASL__PLAINTEXT_PLAIN_SASL_JAAS_CONFIG={PLAIN_MODULE} user_ann=\"1\";");
+    fs::write(
+        &file,
+        format!(
+            "KafkaServer {{ {PLAIN_MODULE} user_bo=\"2\"; }};\nClient {{ A required user_no=x; }};"
+        ),
+    )
+    .expect("written");
+    let line = format!(
+        "KAFKA_LISTENER_NAME_SASL__PLAINTEXT_PLAIN_SASL_JAAS_CONFIG={PLAIN_MODULE} user_ann=\"1\";"
+    );
     let variables = [
         "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092",
         &line,
@@ -203,11 +261,19 @@ fn users_come_from_a_jaas_line_a_jaas_file_and_the_lists_of_bitnami() {
         "KAFKA_CLIENT_PASSWORDS=3,4",
     ];
     let options = apply_variables(&variables, folder.path()).expect("fine");
-    let users: Vec<_> = options.users.iter().map(|(user, password)| format!("{user}={}", password.reveal())).collect();
+    let users: Vec<_> = options
+        .users
+        .iter()
+        .map(|(user, password)| format!("{user}={}", password.reveal()))
+        .collect();
     assert_eq!((users.join(" ").as_str(), options.warnings.len()), ("ann=1 bo=2 cy=3 di=4", 0));
-    let twice = [&variables[..3], &["KAFKA_CLIENT_USERS=ann", "KAFKA_CLIENT_PASSWORDS=hunter2"]].concat();
+    let twice =
+        [&variables[..3], &["KAFKA_CLIENT_USERS=ann", "KAFKA_CLIENT_PASSWORDS=hunter2"]].concat();
     let refused = apply_variables(&twice, folder.path()).expect_err("two passwords");
-    assert!(refused.contains("ann has another password") && !refused.contains("hunter2"), "{refused}");
+    assert!(
+        refused.contains("ann has another password") && !refused.contains("hunter2"),
+        "{refused}"
+    );
 }
 
 #[test]
@@ -216,7 +282,10 @@ fn users_need_a_super_user_without_a_login_unless_the_plain_listener_is_internal
     let authorizer = "authorizer.class.name=kafka.security.authorizer.AclAuthorizer";
     assert!(apply_options(&[&users, authorizer, "listeners=SASL_PLAINTEXT://:9092"]).is_ok());
     let open = "listeners=SASL_PLAINTEXT://:9092,PLAINTEXT://:9192";
-    assert!(apply_options(&[&users, authorizer, open]).is_err_and(|reason| reason.contains("add User:ANONYMOUS")));
+    assert!(
+        apply_options(&[&users, authorizer, open])
+            .is_err_and(|reason| reason.contains("add User:ANONYMOUS"))
+    );
     assert!(apply_options(&[&users, authorizer, open, "super.users=User:ANONYMOUS"]).is_ok());
 }
 
@@ -225,28 +294,51 @@ fn a_key_store_and_a_properties_file_come_from_the_mounted_folders() {
     let folder = tempfile::tempdir().expect("a folder");
     let key = rcgen::KeyPair::generate().expect("a key");
     let certificate = rcgen::CertificateParams::default().self_signed(&key).expect("signed");
-    fs::write(folder.path().join("broker.pem"), certificate.pem() + &key.serialize_pem()).expect("written");
-    fs::write(folder.path().join("server.properties"), "\u{feff}listeners=SSL://:9093\r\nnum.partitions=2\r\n")
+    fs::write(folder.path().join("broker.pem"), certificate.pem() + &key.serialize_pem())
         .expect("written");
-    let options = apply_variables(&["KAFKA_SSL_KEYSTORE_FILENAME=broker.pem", "KAFKA_NUM_PARTITIONS=5"], folder.path())
-        .expect("fine");
+    fs::write(
+        folder.path().join("server.properties"),
+        "\u{feff}listeners=SSL://:9093\r\nnum.partitions=2\r\n",
+    )
+    .expect("written");
+    let options = apply_variables(
+        &["KAFKA_SSL_KEYSTORE_FILENAME=broker.pem", "KAFKA_NUM_PARTITIONS=5"],
+        folder.path(),
+    )
+    .expect("fine");
     assert!(!options.listeners[0].stores.uses_issued_certificates() && options.warnings.is_empty());
-    assert_eq!(options.settings, ["num.partitions=5".parse().expect("a setting")], "a variable overrides the file");
-    let missing = ["KAFKA_SSL_KEYSTORE_FILENAME=other.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS=hunter2"];
+    assert_eq!(
+        options.settings,
+        ["num.partitions=5".parse().expect("a setting")],
+        "a variable overrides the file"
+    );
+    let missing =
+        ["KAFKA_SSL_KEYSTORE_FILENAME=other.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS=hunter2"];
     let refused = apply_variables(&missing, folder.path()).expect_err("no such files");
     assert!(
-        refused.starts_with("2 settings") && refused.contains("other.jks") && !refused.contains("hunter2"),
+        refused.starts_with("2 settings")
+            && refused.contains("other.jks")
+            && !refused.contains("hunter2"),
         "{refused}"
     );
 }
 
 #[test]
 fn only_settings_of_brokers_count_as_unused_variables() {
-    assert_eq!(unused_variables_warning(&to_variables(&["KAFKA_BOOTSTRAP_SERVERS=a:1", "KAFKA_HOME=/opt"])), None);
-    let warning = unused_variables_warning(&to_variables(&["KAFKA_NUM_PARTITIONS=7", "KAFKA_CFG_NODE_ID=0"]));
+    assert_eq!(
+        unused_variables_warning(&to_variables(&[
+            "KAFKA_BOOTSTRAP_SERVERS=a:1",
+            "KAFKA_HOME=/opt"
+        ])),
+        None
+    );
+    let warning =
+        unused_variables_warning(&to_variables(&["KAFKA_NUM_PARTITIONS=7", "KAFKA_CFG_NODE_ID=0"]));
     assert_eq!(
         warning.as_deref(),
-        Some("these variables are not used without --from-env: KAFKA_CFG_NODE_ID, KAFKA_NUM_PARTITIONS")
+        Some(
+            "these variables are not used without --from-env: KAFKA_CFG_NODE_ID, KAFKA_NUM_PARTITIONS"
+        )
     );
 }
 
@@ -254,9 +346,11 @@ fn only_settings_of_brokers_count_as_unused_variables() {
 fn a_variable_has_the_escapes_of_a_properties_file() {
     // A literal and a folded scalar of YAML.
     for separator in [" \\\n  ", " \\ "] {
-        let login =
-            format!("KAFKA_SASL_JAAS_CONFIG={PLAIN_MODULE}{separator}user_ann=\"a\"{separator}user_bob=\"b\";\n");
-        let options = without_files(&["KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", &login]).expect("valid");
+        let login = format!(
+            "KAFKA_SASL_JAAS_CONFIG={PLAIN_MODULE}{separator}user_ann=\"a\"{separator}user_bob=\"b\";\n"
+        );
+        let options =
+            without_files(&["KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", &login]).expect("valid");
         assert_eq!(options.users.keys().collect::<Vec<_>>(), ["ann", "bob"]);
     }
 }
@@ -264,35 +358,56 @@ fn a_variable_has_the_escapes_of_a_properties_file() {
 #[test]
 fn listeners_on_neighbouring_ports_take_turns() {
     let map = "listener.security.protocol.map=ONE:PLAINTEXT,TWO:PLAINTEXT,FAR:PLAINTEXT";
-    let options = apply_options(&["listeners=ONE://:9092,TWO://:9093,FAR://:19092", map]).expect("fine");
-    assert_eq!((options.ports.as_slice(), options.validate()), (&[9_092, 9_094, 9_096][..], Ok(())));
+    let options =
+        apply_options(&["listeners=ONE://:9092,TWO://:9093,FAR://:19092", map]).expect("fine");
+    assert_eq!(
+        (options.ports.as_slice(), options.validate()),
+        (&[9_092, 9_094, 9_096][..], Ok(()))
+    );
     let others: Vec<_> = options.listeners.iter().map(|listener| listener.ports.clone()).collect();
     assert_eq!(others, [vec![9_093, 9_095, 9_097], Vec::new()]);
-    assert!(apply_options(&["listeners=ONE://:9092,TWO://:9092", map]).is_err_and(|reason| reason.contains("TWO")));
+    assert!(
+        apply_options(&["listeners=ONE://:9092,TWO://:9092", map])
+            .is_err_and(|reason| reason.contains("TWO"))
+    );
 }
 
 #[test]
 fn the_variables_of_wurstmeister_and_debezium_describe_one_node_with_topics() {
     for prefix in ["KAFKA_", ""] {
-        let lines =
-            ["ADVERTISED_HOST_NAME=lab", "ADVERTISED_PORT=29092", "CREATE_TOPICS=orders:3:1, prices:1:1:compact"];
+        let lines = [
+            "ADVERTISED_HOST_NAME=lab",
+            "ADVERTISED_PORT=29092",
+            "CREATE_TOPICS=orders:3:1, prices:1:1:compact",
+        ];
         let lines = lines.map(|line| format!("{prefix}{line}"));
         let options = without_files(&lines.each_ref().map(String::as_str)).expect("fine");
         assert_eq!((options.brokers, options.warnings.len()), (1, 0));
-        assert_eq!(options.listener_lines()[0], "PLAINTEXT on 0.0.0.0:9092, advertised as lab:29092");
-        let topics: Vec<_> = options.topics.iter().map(|one| (&*one.name, one.partitions, one.config.len())).collect();
+        assert_eq!(
+            options.listener_lines()[0],
+            "PLAINTEXT on 0.0.0.0:9092, advertised as lab:29092"
+        );
+        let topics: Vec<_> = options
+            .topics
+            .iter()
+            .map(|one| (&*one.name, one.partitions, one.config.len()))
+            .collect();
         assert_eq!(topics, [("orders", Some(3), 0), ("prices", Some(1), 1)]);
     }
     let line = "KAFKA_CREATE_TOPICS=a:1:1:delete:5,b:1:1:compact --config=segment.ms=7 --config retention.ms=8";
     let topics = without_files(&[line]).expect("fine").topics;
-    let values = |topic: &InitialTopic| topic.config.iter().map(|one| &*one.value).collect::<Vec<_>>().join(" ");
+    let values = |topic: &InitialTopic| {
+        topic.config.iter().map(|one| &*one.value).collect::<Vec<_>>().join(" ")
+    };
     assert_eq!(topics.iter().map(values).collect::<Vec<_>>(), ["delete", "compact 7 8"]);
-    let brokers = |line: &str| without_files(&[line]).map(|options| (options.brokers, options.first_port));
+    let brokers =
+        |line: &str| without_files(&[line]).map(|options| (options.brokers, options.first_port));
     assert_eq!(brokers("KAFKA_BROKER_ID=1"), Ok((1, 9_092)));
     assert_eq!(brokers("KAFKA_PORT=1234"), Ok((3, 9_092)), "it is the variable of an application");
     assert_eq!(apply_options(&["port=1234"]).map(|options| options.first_port), Ok(1_234));
     assert_eq!(
-        apply_options(&["port=1", "listeners=PLAINTEXT://localhost:2"]).map(|options| options.first_port),
+        apply_options(&["port=1", "listeners=PLAINTEXT://localhost:2"])
+            .map(|options| options.first_port),
         Ok(2)
     );
 }
@@ -301,8 +416,11 @@ fn the_variables_of_wurstmeister_and_debezium_describe_one_node_with_topics() {
 fn variables_may_be_empty_or_in_files_and_the_controller_needs_no_name() {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("passwords"), "hunter2\r\n").expect("written");
-    fs::write(folder.path().join("server.properties"), "# old\rnum.partitions=2\rmin.insync.replicas=2\r")
-        .expect("written");
+    fs::write(
+        folder.path().join("server.properties"),
+        "# old\rnum.partitions=2\rmin.insync.replicas=2\r",
+    )
+    .expect("written");
     let mut lines = vec![
         "CLUSTER_ID=c2hvcA==",
         "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092,CONTROLLER://:9093",
@@ -324,7 +442,10 @@ fn variables_may_be_empty_or_in_files_and_the_controller_needs_no_name() {
 fn only_bitnami_requires_client_certificates_by_default() {
     let client_auth = |lines: &[&str]| without_files(lines).expect("fine").listeners[0].client_auth;
     assert_eq!(client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093"]), SslClientAuth::Required);
-    assert_eq!(client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093", "KAFKA_TLS_CLIENT_AUTH=none"]), SslClientAuth::None);
+    assert_eq!(
+        client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093", "KAFKA_TLS_CLIENT_AUTH=none"]),
+        SslClientAuth::None
+    );
     assert_eq!(client_auth(&["KAFKA_LISTENERS=SSL://:9093"]), SslClientAuth::None);
 }
 
@@ -352,7 +473,10 @@ fn files_with_different_ids_are_different_nodes_and_one_without_an_id_is_for_all
         "node.id=9 process.roles=controller listeners=CONTROLLER://:9093",
     ])
     .expect("fine");
-    assert_eq!((options.broker_ids.iter().map(|id| id.0).collect(), options.ports), (vec![0, 5], vec![9_092, 19_097]));
+    assert_eq!(
+        (options.broker_ids.iter().map(|id| id.0).collect(), options.ports),
+        (vec![0, 5], vec![9_092, 19_097])
+    );
     assert_eq!((options.dedicated_controllers, options.racks), (Some(1), "a,b".parse().ok()));
     assert_eq!(
         (options.settings, options.warnings),
@@ -365,12 +489,20 @@ fn what_the_cluster_does_not_take_from_a_file_is_named() {
     for (files, expected) in [
         (["broker.id=1", "broker.id=2"], "PLAINTEXT is advertised as localhost:9093"),
         (["broker.id=1", "broker.id=2 port=1 num.partitions=2"], "and not its own: num.partitions"),
-        (["broker.id=1", "broker.id=2 listeners=PLAINTEXT://:1,SSL://:2"], "the port 2 of SSL is not opened"),
-        (["listeners=PLAINTEXT://:1", "listeners=PLAINTEXT://:11"], "each file needs another node.id"),
+        (
+            ["broker.id=1", "broker.id=2 listeners=PLAINTEXT://:1,SSL://:2"],
+            "the port 2 of SSL is not opened",
+        ),
+        (
+            ["listeners=PLAINTEXT://:1", "listeners=PLAINTEXT://:11"],
+            "each file needs another node.id",
+        ),
     ] {
         let warnings = apply_files(&files).expect("fine").warnings.concat();
         assert!(warnings.contains(expected), "{warnings}");
     }
     let controllers = ["node.id=1 process.roles=controller", "node.id=2 process.roles=controller"];
-    assert!(apply_files(&controllers).is_err_and(|reason| reason.contains("add the file of a broker")));
+    assert!(
+        apply_files(&controllers).is_err_and(|reason| reason.contains("add the file of a broker"))
+    );
 }

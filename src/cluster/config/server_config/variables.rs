@@ -30,16 +30,28 @@ const PASSWORD_FILES: [(&str, &str); 3] = [
 /// Apache's and Confluent's folder with key stores and their passwords.
 const SECRETS_FOLDER: &str = "/etc/kafka/secrets";
 /// Bitnami's folders with key stores.
-const CERTIFICATE_FOLDERS: [&str; 2] = ["/opt/bitnami/kafka/config/certs", "/bitnami/kafka/config/certs"];
+const CERTIFICATE_FOLDERS: [&str; 2] =
+    ["/opt/bitnami/kafka/config/certs", "/bitnami/kafka/config/certs"];
 /// Where Apache's and Bitnami's images take a `server.properties` from.
-const CONFIG_FOLDERS: [&str; 3] = ["/mnt/shared/config", "/bitnami/kafka/config", "/opt/bitnami/kafka/config"];
+const CONFIG_FOLDERS: [&str; 3] =
+    ["/mnt/shared/config", "/bitnami/kafka/config", "/opt/bitnami/kafka/config"];
 
 /// The variables that Debezium's image has without the prefix.
-const DEBEZIUM_VARIABLES: [&str; 6] =
-    ["ADVERTISED_HOST_NAME", "ADVERTISED_PORT", "BROKER_ID", "CREATE_TOPICS", "NODE_ID", "ZOOKEEPER_CONNECT"];
+const DEBEZIUM_VARIABLES: [&str; 6] = [
+    "ADVERTISED_HOST_NAME",
+    "ADVERTISED_PORT",
+    "BROKER_ID",
+    "CREATE_TOPICS",
+    "NODE_ID",
+    "ZOOKEEPER_CONNECT",
+];
 /// Variables that only Bitnami's image has, besides those with its prefix.
-const BITNAMI_VARIABLES: [&str; 4] =
-    ["KAFKA_CERTIFICATE_PASSWORD", "KAFKA_CLIENT_USERS", "KAFKA_TLS_TYPE", "ALLOW_PLAINTEXT_LISTENER"];
+const BITNAMI_VARIABLES: [&str; 4] = [
+    "KAFKA_CERTIFICATE_PASSWORD",
+    "KAFKA_CLIENT_USERS",
+    "KAFKA_TLS_TYPE",
+    "ALLOW_PLAINTEXT_LISTENER",
+];
 /// The endings of the variables whose value can be in a file, which the variable with `_FILE` after its name names.
 const FILE_VARIABLE_ENDINGS: [&str; 10] = [
     "_CLIENT_AUTH",
@@ -69,15 +81,21 @@ impl ContainerFiles {
 
     /// The path on this machine; `None` if no mount has it.
     pub fn resolve(&self, path: impl AsRef<Path>) -> Option<PathBuf> {
-        let (path, Some(mounts)) = (path.as_ref(), &self.mounts) else { return Some(path.as_ref().to_owned()) };
-        let below = mounts.iter().filter_map(|(target, source)| Some((path.strip_prefix(target).ok()?, source)));
+        let (path, Some(mounts)) = (path.as_ref(), &self.mounts) else {
+            return Some(path.as_ref().to_owned());
+        };
+        let below = mounts
+            .iter()
+            .filter_map(|(target, source)| Some((path.strip_prefix(target).ok()?, source)));
         let (rest, source) = below.min_by_key(|(rest, _)| rest.components().count())?;
         Some(if rest.as_os_str().is_empty() { source.clone() } else { source.join(rest) })
     }
 
     /// The mounted `server.properties`, if there is one.
     pub fn mounted_properties(&self) -> Option<PathBuf> {
-        let paths = CONFIG_FOLDERS.iter().filter_map(|folder| self.resolve(format!("{folder}/server.properties")));
+        let paths = CONFIG_FOLDERS
+            .iter()
+            .filter_map(|folder| self.resolve(format!("{folder}/server.properties")));
         paths.into_iter().find(|path| path.is_file())
     }
 
@@ -101,16 +119,20 @@ fn setting_name(variable: &str) -> Option<String> {
 
 /// The warning for a start that does not read the variables; `None` if none of them is a setting of brokers.
 pub fn unused_variables_warning(variables: &BTreeMap<String, String>) -> Option<String> {
-    let is_setting =
-        |name: &&str| setting_name(name).is_some_and(|key| find_config_def(ConfigScope::Broker, &key).is_some());
+    let is_setting = |name: &&str| {
+        setting_name(name).is_some_and(|key| find_config_def(ConfigScope::Broker, &key).is_some())
+    };
     let names: Vec<&str> = variables.keys().map(String::as_str).filter(is_setting).collect();
-    (!names.is_empty()).then(|| format!("these variables are not used without --from-env: {}", names.join(", ")))
+    (!names.is_empty())
+        .then(|| format!("these variables are not used without --from-env: {}", names.join(", ")))
 }
 
 impl BrokerSettings {
     /// Adds the settings that the images take from these variables.
     pub fn add_variables(&mut self, variables: &BTreeMap<String, String>, files: &ContainerFiles) {
-        let is_bitnami = |name: &String| name.starts_with(BITNAMI_PREFIX) || BITNAMI_VARIABLES.contains(&name.as_str());
+        let is_bitnami = |name: &String| {
+            name.starts_with(BITNAMI_PREFIX) || BITNAMI_VARIABLES.contains(&name.as_str())
+        };
         let is_bitnami = variables.keys().any(is_bitnami);
         let mut variables = self.resolve_variables(variables, files);
         let has_stores = self.add_bitnami_stores(&mut variables, files);
@@ -119,12 +141,14 @@ impl BrokerSettings {
         let (bitnami, others): (Vec<_>, Vec<_>) =
             variables.iter().partition(|(name, _)| name.starts_with(BITNAMI_PREFIX));
         for (name, value) in others.into_iter().chain(bitnami) {
-            let of_debezium = DEBEZIUM_VARIABLES.contains(&name.as_str()).then(|| format!("{PREFIX}{name}"));
+            let of_debezium =
+                DEBEZIUM_VARIABLES.contains(&name.as_str()).then(|| format!("{PREFIX}{name}"));
             let of_debezium = of_debezium.filter(|prefixed| !variables.contains_key(prefixed));
             let Some(key) = setting_name(of_debezium.as_ref().unwrap_or(name)) else { continue };
             // The images write the value into a properties file, so users continue long lines with a backslash.
             let value = unescape_property_value(value).unwrap_or_else(|| value.clone());
-            let setting = BrokerSetting { key, value, origin: SettingOrigin::Variable(name.clone()) };
+            let setting =
+                BrokerSetting { key, value, origin: SettingOrigin::Variable(name.clone()) };
             if name == "KAFKA_OPTS" {
                 self.add_java_options(setting, files);
             } else {
@@ -150,7 +174,8 @@ impl BrokerSettings {
         // In this order a variable with `_FILE` follows the one without, and overrides it.
         for (name, value) in variables {
             let takes_file = |base: &&str| {
-                base.starts_with(PREFIX) && FILE_VARIABLE_ENDINGS.iter().any(|ending| base.ends_with(ending))
+                base.starts_with(PREFIX)
+                    && FILE_VARIABLE_ENDINGS.iter().any(|ending| base.ends_with(ending))
             };
             if value.trim().is_empty() {
                 // It resets the value of a `server.properties`. Without listeners the images keep those of the file.
@@ -160,7 +185,8 @@ impl BrokerSettings {
             } else if let Some(base) = name.strip_suffix("_FILE").filter(takes_file) {
                 match files.read_secret(value.trim()) {
                     Ok(content) => drop(resolved.insert(base.to_owned(), content)),
-                    Err(error) => self.refuse_at(name, format!("name a file with the value of {base}: {error}")),
+                    Err(error) => self
+                        .refuse_at(name, format!("name a file with the value of {base}: {error}")),
                 }
             } else {
                 resolved.insert(name.clone(), value.clone());
@@ -173,15 +199,18 @@ impl BrokerSettings {
     fn resolve_store_paths(&mut self, files: &ContainerFiles) {
         for setting in self.take_where(|key| key.contains("ssl.") && key.ends_with(".location")) {
             // A path that stays is reported if a listener needs it.
-            let value =
-                files.resolve(setting.value.trim()).map_or(setting.value.clone(), |path| path.display().to_string());
+            let value = files
+                .resolve(setting.value.trim())
+                .map_or(setting.value.clone(), |path| path.display().to_string());
             self.add(BrokerSetting { value, ..setting });
         }
     }
 
     fn add_variable(&mut self, setting: BrokerSetting, files: &ContainerFiles) {
         let renamed = |table: &[(&str, &str)]| {
-            table.iter().find_map(|(ending, name)| Some(format!("{}{name}", setting.key.strip_suffix(ending)?)))
+            table.iter().find_map(|(ending, name)| {
+                Some(format!("{}{name}", setting.key.strip_suffix(ending)?))
+            })
         };
         let path = Path::new(SECRETS_FOLDER).join(setting.value.trim());
         if let Some(key) = renamed(&STORE_FILES) {
@@ -191,7 +220,10 @@ impl BrokerSettings {
                 Ok(value) => self.add(BrokerSetting { key, value, ..setting }),
                 // Some users write the password itself here, so the message has no file name.
                 Err(error) => {
-                    self.refuse(&setting, format!("name a file with the password in {SECRETS_FOLDER}: {error}"));
+                    self.refuse(
+                        &setting,
+                        format!("name a file with the password in {SECRETS_FOLDER}: {error}"),
+                    );
                 }
             }
         } else {
@@ -208,28 +240,43 @@ impl BrokerSettings {
         }
         let Some(path) = file.map(|path| path.trim_matches(['"', '\''])) else { return };
         match files.resolve(path).map(|path| path.display().to_string()) {
-            Some(value) => self.add(BrokerSetting { key: logins::JAAS_FILE.to_owned(), value, ..setting.clone() }),
-            None => self
-                .ignore_because(&setting, &format!("no volume has {path}: add its users with `kafkarium users add`")),
+            Some(value) => self.add(BrokerSetting {
+                key: logins::JAAS_FILE.to_owned(),
+                value,
+                ..setting.clone()
+            }),
+            None => self.ignore_because(
+                &setting,
+                &format!("no volume has {path}: add its users with `kafkarium users add`"),
+            ),
         }
     }
 
     /// Without `KAFKA_LISTENERS` a broker listens on the advertised ports.
     fn derive_listeners(&mut self) {
         let Some(advertised) = self.get("advertised.listeners").cloned() else { return };
-        let without_host = |listener: &str| match (listener.split_once("://"), listener.rsplit_once(':')) {
-            (Some((name, _)), Some((_, port))) => format!("{name}://:{port}"),
-            _ => listener.to_owned(),
-        };
+        let without_host =
+            |listener: &str| match (listener.split_once("://"), listener.rsplit_once(':')) {
+                (Some((name, _)), Some((_, port))) => format!("{name}://:{port}"),
+                _ => listener.to_owned(),
+            };
         let value = split_list(&advertised.value).map(without_host).collect::<Vec<_>>().join(",");
         self.add(BrokerSetting { key: "listeners".to_owned(), value, ..advertised });
     }
 
     /// Bitnami's image finds the stores by their file names, and has one password for all. Returns whether there are any.
-    fn add_bitnami_stores(&mut self, variables: &mut BTreeMap<String, String>, files: &ContainerFiles) -> bool {
+    fn add_bitnami_stores(
+        &mut self,
+        variables: &mut BTreeMap<String, String>,
+        files: &ContainerFiles,
+    ) -> bool {
         const PASSWORD: &str = "KAFKA_CERTIFICATE_PASSWORD";
         let mut add = |key: &str, value: String, name: String| {
-            self.add(BrokerSetting { key: key.to_owned(), value, origin: SettingOrigin::Variable(name) });
+            self.add(BrokerSetting {
+                key: key.to_owned(),
+                value,
+                origin: SettingOrigin::Variable(name),
+            });
         };
         let mut has_store = false;
         for (file, key) in [
@@ -240,7 +287,10 @@ impl BrokerSettings {
             ("kafka.truststore.pem", "ssl.truststore.location"),
         ] {
             let paths = CERTIFICATE_FOLDERS.map(|folder| format!("{folder}/{file}"));
-            if let Some(path) = paths.into_iter().find(|path| files.resolve(path).is_some_and(|path| path.is_file())) {
+            if let Some(path) = paths
+                .into_iter()
+                .find(|path| files.resolve(path).is_some_and(|path| path.is_file()))
+            {
                 has_store = true;
                 add(key, path.clone(), path);
             }
@@ -270,11 +320,16 @@ impl BrokerSettings {
         let users = split(&users);
         let passwords = split(&passwords);
         if users.len() != passwords.len() {
-            return self.refuse_at(PASSWORDS, format!("write one password for each user in {USERS}"));
+            return self
+                .refuse_at(PASSWORDS, format!("write one password for each user in {USERS}"));
         }
         for (user, value) in users.into_iter().zip(passwords) {
             let key = format!("{}{user}", logins::USER_PREFIX);
-            self.add(BrokerSetting { key, value, origin: SettingOrigin::Variable(USERS.to_owned()) });
+            self.add(BrokerSetting {
+                key,
+                value,
+                origin: SettingOrigin::Variable(USERS.to_owned()),
+            });
         }
     }
 }

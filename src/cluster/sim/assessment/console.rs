@@ -7,8 +7,9 @@ use kafkarium_base::prng::Prng;
 use kafkarium_command::Command;
 use kafkarium_view::assessment::Finding;
 use kafkarium_view::{
-    ClusterView, ExplanationSubject, GroupsViewParameters, PartitionDetailRequest, PartitionName, PartitionRowOrder,
-    PredictedCommandEffect, SceneLogCell, TopicsViewRequest, ViewRequest, ViewTimeMode,
+    ClusterView, ExplanationSubject, GroupsViewParameters, PartitionDetailRequest, PartitionName,
+    PartitionRowOrder, PredictedCommandEffect, SceneLogCell, TopicsViewRequest, ViewRequest,
+    ViewTimeMode,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -114,7 +115,13 @@ impl RandomUser {
     pub(super) fn new(seed: u64) -> RandomUser {
         let rng = Prng::new(seed).fork("screens");
         let scene_size = SCENE_SIZES[0];
-        RandomUser { rng, request: ViewRequest::default(), scene_size, partition: None, next_change_ms: 0 }
+        RandomUser {
+            rng,
+            request: ViewRequest::default(),
+            scene_size,
+            partition: None,
+            next_change_ms: 0,
+        }
     }
 
     /// Whether the user runs `status --why` now.
@@ -132,29 +139,52 @@ impl RandomUser {
         // The selection often stays, so that a screen is opened again after the cluster has changed.
         if self.partition.is_none() || self.rng.chance(1, 3) {
             let with_internal = self.rng.chance(1, 4);
-            let names = truth.partition_names().into_iter().filter(|name| with_internal || !name.is_internal());
+            let names = truth
+                .partition_names()
+                .into_iter()
+                .filter(|name| with_internal || !name.is_internal());
             self.partition = self.rng.choose(&Vec::from_iter(names)).cloned();
         }
-        let group = self.rng.choose(&Vec::from_iter(truth.groups.keys())).map(|name| Arc::clone(name));
+        let group =
+            self.rng.choose(&Vec::from_iter(truth.groups.keys())).map(|name| Arc::clone(name));
         let subjects = [
             Some(ExplanationSubject::Headline),
             Some(ExplanationSubject::Quorum),
             self.partition.clone().map(ExplanationSubject::Partition),
-            self.rng.choose(&Vec::from_iter(truth.brokers())).copied().map(ExplanationSubject::Broker),
+            self.rng
+                .choose(&Vec::from_iter(truth.brokers()))
+                .copied()
+                .map(ExplanationSubject::Broker),
             group.clone().map(ExplanationSubject::Group),
             None,
         ];
 
         let explain = self.rng.choose(&subjects).cloned().flatten();
-        self.request = ViewRequest { explain, selected: self.partition.clone(), ..self.choose_screen(group) };
+        self.request =
+            ViewRequest { explain, selected: self.partition.clone(), ..self.choose_screen(group) };
     }
 
     fn choose_screen(&mut self, group: Option<Arc<str>>) -> ViewRequest {
-        let mut request = ViewRequest { row_count: 0, strip_samples: 1, spark_samples: 1, ..ViewRequest::default() };
-        let detail = |to| self.partition.clone().map(|partition| PartitionDetailRequest { partition, from: 0, to });
+        let mut request = ViewRequest {
+            row_count: 0,
+            strip_samples: 1,
+            spark_samples: 1,
+            ..ViewRequest::default()
+        };
+        let detail = |to| {
+            self.partition.clone().map(|partition| PartitionDetailRequest {
+                partition,
+                from: 0,
+                to,
+            })
+        };
         match self.rng.next_below(10) {
             0..=3 => {
-                let orders = [PartitionRowOrder::Topic, PartitionRowOrder::WorstFirst, PartitionRowOrder::Name];
+                let orders = [
+                    PartitionRowOrder::Topic,
+                    PartitionRowOrder::WorstFirst,
+                    PartitionRowOrder::Name,
+                ];
                 request.sort = *self.rng.choose(&orders).expect("there are orders");
                 request.opened = self.rng.chance(1, 2).then(BTreeSet::new);
                 request.row_count = ViewRequest::default().row_count;
@@ -170,11 +200,16 @@ impl RandomUser {
             6 => request.partition_detail = detail(100),
             7 | 8 => {
                 let by_lag = self.rng.chance(1, 2);
-                request.groups =
-                    Some(GroupsViewParameters { by_lag, row_count: ROWS, selected: group, ..Default::default() });
+                request.groups = Some(GroupsViewParameters {
+                    by_lag,
+                    row_count: ROWS,
+                    selected: group,
+                    ..Default::default()
+                });
             }
             _ => {
-                request.topics = Some(TopicsViewRequest { row_count: ROWS, ..TopicsViewRequest::default() });
+                request.topics =
+                    Some(TopicsViewRequest { row_count: ROWS, ..TopicsViewRequest::default() });
                 request.quorum = self.rng.chance(1, 2);
             }
         }

@@ -14,8 +14,9 @@ use kafkarium_faults::{BrokerExit, CLIENTS};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::assessment::{Finding, Problem};
 use kafkarium_view::{
-    AttachedClusterDataKind, BrokerState, ClusterProblemDiagnosis, DiagnosisCause, DiskRecordLossView, FaultSuspect,
-    LostRecords, PartitionCount, PartitionName, UncleanElection, VoterShortage,
+    AttachedClusterDataKind, BrokerState, ClusterProblemDiagnosis, DiagnosisCause,
+    DiskRecordLossView, FaultSuspect, LostRecords, PartitionCount, PartitionName, UncleanElection,
+    VoterShortage,
 };
 
 /// A finding has the throttle times of this period, in milliseconds.
@@ -27,8 +28,10 @@ impl Judge<'_> {
     pub(super) fn judge_findings(&mut self, findings: &[Finding]) {
         let at_ms = self.now().at_ms;
         for finding in findings {
-            let has_true_cause = finding.cause.as_ref().is_none_or(|cause| self.is_true_problem(cause));
-            let has_true_diagnosis = finding.diagnosis.as_ref().is_none_or(|one| self.is_true_diagnosis(one));
+            let has_true_cause =
+                finding.cause.as_ref().is_none_or(|cause| self.is_true_problem(cause));
+            let has_true_diagnosis =
+                finding.diagnosis.as_ref().is_none_or(|one| self.is_true_diagnosis(one));
             let is_true = self.is_true_problem(finding) && has_true_cause && has_true_diagnosis;
             let describe = || format!("{} {:?}", finding.sentences().join(" "), finding.problem);
             self.verdicts.record(SOUND, finding.kind(), at_ms, (!is_true).then_some(describe));
@@ -40,7 +43,12 @@ impl Judge<'_> {
                 self.judge_lag_of_finding(lagging);
             }
             if let Problem::RecordsLost(lost) = &finding.problem {
-                self.check("cause of a loss", &lost.name, &lost.rule, self.is_true_cause_of_loss(lost));
+                self.check(
+                    "cause of a loss",
+                    &lost.name,
+                    &lost.rule,
+                    self.is_true_cause_of_loss(lost),
+                );
             }
         }
     }
@@ -51,21 +59,30 @@ impl Judge<'_> {
         match &finding.problem {
             Problem::NoResponse | Problem::NoBroker { .. } => self.had_no_broker(),
             // The rules of the simulator end a run that breaks one, so only a planted bug gets this far.
-            Problem::RuleBroken(_) => self.world.nodes.values().any(|node| node.disk.mutant.is_some()),
-            Problem::RecordsLost(lost) => {
-                (1..=*self.history.lost_records(self.world).end()).contains(&lost.count.value().unwrap_or(0))
+            Problem::RuleBroken(_) => {
+                self.world.nodes.values().any(|node| node.disk.mutant.is_some())
             }
+            Problem::RecordsLost(lost) => (1..=*self.history.lost_records(self.world).end())
+                .contains(&lost.count.value().unwrap_or(0)),
             Problem::DiskLoss(loss) => self.is_true_disk_loss(loss),
-            Problem::UncleanElection(election) => self.is_true_unclean_election(election, finding.is_certain),
+            Problem::UncleanElection(election) => {
+                self.is_true_unclean_election(election, finding.is_certain)
+            }
             Problem::NoController { election, .. } if finding.is_certain => {
                 // A controller that is cut off is still active.
-                let is_cut_off = election.as_ref().is_some_and(|election| election.cut_off.is_some());
-                lately.any(|truth| truth.controller.is_none() || is_cut_off && !truth.has_working_quorum())
+                let is_cut_off =
+                    election.as_ref().is_some_and(|election| election.cut_off.is_some());
+                lately.any(|truth| {
+                    truth.controller.is_none() || is_cut_off && !truth.has_working_quorum()
+                })
             }
             Problem::NoController { .. } => lately.any(may_get_no_answer_from_controller),
             Problem::ControllerCannotCommit(_) => lately.any(|truth| !truth.has_working_quorum()),
             Problem::NodeDown { node, state, .. } => {
-                let is_up = matches!(state, BrokerState::Running | BrokerState::Starting | BrokerState::Fenced);
+                let is_up = matches!(
+                    state,
+                    BrokerState::Running | BrokerState::Starting | BrokerState::Fenced
+                );
                 !is_up && self.was_in_state(lately, node.id, state)
             }
             Problem::NotServing { node, is_fenced } => {
@@ -74,16 +91,21 @@ impl Judge<'_> {
             }
             Problem::NoLeader { partition, count } => {
                 let brokers = self.broker_evidence();
-                let lacks_leader = |partition: PartitionTruth<'_>| brokers.may_lack_leader(partition);
-                self.was(&partition.name, lacks_leader) && self.was_count(*count, lacks_leader, is_leaderless)
+                let lacks_leader =
+                    |partition: PartitionTruth<'_>| brokers.may_lack_leader(partition);
+                self.was(&partition.name, lacks_leader)
+                    && self.was_count(*count, lacks_leader, is_leaderless)
             }
-            Problem::StaleLeader(stale) => self.was(&stale.name, |partition| is_stale_leader(partition, stale.broker)),
+            Problem::StaleLeader(stale) => {
+                self.was(&stale.name, |partition| is_stale_leader(partition, stale.broker))
+            }
             // An uncertain one says that the broker has to fetch, and not that it does.
             Problem::CatchingUp(one) => {
                 let brokers = self.broker_evidence();
                 self.was_any(|partition| {
                     partition.is_out_of_sync(one.broker)
-                        && (partition.truth.runs(one.broker) || brokers.may_answer(partition.truth, one.broker))
+                        && (partition.truth.runs(one.broker)
+                            || brokers.may_answer(partition.truth, one.broker))
                         && (!finding.is_certain || partition.fetches(one.broker))
                 })
             }
@@ -102,12 +124,14 @@ impl Judge<'_> {
                     (self.now().at_ms - open.since_ms)
                         .max(self.now().at_ms.saturating_add_signed(-open.stamped_since_ms))
                 });
-                open_ms.is_some_and(|open_ms| open_ms + TRANSACTION_PRECISION_MS >= long.open.for_ms)
+                open_ms
+                    .is_some_and(|open_ms| open_ms + TRANSACTION_PRECISION_MS >= long.open.for_ms)
             }),
             Problem::Throttled(throttled) => {
                 let is_meant = |kind: &_| matches!(kind, EventKind::ClientThrottled { client_id, .. } if **client_id == *throttled.client);
                 let period = self.history.last(THROTTLE_SHOWN_MS + self.tolerances.finding_ms);
-                period.any(Truth::has_quotas) && self.history.events.iter().any(|event| is_meant(&event.kind))
+                period.any(Truth::has_quotas)
+                    && self.history.events.iter().any(|event| is_meant(&event.kind))
             }
             Problem::Bottleneck { bottleneck, groups } => {
                 let share = bottleneck.waits.div_ceil(groups.len().max(1) as u64);
@@ -116,21 +140,29 @@ impl Judge<'_> {
             Problem::UnderReplicated { example, count } => {
                 let lacks_replica = |partition: PartitionTruth<'_>| partition.lacks_replica();
                 example.as_ref().is_none_or(|name| self.was(name, lacks_replica))
-                    && self.was_count(*count, lacks_replica, |partition| partition.state.is_under_replicated())
+                    && self.was_count(*count, lacks_replica, |partition| {
+                        partition.state.is_under_replicated()
+                    })
             }
             Problem::Reassigning(count) => {
                 let moves = |partition: PartitionTruth<'_>| partition.state.is_reassigning();
                 *count > 0 && is_true_count(lately, *count, |_| true, moves, moves)
             }
             Problem::Diagnosed(diagnosis) => self.is_true_diagnosis(diagnosis),
-            Problem::GroupLag(lagging) => lagging.lag.value() > Some(0) && self.is_true_cause_of_lag(lagging),
+            Problem::GroupLag(lagging) => {
+                lagging.lag.value() > Some(0) && self.is_true_cause_of_lag(lagging)
+            }
             Problem::GroupStuck(stuck) => self.is_true_stuck_group(stuck),
-            Problem::CommitIntervalUnknown { group, records } => self.has_waiting_records(group, *records),
+            Problem::CommitIntervalUnknown { group, records } => {
+                self.has_waiting_records(group, *records)
+            }
             // No simulated cluster denies a request, so only the quorum can be out of reach.
             Problem::NotObserved(kind) => {
                 let is_hidden = |truth: &Truth| {
-                    let is_silent_broker = |id| truth.brokers().any(|one| one == id) && !truth.is_observable(id);
-                    may_get_no_answer_from_controller(truth) || truth.controller.is_some_and(is_silent_broker)
+                    let is_silent_broker =
+                        |id| truth.brokers().any(|one| one == id) && !truth.is_observable(id);
+                    may_get_no_answer_from_controller(truth)
+                        || truth.controller.is_some_and(is_silent_broker)
                 };
                 !is_hosted && *kind == AttachedClusterDataKind::Quorum && lately.any(is_hidden)
             }
@@ -142,12 +174,17 @@ impl Judge<'_> {
     }
 
     /// Whether something was true of a partition within the tolerance.
-    pub(super) fn was(&self, name: &PartitionName, holds: impl Fn(PartitionTruth<'_>) -> bool) -> bool {
+    pub(super) fn was(
+        &self,
+        name: &PartitionName,
+        holds: impl Fn(PartitionTruth<'_>) -> bool,
+    ) -> bool {
         self.lately().any(|truth| truth.may_be(name, &holds))
     }
 
     fn was_any(&self, holds: impl Fn(PartitionTruth<'_>) -> bool) -> bool {
-        self.lately().any(|truth| truth.partition_names().iter().any(|name| truth.may_be(name, &holds)))
+        self.lately()
+            .any(|truth| truth.partition_names().iter().any(|name| truth.may_be(name, &holds)))
     }
 
     /// Whether both parts of a count were true. A partition with a worse problem is counted there, so not all that may count must.
@@ -158,7 +195,13 @@ impl Judge<'_> {
         must_count: impl Fn(PartitionTruth<'_>) -> bool,
     ) -> bool {
         let is_true = |shown, is_internal| {
-            is_true_count(self.lately(), shown, |name| name.is_internal() == is_internal, &may_count, &must_count)
+            is_true_count(
+                self.lately(),
+                shown,
+                |name| name.is_internal() == is_internal,
+                &may_count,
+                &must_count,
+            )
         };
         !count.is_zero() && is_true(count.user, false) && is_true(count.internal, true)
     }
@@ -169,11 +212,14 @@ impl Judge<'_> {
             let is_cut_off = truth.voters().iter().any(|other| truth.is_link_faulty(id, *other));
             !truth.runs(id) || is_cut_off || !self.tolerances.is_hosted && is_silent(truth, id)
         };
-        let is_bare_majority = shown.voters.checked_sub(shown.missing.len()) == Some(shown.voters / 2 + 1);
+        let is_bare_majority =
+            shown.voters.checked_sub(shown.missing.len()) == Some(shown.voters / 2 + 1);
         let lately = self.lately();
         is_bare_majority
-            && lately
-                .any(|truth| truth.nodes.values().any(|node| node.leads_quorum) && truth.voters().len() == shown.voters)
+            && lately.any(|truth| {
+                truth.nodes.values().any(|node| node.leads_quorum)
+                    && truth.voters().len() == shown.voters
+            })
             && shown.missing.iter().all(|id| lately.any(|truth| is_missing(truth, *id)))
     }
 
@@ -184,22 +230,33 @@ impl Judge<'_> {
     }
 
     fn is_true_unclean_election(&self, shown: &UncleanElection, is_certain: bool) -> bool {
-        let mut won = self.elections_of(&shown.name).iter().filter(|election| election.leader == shown.leader);
+        let mut won = self
+            .elections_of(&shown.name)
+            .iter()
+            .filter(|election| election.leader == shown.leader);
         if !is_certain {
             // It says that the leader was last seen out of sync.
-            let was_out_of_sync = |truth: &Truth| truth.may_be(&shown.name, |one| one.is_out_of_sync(shown.leader));
-            return won.next().is_some() && self.history.period(0, shown.at_ms).any(was_out_of_sync);
+            let was_out_of_sync =
+                |truth: &Truth| truth.may_be(&shown.name, |one| one.is_out_of_sync(shown.leader));
+            return won.next().is_some()
+                && self.history.period(0, shown.at_ms).any(was_out_of_sync);
         }
 
         won.filter(|election| election.is_unclean()).any(|election| {
             let before = self.history.period(0, election.at_ms);
-            let committed = before.samples().filter_map(|truth| truth.high_watermark(truth.partition_id(&shown.name)?));
+            let committed = before
+                .samples()
+                .filter_map(|truth| truth.high_watermark(truth.partition_id(&shown.name)?));
             let committed = committed.map(|range| *range.end()).max().unwrap_or(0);
             let is_shorter = |partition: PartitionTruth<'_>| {
                 let lacks = |end: i64| (committed - end).max(0).unsigned_abs();
-                partition.replica(shown.leader).is_some_and(|replica| lacks(replica.log_end) >= shown.lost_offsets)
+                partition
+                    .replica(shown.leader)
+                    .is_some_and(|replica| lacks(replica.log_end) >= shown.lost_offsets)
             };
-            self.history.period(election.at_ms, u64::MAX).any(|truth| truth.may_be(&shown.name, is_shorter))
+            self.history
+                .period(election.at_ms, u64::MAX)
+                .any(|truth| truth.may_be(&shown.name, is_shorter))
         })
     }
 
@@ -209,8 +266,12 @@ impl Judge<'_> {
         let mut is_damaged = false;
         for event in self.history.events.iter().filter(|event| event.reporter == shown.broker) {
             match event.kind {
-                EventKind::LogDamaged { partition, .. } if Some(partition) == id => is_damaged |= !shown.is_permanent,
-                EventKind::LeadsWithLoss { partition, .. } if Some(partition) == id => is_damaged = true,
+                EventKind::LogDamaged { partition, .. } if Some(partition) == id => {
+                    is_damaged |= !shown.is_permanent
+                }
+                EventKind::LeadsWithLoss { partition, .. } if Some(partition) == id => {
+                    is_damaged = true
+                }
                 EventKind::LogRepaired { partition } if Some(partition) == id => {
                     is_damaged &= event.at_ms + self.tolerances.finding_ms >= self.now().at_ms;
                 }
@@ -222,21 +283,34 @@ impl Judge<'_> {
 
     /// Whether the cause fits a leader that wrote at the first lost offset, and the elections after it.
     fn is_true_cause_of_loss(&self, lost: &LostRecords) -> bool {
-        let Some(id) = self.ever().samples().find_map(|truth| truth.partition_id(&lost.name)) else { return false };
+        let Some(id) = self.ever().samples().find_map(|truth| truth.partition_id(&lost.name))
+        else {
+            return false;
+        };
         self.history.batches_at(id, lost.first_offset).any(|batch| {
-            let later = || self.history.elections(id).iter().filter(|one| one.leader_epoch > batch.leader_epoch);
+            let later = || {
+                self.history
+                    .elections(id)
+                    .iter()
+                    .filter(|one| one.leader_epoch > batch.leader_epoch)
+            };
             let has_election = |reason| later().any(|election| election.reason == reason);
             let exits = || self.history.exits.iter().filter(|exit| exit.at_ms >= batch.at_ms);
             let replaced_ms = later().next().map_or(u64::MAX, |election| election.at_ms);
-            let has_died = exits().any(|exit| exit.node == batch.leader && exit.at_ms <= replaced_ms);
+            let has_died =
+                exits().any(|exit| exit.node == batch.leader && exit.at_ms <= replaced_ms);
             match &*lost.rule {
-                "a leader was elected out of sync" => has_election(PartitionElectionReason::Unclean),
+                "a leader was elected out of sync" => {
+                    has_election(PartitionElectionReason::Unclean)
+                }
                 "the last known leader came back without them" => {
                     has_election(PartitionElectionReason::LastKnownLeader)
                 }
                 "acks=1 and the leader was replaced" => later().next().is_some(),
                 "acks=1 and the leader died" => has_died,
-                "power was lost before they were synced" => exits().any(|exit| exit.how == BrokerExit::PowerLost),
+                "power was lost before they were synced" => {
+                    exits().any(|exit| exit.how == BrokerExit::PowerLost)
+                }
                 _ => false,
             }
         })
@@ -244,7 +318,8 @@ impl Judge<'_> {
 
     /// Whether every suspect of a certain diagnosis is at fault, or one of an uncertain one.
     pub(super) fn is_true_diagnosis(&self, diagnosis: &ClusterProblemDiagnosis) -> bool {
-        let mut verdicts = diagnosis.suspects.iter().map(|suspect| self.is_at_fault(suspect, diagnosis.cause));
+        let mut verdicts =
+            diagnosis.suspects.iter().map(|suspect| self.is_at_fault(suspect, diagnosis.cause));
         match diagnosis.suspects.len() {
             0 => self.has_client_error(diagnosis.cause, None),
             _ if diagnosis.is_certain => verdicts.all(|is_at_fault| is_at_fault),
@@ -254,37 +329,54 @@ impl Judge<'_> {
 
     pub(super) fn is_at_fault(&self, suspect: &FaultSuspect, cause: DiagnosisCause) -> bool {
         let lately = self.lately();
-        let has_faulty_disk = |id: BrokerId| lately.any(|truth| truth.node_is(id, |node| node.has_faulty_disk));
+        let has_faulty_disk =
+            |id: BrokerId| lately.any(|truth| truth.node_is(id, |node| node.has_faulty_disk));
         let is_behind = |id: BrokerId| {
             let brokers = self.broker_evidence();
             self.was_any(|partition| {
                 partition.is_out_of_sync(id)
-                    && partition.leader.is_some_and(|leader| brokers.may_answer(partition.truth, leader))
+                    && partition
+                        .leader
+                        .is_some_and(|leader| brokers.may_answer(partition.truth, leader))
             })
         };
         match *suspect {
-            FaultSuspect::Broker { broker } if cause == DiagnosisCause::CatchingUp => is_behind(broker),
+            FaultSuspect::Broker { broker } if cause == DiagnosisCause::CatchingUp => {
+                is_behind(broker)
+            }
             FaultSuspect::Broker { broker } | FaultSuspect::Controller { broker } => {
                 lately.any(|truth| is_out_of_service(truth, broker))
                     || has_faulty_disk(broker)
                     || cause == DiagnosisCause::Unknown && is_behind(broker)
             }
             FaultSuspect::Disk { broker } if cause == DiagnosisCause::DiskDamaged => {
-                let is_damage =
-                    |kind: &_| matches!(kind, EventKind::LogDamaged { .. } | EventKind::LeadsWithLoss { .. });
-                self.history.events.iter().any(|event| event.reporter == broker && is_damage(&event.kind))
+                let is_damage = |kind: &_| {
+                    matches!(kind, EventKind::LogDamaged { .. } | EventKind::LeadsWithLoss { .. })
+                };
+                self.history
+                    .events
+                    .iter()
+                    .any(|event| event.reporter == broker && is_damage(&event.kind))
             }
             FaultSuspect::Disk { broker } => has_faulty_disk(broker),
-            FaultSuspect::Link { brokers: [one, other] } => lately.any(|truth| truth.is_link_faulty(one, other)),
-            FaultSuspect::ClientLink { broker } => lately.any(|truth| truth.is_link_faulty(broker, CLIENTS)),
+            FaultSuspect::Link { brokers: [one, other] } => {
+                lately.any(|truth| truth.is_link_faulty(one, other))
+            }
+            FaultSuspect::ClientLink { broker } => {
+                lately.any(|truth| truth.is_link_faulty(broker, CLIENTS))
+            }
             FaultSuspect::Partition { ref partition } => match cause {
                 DiagnosisCause::NoLeader => self.was(partition, is_leaderless),
-                DiagnosisCause::NotEnoughReplicas => self.was(partition, |partition| partition.is_below_min_isr()),
+                DiagnosisCause::NotEnoughReplicas => {
+                    self.was(partition, |partition| partition.is_below_min_isr())
+                }
                 _ => self.was(partition, |partition| partition.lacks_replica()),
             },
             FaultSuspect::Client { ref client } => self.has_client_error(cause, Some(client)),
             // They are only causes of a group's lag, which `groups` judges.
-            FaultSuspect::Group { .. } | FaultSuspect::Quota { .. } | FaultSuspect::Transaction { .. } => false,
+            FaultSuspect::Group { .. }
+            | FaultSuspect::Quota { .. }
+            | FaultSuspect::Transaction { .. } => false,
         }
     }
 
@@ -309,10 +401,14 @@ pub(super) fn has_uncommitted(partition: PartitionTruth<'_>) -> bool {
 /// Whether writes wait in the leader's log. A client may also have asked a leader that does not know of its successor.
 pub(super) fn may_stall(partition: PartitionTruth<'_>) -> bool {
     let PartitionTruth { truth, id, leader, .. } = partition;
-    let suspended = leader.filter(|leader| !truth.runs(*leader)).and_then(|leader| partition.replica(leader));
+    let suspended =
+        leader.filter(|leader| !truth.runs(*leader)).and_then(|leader| partition.replica(leader));
     has_uncommitted(partition)
-        || suspended.zip(truth.high_watermark(id)).is_some_and(|(log, committed)| log.peak_end > *committed.start())
-        || !truth.is_hosted && truth.acting_leaders(id).any(|leader| leader.log_end > leader.high_watermark)
+        || suspended
+            .zip(truth.high_watermark(id))
+            .is_some_and(|(log, committed)| log.peak_end > *committed.start())
+        || !truth.is_hosted
+            && truth.acting_leaders(id).any(|leader| leader.log_end > leader.high_watermark)
 }
 
 pub(super) fn has_unreadable(partition: PartitionTruth<'_>) -> bool {
@@ -326,13 +422,15 @@ pub(super) fn is_stale_leader(partition: PartitionTruth<'_>, broker: BrokerId) -
 
 /// Whether a node is down, starts, stops or is fenced.
 pub(super) fn is_out_of_service(truth: &Truth, id: BrokerId) -> bool {
-    let serves = truth.node_is(id, |node| node.serves && !node.is_stopping) && !truth.fencing(id).any(|fenced| fenced);
+    let serves = truth.node_is(id, |node| node.serves && !node.is_stopping)
+        && !truth.fencing(id).any(|fenced| fenced);
     !truth.runs(id) || !serves && truth.node_is(id, |node| !node.is_dedicated_controller)
 }
 
 /// Whether a request for the state of the quorum can fail. The console sends it to any broker that answers.
 pub(super) fn may_get_no_answer_from_controller(truth: &Truth) -> bool {
-    let is_cut_off =
-        |controller| truth.brokers().any(|id| truth.is_observable(id) && truth.is_link_faulty(id, controller));
+    let is_cut_off = |controller| {
+        truth.brokers().any(|id| truth.is_observable(id) && truth.is_link_faulty(id, controller))
+    };
     !truth.reaches_controller() || truth.controller.is_some_and(is_cut_off)
 }

@@ -8,8 +8,8 @@ use super::truth::{GroupTruth, PartitionTruth, Truth};
 use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
-    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState, Measured,
-    PartitionName, STUCK_AFTER_MS, StuckGroup,
+    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow,
+    GroupState, Measured, PartitionName, STUCK_AFTER_MS, StuckGroup,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -27,16 +27,23 @@ impl Truth {
         self.lag_from(&self.groups.get(name)?.positions)
     }
 
-    fn lag_from(&self, positions: &BTreeMap<PartitionId, RangeInclusive<i64>>) -> Option<LagBounds> {
-        let add =
-            |sum: RangeInclusive<i64>, part: RangeInclusive<i64>| sum.start() + part.start()..=sum.end() + part.end();
+    fn lag_from(
+        &self,
+        positions: &BTreeMap<PartitionId, RangeInclusive<i64>>,
+    ) -> Option<LagBounds> {
+        let add = |sum: RangeInclusive<i64>, part: RangeInclusive<i64>| {
+            sum.start() + part.start()..=sum.end() + part.end()
+        };
         let parts = positions.iter().filter_map(|(id, position)| {
             // A committed offset beyond the end of one partition does not make up for the lag in another.
             let end = self.high_watermark(*id)?;
             let end = *end.start().max(position.start())..=*end.end().max(position.start());
             Some(LagBounds { position: position.clone(), end })
         });
-        parts.reduce(|sum, part| LagBounds { position: add(sum.position, part.position), end: add(sum.end, part.end) })
+        parts.reduce(|sum, part| LagBounds {
+            position: add(sum.position, part.position),
+            end: add(sum.end, part.end),
+        })
     }
 
     fn group_is(&self, name: &str, holds: impl FnOnce(&GroupTruth) -> bool) -> bool {
@@ -46,16 +53,22 @@ impl Truth {
     /// Whether the console can read a group's offsets, and the end of each of its partitions.
     fn is_lag_observable(&self, name: &str) -> bool {
         let is_led = |id: &PartitionId| {
-            let mut names = self.partition_names().into_iter().filter(|name| self.partition_id(name) == Some(*id));
+            let mut names = self
+                .partition_names()
+                .into_iter()
+                .filter(|name| self.partition_id(name) == Some(*id));
             names.any(|name| self.must_be(&name, |one| one.has_observable_high_watermark()))
         };
         let has_share_coordinators = || {
-            let mut names = self.partition_names().into_iter().filter(|name| *name.topic == *SHARE_TOPIC);
-            names.all(|name| self.must_be(&name, |one| !is_leaderless(one) && !has_uncommitted(one)))
+            let mut names =
+                self.partition_names().into_iter().filter(|name| *name.topic == *SHARE_TOPIC);
+            names
+                .all(|name| self.must_be(&name, |one| !is_leaderless(one) && !has_uncommitted(one)))
         };
         self.group_is(name, |group| {
             // A coordinator returns only the offsets that are committed in its own partition.
-            let is_committed = self.is_hosted || self.must_be(&group.offsets_partition, |one| !has_uncommitted(one));
+            let is_committed = self.is_hosted
+                || self.must_be(&group.offsets_partition, |one| !has_uncommitted(one));
             group.has_coordinator
                 && is_committed
                 && (!group.is_share_group || has_share_coordinators())
@@ -80,18 +93,23 @@ impl Judge<'_> {
         let view = &output.view;
         let summaries = view.group_summaries.iter().flat_map(|groups| &groups.rows);
         let listed = view.groups.iter().flat_map(|groups| &groups.rows);
-        let rows: Vec<&GroupRow> = listed.chain(summaries.clone().map(|summary| &summary.row)).collect();
+        let rows: Vec<&GroupRow> =
+            listed.chain(summaries.clone().map(|summary| &summary.row)).collect();
         if output.request.groups.is_some() || output.request.group_summaries.is_some() {
             for name in self.now().groups.keys() {
                 let is_listed = rows.iter().any(|row| row.name == *name);
-                self.require("missing group", name, is_listed, |truth| truth.group_is(name, |one| one.has_coordinator));
+                self.require("missing group", name, is_listed, |truth| {
+                    truth.group_is(name, |one| one.has_coordinator)
+                });
             }
         }
 
         rows.into_iter().for_each(|row| self.judge_group_row(row));
         for summary in summaries {
             let name = &summary.row.name;
-            if let age @ (Measured::Current(_) | Measured::AtLeast(_) | Measured::AtMost(_)) = summary.age_ms {
+            if let age @ (Measured::Current(_) | Measured::AtLeast(_) | Measured::AtMost(_)) =
+                summary.age_ms
+            {
                 self.check(
                     "age of a lag",
                     name,
@@ -112,13 +130,19 @@ impl Judge<'_> {
             GroupState::NoCoordinator => self.lacked_coordinator(period, name),
             GroupState::Empty => group.members == 0,
             GroupState::Stable => group.is_stable,
-            GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
-                !group.is_stable
-            }
+            GroupState::Preparing
+            | GroupState::Completing
+            | GroupState::Assigning
+            | GroupState::Reconciling => !group.is_stable,
         };
         // Without its members, the state is dimmed as the last known one.
         let described = if row.members.value().is_some() { period } else { self.ever() };
-        self.check("group state", name, row.state, described.any(|truth| truth.group_is(name, has_state)));
+        self.check(
+            "group state",
+            name,
+            row.state,
+            described.any(|truth| truth.group_is(name, has_state)),
+        );
 
         // Beside the mark of a missing coordinator, the members are the last known ones.
         if let Some(members) = row.members.value() {
@@ -127,26 +151,41 @@ impl Judge<'_> {
                 let group = truth.groups.get(name)?;
                 let sampled = i64::try_from(group.members).ok()?;
                 // Members join and leave a rebalance between two samples, without an event.
-                Some(sampled..=if group.is_stable || sampled == 0 { sampled } else { sampled + JOINING_MAX })
+                Some(
+                    sampled..=if group.is_stable || sampled == 0 {
+                        sampled
+                    } else {
+                        sampled + JOINING_MAX
+                    },
+                )
             };
             let is_true = period.spans(members.try_into().unwrap_or(i64::MAX), count);
             self.check("members of a group", name, members, is_true);
         }
 
         let has_lag = matches!(row.lag, Measured::Current(_) | Measured::AtLeast(_));
-        self.require("missing lag of a group", name, has_lag, |truth| truth.is_lag_observable(name));
+        self.require("missing lag of a group", name, has_lag, |truth| {
+            truth.is_lag_observable(name)
+        });
         let is_true = match row.lag {
             Measured::Old { value, age_ms } => {
-                let measured_ms = age_ms.map_or(0, |age_ms| self.now().at_ms.saturating_sub(age_ms));
-                let then = self.history.period(measured_ms.saturating_sub(self.tolerances.value_ms), u64::MAX);
+                let measured_ms =
+                    age_ms.map_or(0, |age_ms| self.now().at_ms.saturating_sub(age_ms));
+                let then = self
+                    .history
+                    .period(measured_ms.saturating_sub(self.tolerances.value_ms), u64::MAX);
                 then.spans_lag(value, |truth| truth.group_lag(name))
             }
             // Beside the mark of a missing coordinator, the offsets are the last known ones.
-            Measured::Current(lag) | Measured::AtLeast(lag) if row.state == GroupState::NoCoordinator => {
+            Measured::Current(lag) | Measured::AtLeast(lag)
+                if row.state == GroupState::NoCoordinator =>
+            {
                 self.was_lag(self.ever(), name, lag)
             }
             Measured::Current(lag) => self.was_lag(period, name, lag),
-            Measured::AtLeast(lag) => self.lacked_high_watermark(name) && self.has_waiting_records(name, lag),
+            Measured::AtLeast(lag) => {
+                self.lacked_high_watermark(name) && self.has_waiting_records(name, lag)
+            }
             Measured::AtMost(_) | Measured::Awaited | Measured::Unknown => return,
         };
         self.check("lag of a group", name, (row.lag, row.state), is_true);
@@ -156,10 +195,16 @@ impl Judge<'_> {
         // The ends can be from just before the group's first commit in a partition, or from after the deletion of an offset.
         let positions = self.now().groups.get(name).map(|group| &group.positions);
         let to_present_ends = |truth: &Truth| {
-            self.now().lag_from(&truth.groups.get(name)?.positions).filter(|_| !self.tolerances.is_hosted)
+            self.now()
+                .lag_from(&truth.groups.get(name)?.positions)
+                .filter(|_| !self.tolerances.is_hosted)
         };
         let bounds = |truth: &Truth| {
-            [truth.group_lag(name), positions.and_then(|now| truth.lag_from(now)), to_present_ends(truth)]
+            [
+                truth.group_lag(name),
+                positions.and_then(|now| truth.lag_from(now)),
+                to_present_ends(truth),
+            ]
         };
         period.spans_lag(lag, |truth| bounds(truth).into_iter().flatten())
     }
@@ -168,10 +213,13 @@ impl Judge<'_> {
     pub(super) fn lacked_coordinator(&self, period: Period<'_>, name: &str) -> bool {
         let Some(group) = self.now().groups.get(name) else { return false };
         let brokers = self.broker_evidence();
-        let present = self.now().partition(&group.offsets_partition).first().and_then(|one| one.leader);
+        let present =
+            self.now().partition(&group.offsets_partition).first().and_then(|one| one.leader);
         period.any(|truth| {
             truth.group_is(name, |group| !group.has_coordinator)
-                || truth.may_be(&group.offsets_partition, |one| brokers.may_lack_leader(one) || one.leader != present)
+                || truth.may_be(&group.offsets_partition, |one| {
+                    brokers.may_lack_leader(one) || one.leader != present
+                })
         })
     }
 
@@ -179,11 +227,13 @@ impl Judge<'_> {
     fn lacked_high_watermark(&self, name: &str) -> bool {
         let is_share_group = self.now().group_is(name, |group| group.is_share_group);
         let is_read = |one: PartitionTruth<'_>| {
-            self.ever().any(|truth| truth.group_is(name, |group| group.positions.contains_key(&one.id)))
+            self.ever()
+                .any(|truth| truth.group_is(name, |group| group.positions.contains_key(&one.id)))
         };
         let brokers = self.broker_evidence();
         self.now().partition_names().iter().any(|partition| {
-            let is_needed = self.now().may_be(partition, is_read) || is_share_group && *partition.topic == *SHARE_TOPIC;
+            let is_needed = self.now().may_be(partition, is_read)
+                || is_share_group && *partition.topic == *SHARE_TOPIC;
             is_needed && self.lacked_high_watermark_of(partition, &brokers)
         })
     }
@@ -203,10 +253,20 @@ impl Judge<'_> {
         for partition in &detail.partitions {
             let subject = format!("{} in {}", detail.name, partition.name);
             let position = |truth: &Truth| {
-                truth.groups.get(&detail.name)?.positions.get(&truth.partition_id(&partition.name)?).cloned()
+                truth
+                    .groups
+                    .get(&detail.name)?
+                    .positions
+                    .get(&truth.partition_id(&partition.name)?)
+                    .cloned()
             };
             if let Some(committed) = partition.committed {
-                self.check("committed offset", &subject, committed, period.spans(committed, position));
+                self.check(
+                    "committed offset",
+                    &subject,
+                    committed,
+                    period.spans(committed, position),
+                );
             }
             if let Some(lag) = partition.lag().value() {
                 let is_end_last_known = partition.end.current().is_none();
@@ -215,12 +275,13 @@ impl Judge<'_> {
                     // The end can be from a moment without a committed offset, or the last known one.
                     let least_end = if is_end_last_known { 0 } else { *end.start() };
                     Some(LagBounds {
-                        position: position(truth).or_else(|| period.samples().find_map(position))?,
+                        position: position(truth)
+                            .or_else(|| period.samples().find_map(position))?,
                         end: least_end..=*end.end(),
                     })
                 };
-                let has_true_mark =
-                    !is_end_last_known || self.lacked_high_watermark_of(&partition.name, &self.broker_evidence());
+                let has_true_mark = !is_end_last_known
+                    || self.lacked_high_watermark_of(&partition.name, &self.broker_evidence());
                 self.check(
                     "lag of a group in a partition",
                     &subject,
@@ -230,7 +291,12 @@ impl Judge<'_> {
             }
             if partition.age_ms.value().is_some() {
                 let age = partition.age_ms;
-                let is_true = self.was_age(&detail.name, self.now().partition_id(&partition.name), age, is_old);
+                let is_true = self.was_age(
+                    &detail.name,
+                    self.now().partition_id(&partition.name),
+                    age,
+                    is_old,
+                );
                 self.check("age of a lag in a partition", &subject, age, is_true);
             }
         }
@@ -238,26 +304,38 @@ impl Judge<'_> {
 
     /// Whether the oldest record that a group has not committed was about this old, in one partition or in all. `is_old`: the console has
     /// marked the committed offsets as the last known ones.
-    fn was_age(&self, name: &str, only: Option<PartitionId>, shown: Measured, is_old: bool) -> bool {
+    fn was_age(
+        &self,
+        name: &str,
+        only: Option<PartitionId>,
+        shown: Measured,
+        is_old: bool,
+    ) -> bool {
         let period = if is_old { self.ever() } else { self.lately() };
         let bounds = |truth: &Truth| {
             let mut least_ms = 0;
             let mut most_ms = 0;
-            for (id, position) in
-                truth.groups.get(name)?.positions.iter().filter(|(id, _)| only.is_none_or(|only| only == **id))
+            for (id, position) in truth
+                .groups
+                .get(name)?
+                .positions
+                .iter()
+                .filter(|(id, _)| only.is_none_or(|only| only == **id))
             {
                 let latest = if is_old { self.now() } else { truth };
-                if [truth, latest]
-                    .iter()
-                    .any(|one| one.high_watermark(*id).is_some_and(|end| end.end() > position.start()))
-                {
+                if [truth, latest].iter().any(|one| {
+                    one.high_watermark(*id).is_some_and(|end| end.end() > position.start())
+                }) {
                     let arrival_ms = self.history.arrival_ms(*id, *position.start());
                     most_ms = most_ms.max(latest.at_ms.saturating_sub(*arrival_ms.start()));
                     let last_arrival_ms = self.history.arrival_ms(*id, *position.end());
                     least_ms = least_ms.max(truth.at_ms.saturating_sub(*last_arrival_ms.end()));
                 }
             }
-            Some(least_ms.saturating_sub(AGE_STEP_MS).cast_signed()..=(most_ms + AGE_STEP_MS).cast_signed())
+            Some(
+                least_ms.saturating_sub(AGE_STEP_MS).cast_signed()
+                    ..=(most_ms + AGE_STEP_MS).cast_signed(),
+            )
         };
 
         // An age is computed from a history, as a finding is.
@@ -265,11 +343,14 @@ impl Judge<'_> {
         match shown {
             Measured::Awaited | Measured::Unknown => true,
             Measured::Current(_) | Measured::Old { .. } => period.spans(shown_ms, bounds),
-            Measured::AtLeast(_) => period.samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms),
+            Measured::AtLeast(_) => {
+                period.samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms)
+            }
             // It bounds the records that the group has not fetched, so the group needs members that can fetch.
             Measured::AtMost(_) => period.any(|truth| {
-                let can_fetch =
-                    |group: &GroupTruth| group.assigned.iter().any(|id| truth.acting_leaders(*id).next().is_some());
+                let can_fetch = |group: &GroupTruth| {
+                    group.assigned.iter().any(|id| truth.acting_leaders(*id).next().is_some())
+                };
                 truth.group_is(name, can_fetch)
             }),
         }
@@ -291,13 +372,21 @@ impl Judge<'_> {
         };
         self.check("lag in a finding", group, shown, is_true);
         if age_ms.value().is_some() {
-            self.check("age in a finding", group, age_ms, self.was_age(group, None, *age_ms, is_last_known));
+            self.check(
+                "age in a finding",
+                group,
+                age_ms,
+                self.was_age(group, None, *age_ms, is_last_known),
+            );
         }
     }
 
     pub(super) fn is_true_cause_of_lag(&self, lagging: &GroupLagDiagnosis) -> bool {
         let GroupLagDiagnosis { group, diagnosis, .. } = lagging;
-        let mut verdicts = diagnosis.suspects.iter().map(|suspect| self.slows_group(group, suspect, diagnosis.cause));
+        let mut verdicts = diagnosis
+            .suspects
+            .iter()
+            .map(|suspect| self.slows_group(group, suspect, diagnosis.cause));
         if diagnosis.is_certain { verdicts.all(|slows| slows) } else { verdicts.any(|slows| slows) }
     }
 
@@ -312,19 +401,26 @@ impl Judge<'_> {
                 let mut leaders = group.positions.keys().flat_map(|id| truth.acting_leaders(*id));
                 leaders.any(|leader| leader.last_stable_offset < leader.high_watermark)
             }),
-            (FaultSuspect::Partition { partition }, DiagnosisCause::HotPartition) => was(lately, &|truth, group| {
-                let lag = |id: &PartitionId| Some(truth.high_watermark(*id)?.end() - group.positions[id].start());
-                group.positions.keys().copied().max_by_key(lag) == truth.partition_id(partition)
-            }),
+            (FaultSuspect::Partition { partition }, DiagnosisCause::HotPartition) => {
+                was(lately, &|truth, group| {
+                    let lag = |id: &PartitionId| {
+                        Some(truth.high_watermark(*id)?.end() - group.positions[id].start())
+                    };
+                    group.positions.keys().copied().max_by_key(lag) == truth.partition_id(partition)
+                })
+            }
             (FaultSuspect::Group { .. } | FaultSuspect::Client { .. }, _) => match cause {
                 DiagnosisCause::NoMember => was(lately, &|_, group| group.members == 0),
                 DiagnosisCause::Rebalances => {
-                    let period = self.history.last(REBALANCES_PERIOD_MS + self.tolerances.finding_ms);
+                    let period =
+                        self.history.last(REBALANCES_PERIOD_MS + self.tolerances.finding_ms);
                     was(period, &|_, group| !group.is_stable)
                 }
                 DiagnosisCause::RecordsDeleted => was(lately, &|truth, group| {
                     let mut positions = group.positions.iter();
-                    positions.any(|(id, at)| truth.acting_leaders(*id).any(|leader| leader.log_start > *at.start()))
+                    positions.any(|(id, at)| {
+                        truth.acting_leaders(*id).any(|leader| leader.log_start > *at.start())
+                    })
                 }),
                 DiagnosisCause::StuckConsumer => self.now().group_is(name, |group| {
                     group.positions.keys().any(|id| self.had_no_commit(name, *id, STUCK_AFTER_MS))
@@ -338,31 +434,39 @@ impl Judge<'_> {
 
     /// Whether a group's position has lately stayed the same for about this long, while records waited.
     fn had_no_commit(&self, name: &str, id: PartitionId, duration_ms: u64) -> bool {
-        let position = |truth: &Truth| truth.groups.get(name)?.positions.get(&id).map(|at| *at.start());
+        let position =
+            |truth: &Truth| truth.groups.get(name)?.positions.get(&id).map(|at| *at.start());
         self.lately().any(|last| {
-            let has_records = last.high_watermark(id).is_some_and(|end| *end.end() > position(last).unwrap_or(0));
+            let has_records =
+                last.high_watermark(id).is_some_and(|end| *end.end() > position(last).unwrap_or(0));
             let from_ms = last.at_ms.checked_sub(duration_ms.saturating_sub(AGE_STEP_MS));
-            let is_unchanged =
-                |from_ms| self.history.period(from_ms, last.at_ms).all(|one| position(one) == position(last));
+            let is_unchanged = |from_ms| {
+                self.history.period(from_ms, last.at_ms).all(|one| position(one) == position(last))
+            };
             has_records && from_ms.is_some_and(is_unchanged)
         })
     }
 
     pub(super) fn is_true_commit_beyond_log_end(&self, shown: &CommitBeyondLogEnd) -> bool {
-        let committed = |one: PartitionTruth<'_>| one.committed_by(&shown.group).map(|offset| offset..=offset);
-        let leader_end = |one: PartitionTruth<'_>| one.leader_state().map(|leader| leader.log_end..=leader.log_end);
+        let committed =
+            |one: PartitionTruth<'_>| one.committed_by(&shown.group).map(|offset| offset..=offset);
+        let leader_end = |one: PartitionTruth<'_>| {
+            one.leader_state().map(|leader| leader.log_end..=leader.log_end)
+        };
         self.was(&shown.partition, |one| one.has_commit_beyond_end(&shown.group))
-            && self
-                .lately()
-                .spans(shown.committed, |truth| truth.partition(&shown.partition).into_iter().filter_map(committed))
-            && self
-                .lately()
-                .spans(shown.log_end, |truth| truth.partition(&shown.partition).into_iter().filter_map(leader_end))
+            && self.lately().spans(shown.committed, |truth| {
+                truth.partition(&shown.partition).into_iter().filter_map(committed)
+            })
+            && self.lately().spans(shown.log_end, |truth| {
+                truth.partition(&shown.partition).into_iter().filter_map(leader_end)
+            })
     }
 
     pub(super) fn is_true_stuck_group(&self, stuck: &StuckGroup) -> bool {
         let Some(id) = self.now().partition_id(&stuck.partition) else { return false };
-        let is_read = self.lately().any(|truth| truth.group_is(&stuck.name, |group| group.assigned.contains(&id)));
+        let is_read = self
+            .lately()
+            .any(|truth| truth.group_is(&stuck.name, |group| group.assigned.contains(&id)));
         is_read
             && self.had_no_commit(&stuck.name, id, stuck.stalled_ms)
             && self.has_waiting_records(&stuck.name, stuck.behind)
@@ -381,8 +485,15 @@ impl Judge<'_> {
         // A console reads the position and the end with different requests.
         let waiting = |id: &PartitionId| {
             let positions = self.lately().samples().filter_map(|truth| truth.groups.get(name));
-            let position = positions.map(|group| group.positions.get(id).map_or(0, |position| *position.start())).min();
-            let end = self.lately().samples().filter_map(|truth| truth.high_watermark(*id)).map(|end| *end.end()).max();
+            let position = positions
+                .map(|group| group.positions.get(id).map_or(0, |position| *position.start()))
+                .min();
+            let end = self
+                .lately()
+                .samples()
+                .filter_map(|truth| truth.high_watermark(*id))
+                .map(|end| *end.end())
+                .max();
             (end.unwrap_or(0) - position.unwrap_or(0)).max(0)
         };
         read.iter().map(waiting).sum::<i64>() >= records.cast_signed()

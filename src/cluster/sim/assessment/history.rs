@@ -44,7 +44,10 @@ pub(super) struct PastElection {
 impl PastElection {
     /// Whether the winner was neither in sync nor eligible.
     pub(super) fn is_unclean(&self) -> bool {
-        matches!(self.reason, PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader)
+        matches!(
+            self.reason,
+            PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader
+        )
     }
 }
 
@@ -139,11 +142,23 @@ impl RunHistory {
         match event.kind {
             EventKind::Appended { partition, first, last, crc, leader_epoch, .. } => {
                 let record_count = last.abs_diff(first) + 1;
-                let batch = AppendedBatch { at_ms, leader: reporter, leader_epoch, offset: first, crc, record_count };
+                let batch = AppendedBatch {
+                    at_ms,
+                    leader: reporter,
+                    leader_epoch,
+                    offset: first,
+                    crc,
+                    record_count,
+                };
                 self.appended.entry(partition).or_default().push(batch);
             }
             EventKind::LeaderElected { partition, leader: Some(leader), leader_epoch, reason } => {
-                self.elections.entry(partition).or_default().push(PastElection { at_ms, leader, leader_epoch, reason });
+                self.elections.entry(partition).or_default().push(PastElection {
+                    at_ms,
+                    leader,
+                    leader_epoch,
+                    reason,
+                });
             }
             _ => {}
         }
@@ -160,7 +175,10 @@ impl RunHistory {
             let known = self.appended.entry(id).or_default();
             for header in log.batches_from(log.start_offset).map(|batch| &batch.header) {
                 let BatchHeader { base_offset: offset, crc, leader_epoch, .. } = *header;
-                if !known.iter().any(|batch| (batch.offset, batch.leader_epoch) == (offset, leader_epoch)) {
+                if !known
+                    .iter()
+                    .any(|batch| (batch.offset, batch.leader_epoch) == (offset, leader_epoch))
+                {
                     let record_count = header.last_offset().abs_diff(offset) + 1;
                     known.push(AppendedBatch {
                         at_ms: world.now.as_millis(),
@@ -180,7 +198,8 @@ impl RunHistory {
         let truth = Truth::read(world, self.samples.last(), &self.progress, is_hosted);
         for (id, before) in self.samples.last().iter().flat_map(|previous| &previous.nodes) {
             let node = &world.nodes[id];
-            let has_ended = node.power == SimProcessState::Off || node.incarnation != before.incarnation;
+            let has_ended =
+                node.power == SimProcessState::Off || node.incarnation != before.incarnation;
             if before.power != SimProcessState::Off && has_ended {
                 self.exits.push(PastExit { at_ms: truth.at_ms, node: *id, how: node.last_exit });
             }
@@ -213,7 +232,11 @@ impl RunHistory {
     }
 
     /// The batches that have had an offset, one for each leader that wrote there.
-    pub(super) fn batches_at(&self, partition: PartitionId, offset: i64) -> impl Iterator<Item = &AppendedBatch> {
+    pub(super) fn batches_at(
+        &self,
+        partition: PartitionId,
+        offset: i64,
+    ) -> impl Iterator<Item = &AppendedBatch> {
         let has_offset = move |batch: &&AppendedBatch| {
             (batch.offset..batch.offset + batch.record_count.cast_signed()).contains(&offset)
         };
@@ -224,10 +247,16 @@ impl RunHistory {
     pub(super) fn arrival_ms(&self, partition: PartitionId, offset: i64) -> RangeInclusive<u64> {
         let time_of = |index: usize| self.samples.get(index).unwrap_or(self.now()).at_ms;
         let is_unwritten = |truth: &Truth| truth.highest_log_end(partition) <= offset;
-        let is_unreadable = |truth: &Truth| truth.high_watermark(partition).is_none_or(|end| *end.start() <= offset);
+        let is_unreadable = |truth: &Truth| {
+            truth.high_watermark(partition).is_none_or(|end| *end.start() <= offset)
+        };
 
         // Logs are truncated, so an offset can arrive more than once.
-        let first_written = self.samples.iter().position(|truth| !is_unwritten(truth)).unwrap_or(self.samples.len());
+        let first_written = self
+            .samples
+            .iter()
+            .position(|truth| !is_unwritten(truth))
+            .unwrap_or(self.samples.len());
         let last_unreadable = self.samples.iter().rposition(is_unreadable).unwrap_or(0);
         time_of(first_written.saturating_sub(1))..=time_of(last_unreadable + 1)
     }
@@ -237,7 +266,10 @@ impl RunHistory {
         let producers = world.clients.values().filter_map(|client| client.as_producer());
         let mut received: BTreeSet<(i64, u32)> = producers
             .flat_map(|one| {
-                one.acked.iter().map(|batch| (batch.base_offset, batch.crc)).chain(one.acked_by_leader.iter().copied())
+                one.acked
+                    .iter()
+                    .map(|batch| (batch.base_offset, batch.crc))
+                    .chain(one.acked_by_leader.iter().copied())
             })
             .collect();
         let mut least = 0;
@@ -245,8 +277,11 @@ impl RunHistory {
         for (id, batches) in &self.appended {
             let leader = leader_batches(world, *id);
             // A producer can send a truncated batch again, and get the same offset in a later epoch.
-            let may_keep = |batch: &&AppendedBatch| leader.as_ref().is_none_or(|log| log.may_have_cleaned(batch));
-            let cleaned: BTreeSet<_> = batches.iter().filter(may_keep).map(|batch| (batch.offset, batch.crc)).collect();
+            let may_keep = |batch: &&AppendedBatch| {
+                leader.as_ref().is_none_or(|log| log.may_have_cleaned(batch))
+            };
+            let cleaned: BTreeSet<_> =
+                batches.iter().filter(may_keep).map(|batch| (batch.offset, batch.crc)).collect();
             for batch in batches {
                 let key = (batch.offset, batch.crc);
                 if leader.as_ref().is_some_and(|log| log.stored.contains(&key)) {
@@ -278,7 +313,9 @@ impl LeaderBatches {
     /// Retention and compaction remove records on purpose, but not those at offsets that a later epoch has used.
     fn may_have_cleaned(&self, batch: &AppendedBatch) -> bool {
         batch.offset < self.clean_end
-            && self.epoch.is_none_or(|(epoch, start)| epoch <= batch.leader_epoch || start > batch.offset)
+            && self
+                .epoch
+                .is_none_or(|(epoch, start)| epoch <= batch.leader_epoch || start > batch.offset)
     }
 }
 

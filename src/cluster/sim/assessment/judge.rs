@@ -62,7 +62,13 @@ impl Verdicts {
         let Some(describe) = false_statement else { return };
         match self.mistakes.iter_mut().find(|known| known.kind == kind) {
             Some(known) => known.count += 1,
-            None => self.mistakes.push(Mistake { rule, kind, count: 1, first_at_ms: at_ms, first: describe() }),
+            None => self.mistakes.push(Mistake {
+                rule,
+                kind,
+                count: 1,
+                first_at_ms: at_ms,
+                first: describe(),
+            }),
         }
     }
 
@@ -120,7 +126,8 @@ impl<'a> Judge<'a> {
         self.require_findings(&output.findings);
 
         // Such a console says that every value is old, which is only true while it reaches no broker.
-        if let Some(errors) = output.view.host.attached.as_ref().map(|attached| &attached.connection_errors)
+        if let Some(errors) =
+            output.view.host.attached.as_ref().map(|attached| &attached.connection_errors)
             && !errors.is_empty()
         {
             self.check("mark of old values", "the console", errors, self.had_no_broker());
@@ -166,9 +173,20 @@ impl<'a> Judge<'a> {
     }
 
     /// Records the verdict on a value.
-    pub(super) fn check(&mut self, kind: &'static str, subject: impl Display, shown: impl Debug, is_true: bool) {
+    pub(super) fn check(
+        &mut self,
+        kind: &'static str,
+        subject: impl Display,
+        shown: impl Debug,
+        is_true: bool,
+    ) {
         let describe = || format!("{subject} shows {shown:?}");
-        self.verdicts.record(VALUES_TRUE, kind, self.history.now().at_ms, (!is_true).then_some(describe));
+        self.verdicts.record(
+            VALUES_TRUE,
+            kind,
+            self.history.now().at_ms,
+            (!is_true).then_some(describe),
+        );
     }
 
     /// Requires that the console shows something once it has been true for the tolerance.
@@ -180,7 +198,8 @@ impl<'a> Judge<'a> {
         holds: impl Fn(&Truth) -> bool,
     ) {
         if is_shown || !holds(self.now()) {
-            let is_other = |(known, of): &(&str, String)| *known != kind || *of != subject.to_string();
+            let is_other =
+                |(known, of): &(&str, String)| *known != kind || *of != subject.to_string();
             self.verdicts.omitted_ms.retain(|key, _| is_other(key));
             return;
         }
@@ -188,7 +207,12 @@ impl<'a> Judge<'a> {
         let omitted_ms = self.verdicts.omitted_ms.entry((kind, subject.to_string())).or_default();
         *omitted_ms += self.tolerances.view_interval_ms;
         if *omitted_ms > self.tolerances.finding_ms && self.lately().all(holds) {
-            self.verdicts.record(COMPLETE, kind, self.history.now().at_ms, Some(|| subject.to_string()));
+            self.verdicts.record(
+                COMPLETE,
+                kind,
+                self.history.now().at_ms,
+                Some(|| subject.to_string()),
+            );
         }
     }
 }
@@ -207,8 +231,10 @@ pub(super) fn is_true_count(
 
     // A console combines what it has heard from each broker, so the partitions need not have counted at the same moment.
     period.any(|truth| {
-        let names: Vec<PartitionName> = truth.partition_names().into_iter().filter(&is_chosen).collect();
-        has_lower = has_lower || names.iter().filter(|name| truth.must_be(name, &must_count)).count() <= shown;
+        let names: Vec<PartitionName> =
+            truth.partition_names().into_iter().filter(&is_chosen).collect();
+        has_lower = has_lower
+            || names.iter().filter(|name| truth.must_be(name, &must_count)).count() <= shown;
         ever.extend(names.into_iter().filter(|name| truth.may_be(name, &may_count)));
         has_lower && ever.len() >= shown
     })

@@ -54,7 +54,8 @@ const PREVIEWS_PER_STATE: usize = 3;
 
 /// Judges the cluster's own console on a seed.
 pub fn assess_seed(options: SimOptions, scene_layout: SceneLayout) -> SimRunReport {
-    let mut assessment = ConsoleAssessment::new(SimRun::new(options, None), HostedConsole::new, scene_layout);
+    let mut assessment =
+        ConsoleAssessment::new(SimRun::new(options, None), HostedConsole::new, scene_layout);
     assessment.run_planned_faults();
     assessment.into_report()
 }
@@ -81,7 +82,9 @@ impl ConsoleVariant {
     }
 
     fn has_found_bug(&self) -> bool {
-        self.bug.is_some_and(|bug| self.verdicts.mistakes.iter().any(|mistake| mistake.kind == bug.found_as))
+        self.bug.is_some_and(|bug| {
+            self.verdicts.mistakes.iter().any(|mistake| mistake.kind == bug.found_as)
+        })
     }
 
     /// Tries the truncations that a view predicts for the first time.
@@ -91,8 +94,15 @@ impl ConsoleVariant {
             let Some(partition) = history.now().partition_id(replica.partition) else { continue };
             let predicted = PredictedTruncation { partition, broker: replica.broker, offset };
             if self.tried.len() < TRUNCATIONS_TRIED_MAX && self.tried.insert(predicted) {
-                let describe = try_truncation(run, predicted).err().map(|what| move || format!("{replica} {what}"));
-                self.verdicts.record(PREDICTION_COMES_TRUE, "predicted truncation", history.now().at_ms, describe);
+                let describe = try_truncation(run, predicted)
+                    .err()
+                    .map(|what| move || format!("{replica} {what}"));
+                self.verdicts.record(
+                    PREDICTION_COMES_TRUE,
+                    "predicted truncation",
+                    history.now().at_ms,
+                    describe,
+                );
             }
         }
     }
@@ -115,17 +125,26 @@ pub struct ConsoleAssessment<C> {
 
 impl<C: AssessedConsole> ConsoleAssessment<C> {
     /// Attaches a console to a new run.
-    pub fn new(mut run: SimRun, attach: impl FnOnce(&mut World) -> C, scene_layout: SceneLayout) -> Self {
+    pub fn new(
+        mut run: SimRun,
+        attach: impl FnOnce(&mut World) -> C,
+        scene_layout: SceneLayout,
+    ) -> Self {
         let console = attach(&mut run.world);
         // No rule needs the captured messages, and the history needs the events.
         run.world.wire = None;
         run.world.observed_events.get_or_insert_default();
 
         let config = &run.world.nodes.values().next().expect("a cluster has nodes").config.cluster;
-        let finding_ms = C::DELAY_MS + config.broker_session_timeout_ms + config.peer_request_timeout_ms;
+        let finding_ms =
+            C::DELAY_MS + config.broker_session_timeout_ms + config.peer_request_timeout_ms;
         let value_ms = C::VALUE_DELAY_MS.unwrap_or(finding_ms);
-        let tolerances =
-            Tolerances { is_hosted: C::IS_HOSTED, finding_ms, value_ms, view_interval_ms: C::VIEW_INTERVAL_MS };
+        let tolerances = Tolerances {
+            is_hosted: C::IS_HOSTED,
+            finding_ms,
+            value_ms,
+            view_interval_ms: C::VIEW_INTERVAL_MS,
+        };
 
         let mut history = RunHistory::default();
         history.sample(&run.world, C::IS_HOSTED);
@@ -184,7 +203,9 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     /// # Panics
     /// If the command is invalid or fails.
     pub fn execute(&mut self, line: &str) {
-        let reply = self.timeline.execute(parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
+        let reply = self
+            .timeline
+            .execute(parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
         assert!(reply.is_success(), "{line}: {reply:?}");
         self.history.add_unseen_batches(self.timeline.world());
         self.observe(&SimStepOutcome::default(), true);
@@ -194,7 +215,10 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     pub fn run_for(&mut self, duration_ms: u64) {
         for _ in 0..duration_ms / C::VIEW_INTERVAL_MS {
             let until = self.timeline.now().plus_millis(C::VIEW_INTERVAL_MS);
-            while self.broken.is_none() && self.timeline.next_event_at().is_some_and(|at| at <= until) && self.step() {}
+            while self.broken.is_none()
+                && self.timeline.next_event_at().is_some_and(|at| at <= until)
+                && self.step()
+            {}
             if self.broken.is_some() {
                 return;
             }
@@ -204,7 +228,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
             self.observe(&SimStepOutcome::default(), true);
             self.user.act(self.history.now());
             self.for_each_variant(|variant, run, history, tolerances, output| {
-                Judge { world: &run.world, history, tolerances, verdicts: &mut variant.verdicts }.judge(output);
+                Judge { world: &run.world, history, tolerances, verdicts: &mut variant.verdicts }
+                    .judge(output);
                 variant.try_truncations(run, history, output);
             });
         }
@@ -213,15 +238,19 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     /// Tries the remedy of each certain finding on a copy of the cluster.
     pub fn try_remedies(&mut self) {
         self.for_each_variant(|variant, run, history, _, output| {
-            for finding in output.findings.iter().filter(|one| one.is_certain && one.remedy != Remedy::None) {
-                let describe = (!remedy_works(run, finding)).then_some(|| finding.sentences().join(" "));
+            for finding in
+                output.findings.iter().filter(|one| one.is_certain && one.remedy != Remedy::None)
+            {
+                let describe =
+                    (!remedy_works(run, finding)).then_some(|| finding.sentences().join(" "));
                 variant.verdicts.record(REMEDY_WORKS, "remedy", history.now().at_ms, describe);
             }
         });
     }
 
     fn try_random_previews(&mut self) {
-        let mut rng = Prng::new(self.timeline.world().seed() ^ self.history.now().at_ms).fork("previews");
+        let mut rng =
+            Prng::new(self.timeline.world().seed() ^ self.history.now().at_ms).fork("previews");
         for _ in 0..PREVIEWS_PER_STATE {
             self.try_preview(&previews::choose_command(&mut rng, self.history.now()));
         }
@@ -234,18 +263,31 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     pub fn try_preview(&mut self, line: &str) {
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         let output = self.draw();
-        let Some(preview) = self.console.predict_effect(&command).filter(|preview| !preview.outcomes.is_empty()) else {
+        let Some(preview) =
+            self.console.predict_effect(&command).filter(|preview| !preview.outcomes.is_empty())
+        else {
             return;
         };
 
         let trial = previews::run_on_copy(self.timeline.run_mut(), line);
-        self.check_variants(&ConsoleOutput { preview: Some(preview), ..output }, |variant, _, history, _, output| {
-            let Some(preview) = &output.preview else { return };
-            let wrong =
-                preview.outcomes.iter().find(|outcome| !previews::has_come_true(outcome, history.now(), trial.now()));
-            let describe = wrong.map(|outcome| move || format!("{line}: {} {outcome:?}", preview.text));
-            variant.verdicts.record(PREDICTION_COMES_TRUE, "preview", history.now().at_ms, describe);
-        });
+        self.check_variants(
+            &ConsoleOutput { preview: Some(preview), ..output },
+            |variant, _, history, _, output| {
+                let Some(preview) = &output.preview else { return };
+                let wrong = preview
+                    .outcomes
+                    .iter()
+                    .find(|outcome| !previews::has_come_true(outcome, history.now(), trial.now()));
+                let describe =
+                    wrong.map(|outcome| move || format!("{line}: {} {outcome:?}", preview.text));
+                variant.verdicts.record(
+                    PREDICTION_COMES_TRUE,
+                    "preview",
+                    history.now().at_ms,
+                    describe,
+                );
+            },
+        );
     }
 
     /// Requires that the findings count every lost record. Every partition needs its leader for that.
@@ -260,7 +302,10 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     pub fn into_report(mut self) -> SimRunReport {
         let verdicts = self.variants.swap_remove(0).verdicts;
         let violation = self.broken.or_else(|| verdicts.violation());
-        SimRunReport { counts: verdicts.counts, ..self.timeline.run_mut().clone().into_report(violation) }
+        SimRunReport {
+            counts: verdicts.counts,
+            ..self.timeline.run_mut().clone().into_report(violation)
+        }
     }
 
     fn world_mut(&mut self) -> &mut World {
@@ -280,8 +325,14 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
 
         // Something can begin and end between two views.
         let has_changed = state_revision(self.timeline.world()) != before
-            || outcome.events.iter().any(|event| commits_offsets(self.timeline.world(), &event.kind));
-        self.observe(&outcome, has_changed || outcome.events.iter().any(|event| changes_truth(&event.kind)));
+            || outcome
+                .events
+                .iter()
+                .any(|event| commits_offsets(self.timeline.world(), &event.kind));
+        self.observe(
+            &outcome,
+            has_changed || outcome.events.iter().any(|event| changes_truth(&event.kind)),
+        );
         true
     }
 
@@ -289,7 +340,11 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     fn observe(&mut self, outcome: &SimStepOutcome, takes_sample: bool) {
         let world = &mut self.timeline.run_mut().world;
         let progress = outcome.events.iter().filter(|event| !event.kind.is_state_change());
-        world.observed_events.iter().flatten().for_each(|event| self.history.on_event(event.at.as_millis(), event));
+        world
+            .observed_events
+            .iter()
+            .flatten()
+            .for_each(|event| self.history.on_event(event.at.as_millis(), event));
         progress.for_each(|event| self.history.on_event(world.now.as_millis(), event));
         if takes_sample {
             self.history.sample(world, C::IS_HOSTED);
@@ -312,8 +367,10 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         let request = self.user.request.clone();
         let view = self.console.view(&run.world, &request);
         let (columns, rows) = self.user.scene_size;
-        let scene = request.scene.as_ref().map(|name| (self.scene_layout)(&view, name, columns, rows));
-        let status_findings = if self.user.asks_for_status() { self.console.status_findings() } else { Vec::new() };
+        let scene =
+            request.scene.as_ref().map(|name| (self.scene_layout)(&view, name, columns, rows));
+        let status_findings =
+            if self.user.asks_for_status() { self.console.status_findings() } else { Vec::new() };
         ConsoleOutput {
             findings: assess(&view),
             status_findings,
@@ -348,7 +405,10 @@ fn state_revision(world: &World) -> [u64; 4] {
     [
         world.faults.revision(),
         world.network.faulty_links().count() as u64,
-        brokers().map(|broker| broker.metadata_image().end_offset.unsigned_abs()).max().unwrap_or(0),
+        brokers()
+            .map(|broker| broker.metadata_image().end_offset.unsigned_abs())
+            .max()
+            .unwrap_or(0),
         brokers().filter(|broker| broker.serves_clients()).count() as u64,
     ]
 }
@@ -356,7 +416,8 @@ fn state_revision(world: &World) -> [u64; 4] {
 /// Whether an event completes the commit of a group's offsets. The next commit can replace them before the next view.
 fn commits_offsets(world: &World, event: &EventKind) -> bool {
     let EventKind::HighWatermark { partition, .. } = event else { return false };
-    truth::newest_metadata(world).is_some_and(|image| image.topic_ids.get(OFFSETS_TOPIC) == Some(&partition.topic))
+    truth::newest_metadata(world)
+        .is_some_and(|image| image.topic_ids.get(OFFSETS_TOPIC) == Some(&partition.topic))
 }
 
 /// Whether an event changes more than the samples at each view would show.

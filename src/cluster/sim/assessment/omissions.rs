@@ -20,12 +20,18 @@ fn has(findings: &[Finding], is_wanted: impl Fn(&Problem) -> bool) -> bool {
 
 /// Whether a diagnosis has such a suspect.
 fn suspects(findings: &[Finding], is_wanted: impl Fn(&FaultSuspect) -> bool) -> bool {
-    findings.iter().filter_map(Finding::any_diagnosis).flat_map(|diagnosis| &diagnosis.suspects).any(is_wanted)
+    findings
+        .iter()
+        .filter_map(Finding::any_diagnosis)
+        .flat_map(|diagnosis| &diagnosis.suspects)
+        .any(is_wanted)
 }
 
 impl Judge<'_> {
     pub(super) fn require_findings(&mut self, findings: &[Finding]) {
-        let says_no_broker = has(findings, |problem| matches!(problem, Problem::NoBroker { .. } | Problem::NoResponse));
+        let says_no_broker = has(findings, |problem| {
+            matches!(problem, Problem::NoBroker { .. } | Problem::NoResponse)
+        });
         let has_no_broker = |truth: &Truth| !truth.brokers().any(|id| truth.is_observable(id));
         self.require("missing no_broker", "the cluster", says_no_broker, has_no_broker);
 
@@ -40,7 +46,8 @@ impl Judge<'_> {
 
     fn require_node_findings(&mut self, findings: &[Finding]) {
         let is_hosted = self.tolerances.is_hosted;
-        let sees_cluster = move |truth: &Truth| is_hosted || truth.brokers().any(|id| truth.is_observable(id));
+        let sees_cluster =
+            move |truth: &Truth| is_hosted || truth.brokers().any(|id| truth.is_observable(id));
         let says_no_controller = has(findings, |problem| match problem {
             // Timeouts alone prove to an attached console only after 30 s that there is none.
             Problem::NotObserved(kafkarium_view::AttachedClusterDataKind::Quorum) => !is_hosted,
@@ -59,8 +66,14 @@ impl Judge<'_> {
         });
 
         for (&id, node) in &self.now().nodes {
-            let is_down = has(findings, |problem| matches!(problem, Problem::NodeDown { node, .. } if node.id == id));
-            let is_idle = has(findings, |problem| matches!(problem, Problem::NotServing { node, .. } if node.id == id));
+            let is_down = has(
+                findings,
+                |problem| matches!(problem, Problem::NodeDown { node, .. } if node.id == id),
+            );
+            let is_idle = has(
+                findings,
+                |problem| matches!(problem, Problem::NotServing { node, .. } if node.id == id),
+            );
 
             // A client learns of a broker from the partitions that it has, and of a dedicated controller from the active one.
             let is_known = |truth: &Truth| match node.is_dedicated_controller {
@@ -68,9 +81,12 @@ impl Judge<'_> {
                 true => truth.reaches_controller(),
                 false => sees_cluster(truth) && has_replica(truth, id),
             };
-            self.require("missing node_down", id, is_down, |truth| !truth.runs(id) && is_known(truth));
+            self.require("missing node_down", id, is_down, |truth| {
+                !truth.runs(id) && is_known(truth)
+            });
 
-            let is_out = |truth: &Truth| !truth.is_observable(id) || truth.fencing(id).all(|fenced| fenced);
+            let is_out =
+                |truth: &Truth| !truth.is_observable(id) || truth.fencing(id).all(|fenced| fenced);
             self.require("missing not_serving", id, is_down || is_idle, |truth| {
                 !node.is_dedicated_controller && truth.runs(id) && is_out(truth) && is_known(truth)
             });
@@ -80,20 +96,30 @@ impl Judge<'_> {
     fn require_partition_findings(&mut self, findings: &[Finding], name: &PartitionName) {
         let is_hosted = self.tolerances.is_hosted;
         let mut require = |kind, is_shown, holds: &dyn Fn(PartitionTruth<'_>) -> bool| {
-            let sees_cluster = |truth: &Truth| is_hosted || truth.brokers().any(|id| truth.is_observable(id));
-            self.require(kind, name, is_shown, |truth| truth.must_be(name, holds) && sees_cluster(truth));
+            let sees_cluster =
+                |truth: &Truth| is_hosted || truth.brokers().any(|id| truth.is_observable(id));
+            self.require(kind, name, is_shown, |truth| {
+                truth.must_be(name, holds) && sees_cluster(truth)
+            });
         };
         let is_led = |partition: PartitionTruth<'_>| !is_leaderless(partition);
 
-        require("missing no_leader", has(findings, |one| matches!(one, Problem::NoLeader { .. })), &is_leaderless);
+        require(
+            "missing no_leader",
+            has(findings, |one| matches!(one, Problem::NoLeader { .. })),
+            &is_leaderless,
+        );
 
         // A stalled partition is counted as that, also if it lacks a replica.
         let says_stalled = has(findings, |problem| matches!(problem, Problem::Stalled { .. }));
-        let says_unreadable = has(findings, |problem| matches!(problem, Problem::UnreadableRecords(_)));
+        let says_unreadable =
+            has(findings, |problem| matches!(problem, Problem::UnreadableRecords(_)));
         let says_short = says_stalled
             || says_unreadable
             || has(findings, |problem| matches!(problem, Problem::UnderReplicated { .. }));
-        require("missing under_replicated", says_short, &|one| is_led(one) && one.state.is_under_replicated());
+        require("missing under_replicated", says_short, &|one| {
+            is_led(one) && one.state.is_under_replicated()
+        });
 
         let says_moving = has(findings, |problem| matches!(problem, Problem::Reassigning(_)));
         require("missing reassigning", says_moving, &|one| {
@@ -103,15 +129,19 @@ impl Judge<'_> {
         // An attached console asks for the offsets and settings of an internal topic only while that is in view.
         if is_hosted || !name.is_internal() {
             let mut diagnoses = findings.iter().filter_map(Finding::any_diagnosis);
-            let says_refused = diagnoses.any(|diagnosis| diagnosis.cause == DiagnosisCause::NotEnoughReplicas);
-            require("missing refused writes", says_refused, &|one| is_led(one) && one.is_below_min_isr());
+            let says_refused =
+                diagnoses.any(|diagnosis| diagnosis.cause == DiagnosisCause::NotEnoughReplicas);
+            require("missing refused writes", says_refused, &|one| {
+                is_led(one) && one.is_below_min_isr()
+            });
             require("missing unreadable_records", says_unreadable, &|one| {
                 one.has_observable_high_watermark() && has_unreadable(one)
             });
         }
 
         let Some(present) = self.now().partition(name).first().copied() else { return };
-        let stuck_at = present.pending_high_watermark().filter(|_| is_hosted || !name.is_internal());
+        let stuck_at =
+            present.pending_high_watermark().filter(|_| is_hosted || !name.is_internal());
         self.require("missing stalled", name, says_stalled || stuck_at.is_none(), |truth| {
             truth.must_be(name, |one| {
                 one.has_observable_high_watermark()
@@ -122,24 +152,39 @@ impl Judge<'_> {
         for id in &present.state.replicas {
             let says_stale = has(findings, |problem| matches!(problem, Problem::StaleLeader(_)));
             self.require("missing stale_leader", format!("{name} on {id}"), says_stale, |truth| {
-                truth.is_observable(*id) && truth.must_be(name, |one| is_stale_leader(one, *id) && is_led(one))
+                truth.is_observable(*id)
+                    && truth.must_be(name, |one| is_stale_leader(one, *id) && is_led(one))
             });
         }
         if is_hosted {
-            present.state.replicas.iter().for_each(|id| self.require_replica_findings(findings, name, *id));
+            present
+                .state
+                .replicas
+                .iter()
+                .for_each(|id| self.require_replica_findings(findings, name, *id));
         }
     }
 
     /// Requires the findings that need a broker's own reports and measurements.
-    fn require_replica_findings(&mut self, findings: &[Finding], name: &PartitionName, id: BrokerId) {
+    fn require_replica_findings(
+        &mut self,
+        findings: &[Finding],
+        name: &PartitionName,
+        id: BrokerId,
+    ) {
         let subject = format!("{name} on {id}");
 
         // A fault needs a finding once it has an effect: here, it keeps a running replica out of the ISR.
-        let is_kept_out =
-            |one: PartitionTruth<'_>| one.is_out_of_sync(id) && one.leader_state().is_some() && one.follows(id);
-        let names_link = suspects(findings, |one| matches!(one, FaultSuspect::Link { .. }) && one.involves_broker(id));
+        let is_kept_out = |one: PartitionTruth<'_>| {
+            one.is_out_of_sync(id) && one.leader_state().is_some() && one.follows(id)
+        };
+        let names_link = suspects(findings, |one| {
+            matches!(one, FaultSuspect::Link { .. }) && one.involves_broker(id)
+        });
         self.require("missing faulty link", &subject, names_link, |truth| {
-            let is_cut = |one: PartitionTruth<'_>| one.leader.is_some_and(|leader| truth.is_link_blocked(leader, id));
+            let is_cut = |one: PartitionTruth<'_>| {
+                one.leader.is_some_and(|leader| truth.is_link_blocked(leader, id))
+            };
             truth.must_be(name, |one| is_kept_out(one) && is_cut(one))
         });
     }
@@ -159,13 +204,15 @@ impl Judge<'_> {
                 open.is_some_and(|open| {
                     open.has_coordinator
                         && truth.at_ms
-                            >= open.since_ms.max(open.stamped_since_ms.max(0).unsigned_abs()) + LONG_TRANSACTION_MS
+                            >= open.since_ms.max(open.stamped_since_ms.max(0).unsigned_abs())
+                                + LONG_TRANSACTION_MS
                 })
             });
         }
 
         let says_none = has(findings, |problem| matches!(problem, Problem::NoCoordinator(_)));
-        let says_beyond = has(findings, |problem| matches!(problem, Problem::CommitBeyondLogEnd(_)));
+        let says_beyond =
+            has(findings, |problem| matches!(problem, Problem::CommitBeyondLogEnd(_)));
         for (name, group) in &self.now().groups {
             // A console cannot know a group whose coordinator failed right after creating it.
             let has_commits = !group.positions.is_empty();
@@ -173,9 +220,16 @@ impl Judge<'_> {
                 has_commits && truth.must_be(&group.offsets_partition, is_leaderless)
             });
             self.require("missing commit_beyond_log_end", name, says_beyond, |truth| {
-                let is_beyond = |one: PartitionTruth<'_>| !is_leaderless(one) && one.has_commit_beyond_end(name);
-                let has_coordinator = truth.groups.get(name).is_some_and(|group| group.has_coordinator);
-                has_coordinator && truth.partition_names().iter().any(|partition| truth.must_be(partition, is_beyond))
+                let is_beyond = |one: PartitionTruth<'_>| {
+                    !is_leaderless(one) && one.has_commit_beyond_end(name)
+                };
+                let has_coordinator =
+                    truth.groups.get(name).is_some_and(|group| group.has_coordinator);
+                has_coordinator
+                    && truth
+                        .partition_names()
+                        .iter()
+                        .any(|partition| truth.must_be(partition, is_beyond))
             });
         }
         self.require_lag_findings(findings);
@@ -183,18 +237,24 @@ impl Judge<'_> {
 
     fn require_lag_findings(&mut self, findings: &[Finding]) {
         let history = self.history;
-        let says_lag = has(findings, |problem| matches!(problem, Problem::GroupLag(_) | Problem::GroupStuck(_)));
+        let says_lag = has(findings, |problem| {
+            matches!(problem, Problem::GroupLag(_) | Problem::GroupStuck(_))
+        });
         for name in self.now().groups.keys() {
             let lag_at = |at_ms: u64| {
                 let truth = history.period(at_ms, at_ms).samples().next()?;
-                let bounds = truth.group_lag(name).filter(|_| truth.groups[name].has_coordinator)?;
+                let bounds =
+                    truth.group_lag(name).filter(|_| truth.groups[name].has_coordinator)?;
                 Some((*bounds.position.end(), bounds.end.start() - bounds.position.end()))
             };
             // A group whose members do not commit may only have a long commit interval.
             let falls_behind = |truth: &Truth| {
-                let lags = [2, 1, 0].map(|periods| lag_at(truth.at_ms.checked_sub(periods * GROWTH_PERIOD_MS)?));
+                let lags = [2, 1, 0]
+                    .map(|periods| lag_at(truth.at_ms.checked_sub(periods * GROWTH_PERIOD_MS)?));
                 let grows = lags.windows(2).all(|pair| {
-                    pair[0].zip(pair[1]).is_some_and(|(old, new)| old.0 == new.0 && new.1 >= old.1 + GROWTH_RECORDS)
+                    pair[0]
+                        .zip(pair[1])
+                        .is_some_and(|(old, new)| old.0 == new.0 && new.1 >= old.1 + GROWTH_RECORDS)
                 });
                 grows && truth.groups[name].members == 0
             };
@@ -205,17 +265,30 @@ impl Judge<'_> {
     /// Requires that every lost record is counted whose acknowledgement a client has received.
     pub(super) fn require_lost_records(&mut self, findings: &[Finding]) {
         let count = |finding: &Finding| {
-            if let Problem::RecordsLost(lost) = &finding.problem { lost.count.value() } else { None }
+            if let Problem::RecordsLost(lost) = &finding.problem {
+                lost.count.value()
+            } else {
+                None
+            }
         };
         let shown: u64 = findings.iter().filter_map(count).sum();
         let least = *self.history.lost_records(self.world).start();
         if self.tolerances.is_hosted && shown < least {
-            let describe = || format!("{least} acknowledged records are lost, and the findings have {shown}");
-            self.verdicts.record(COMPLETE, "missing records_lost", self.history.now().at_ms, Some(describe));
+            let describe =
+                || format!("{least} acknowledged records are lost, and the findings have {shown}");
+            self.verdicts.record(
+                COMPLETE,
+                "missing records_lost",
+                self.history.now().at_ms,
+                Some(describe),
+            );
         }
     }
 }
 
 fn has_replica(truth: &Truth, id: BrokerId) -> bool {
-    truth.partition_names().iter().any(|name| truth.must_be(name, |partition| partition.state.replicas.contains(&id)))
+    truth
+        .partition_names()
+        .iter()
+        .any(|name| truth.must_be(name, |partition| partition.state.replicas.contains(&id)))
 }

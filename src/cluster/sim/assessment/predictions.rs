@@ -40,9 +40,10 @@ pub(super) fn bring_back(world: &mut World, id: BrokerId) {
 pub(super) fn remedy_works(run: &SimRun, finding: &Finding) -> bool {
     let has_ended = |truth: &Truth| match &finding.problem {
         Problem::NoController { .. } => truth.controller.is_some(),
-        Problem::NoLeader { partition, .. } => {
-            truth.partition(&partition.name).first().is_none_or(|one| one.serving_leader().is_some())
-        }
+        Problem::NoLeader { partition, .. } => truth
+            .partition(&partition.name)
+            .first()
+            .is_none_or(|one| one.serving_leader().is_some()),
         Problem::NodeDown { node, .. } => truth.runs(node.id),
         _ => false,
     };
@@ -53,7 +54,9 @@ pub(super) fn remedy_works(run: &SimRun, finding: &Finding) -> bool {
         match remedy {
             Remedy::Start(nodes) => started.extend(nodes.iter().map(|node| node.id)),
             Remedy::ElectUnclean(name) => {
-                _ = copy.execute(parse_line(&format!("elect unclean {name}")).expect("the command is valid"))
+                _ = copy.execute(
+                    parse_line(&format!("elect unclean {name}")).expect("the command is valid"),
+                )
             }
             Remedy::Wait | Remedy::None => {}
         }
@@ -79,7 +82,9 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
     let PredictedTruncation { partition, broker, offset } = predicted;
     let mut copy = copy_of(run);
     let world = &mut copy.run_mut().world;
-    let log_end = |world: &World| world.nodes[&broker].disk.partition_log(partition).map_or(0, |log| log.end_offset);
+    let log_end = |world: &World| {
+        world.nodes[&broker].disk.partition_log(partition).map_or(0, |log| log.end_offset)
+    };
     let first_end = log_end(world);
     let mut lowest_end = first_end;
     let mut has_other_cause = false;
@@ -101,10 +106,15 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
                     {
                         // A log that is restarted or repaired drops all of those records, and others too.
                         has_other_cause |= reason != TruncationReason::DivergingEpoch;
-                        lowest_end = if reason == TruncationReason::OutOfRange { 0 } else { lowest_end };
+                        lowest_end =
+                            if reason == TruncationReason::OutOfRange { 0 } else { lowest_end };
                     }
-                    EventKind::LeaderElected { partition: id, .. } => has_new_leader |= id == partition,
-                    EventKind::LogDamaged { partition: id, .. } => has_other_cause |= id == partition,
+                    EventKind::LeaderElected { partition: id, .. } => {
+                        has_new_leader |= id == partition
+                    }
+                    EventKind::LogDamaged { partition: id, .. } => {
+                        has_other_cause |= id == partition
+                    }
                     _ => {}
                 }
             }
@@ -123,11 +133,15 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
 
 /// Whether a replica runs, and has no record that the leader lacks.
 fn has_rejoined(world: &World, partition: PartitionId, broker: BrokerId) -> bool {
-    let Some(state) = newest_metadata(world).and_then(|image| image.partition(partition)) else { return true };
+    let Some(state) = newest_metadata(world).and_then(|image| image.partition(partition)) else {
+        return true;
+    };
     let log_of = |id: BrokerId| world.nodes[&id].disk.partition_log(partition);
     let own_end = log_of(broker).map_or(0, |log| log.end_offset);
-    let serves = |id: BrokerId| world.nodes[&id].broker.as_ref().is_some_and(|one| one.serves_clients());
-    let matches_leader = |leader| serves(leader) && *shared_end(log_of(broker), log_of(leader)).end() == own_end;
+    let serves =
+        |id: BrokerId| world.nodes[&id].broker.as_ref().is_some_and(|one| one.serves_clients());
+    let matches_leader =
+        |leader| serves(leader) && *shared_end(log_of(broker), log_of(leader)).end() == own_end;
     !state.replicas.contains(&broker)
         || serves(broker) && state.isr.contains(&broker) && state.leader.is_some_and(matches_leader)
 }

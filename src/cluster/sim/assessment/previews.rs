@@ -30,7 +30,9 @@ pub(super) fn choose_command(rng: &mut Prng, truth: &Truth) -> String {
         3 if other != id => format!("link cut {id} {other}"),
         4 if other != id => format!("link cut {id} to {other}"),
         // The command is refused if one of its nodes is down.
-        5 if other != id && truth.nodes[&other].power != SimProcessState::Off => format!("kill {id} {other}"),
+        5 if other != id && truth.nodes[&other].power != SimProcessState::Off => {
+            format!("kill {id} {other}")
+        }
         _ => format!("kill {id}"),
     }
 }
@@ -60,16 +62,23 @@ pub(super) fn run_on_copy(run: &SimRun, line: &str) -> RunHistory {
 }
 
 pub(super) fn has_come_true(outcome: &PredictedOutcome, before: &Truth, after: &Truth) -> bool {
-    let all_are = |names: &[PartitionName], holds: &dyn Fn(&PartitionName, PartitionTruth<'_>) -> bool| {
+    let all_are = |names: &[PartitionName],
+                   holds: &dyn Fn(&PartitionName, PartitionTruth<'_>) -> bool| {
         // A workload may have deleted the topic.
-        names.iter().all(|name| after.partition(name).first().is_none_or(|partition| holds(name, *partition)))
+        names.iter().all(|name| {
+            after.partition(name).first().is_none_or(|partition| holds(name, *partition))
+        })
     };
     let is_fenced = |id: &BrokerId| after.fencing(*id).next() == Some(true);
 
     match outcome {
-        PredictedOutcome::QuorumLost { .. } | PredictedOutcome::QuorumMissing => after.controller.is_none(),
+        PredictedOutcome::QuorumLost { .. } | PredictedOutcome::QuorumMissing => {
+            after.controller.is_none()
+        }
         PredictedOutcome::NotServing(ids) => !ids.iter().any(|id| after.is_observable(*id)),
-        PredictedOutcome::NoLeader(names) => all_are(names, &|_, one| one.serving_leader().is_none()),
+        PredictedOutcome::NoLeader(names) => {
+            all_are(names, &|_, one| one.serving_leader().is_none())
+        }
         PredictedOutcome::BelowMinIsr(names) => {
             all_are(names, &|_, one| one.serving_leader().is_some() && one.is_below_min_isr())
         }
@@ -79,15 +88,20 @@ pub(super) fn has_come_true(outcome: &PredictedOutcome, before: &Truth, after: &
             let former = before.partition(name).first().and_then(|former| former.leader);
             one.serving_leader().is_some_and(|leader| Some(leader) != former)
         }),
-        PredictedOutcome::ControllerMoves(former) => after.controller.is_some_and(|controller| controller != *former),
-        PredictedOutcome::UnderReplicated(names) => all_are(names, &|_, one| one.state.is_under_replicated()),
+        PredictedOutcome::ControllerMoves(former) => {
+            after.controller.is_some_and(|controller| controller != *former)
+        }
+        PredictedOutcome::UnderReplicated(names) => {
+            all_are(names, &|_, one| one.state.is_under_replicated())
+        }
     }
 }
 
 /// Whether a write with `acks=all` is refused, or waits for a replica that cannot fetch it.
 fn blocks_writes(partition: PartitionTruth<'_>) -> bool {
     let Some(leader) = partition.serving_leader() else { return true };
-    let cannot_fetch =
-        |id: &BrokerId| !partition.truth.is_observable(*id) || partition.truth.is_link_blocked(leader, *id);
+    let cannot_fetch = |id: &BrokerId| {
+        !partition.truth.is_observable(*id) || partition.truth.is_link_blocked(leader, *id)
+    };
     partition.is_below_min_isr() || partition.state.isr.iter().any(cannot_fetch)
 }

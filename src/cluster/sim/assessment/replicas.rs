@@ -4,7 +4,8 @@
 
 use super::console::ConsoleOutput;
 use super::findings::{
-    has_uncommitted, is_leaderless, is_out_of_service, is_stale_leader, may_get_no_answer_from_controller,
+    has_uncommitted, is_leaderless, is_out_of_service, is_stale_leader,
+    may_get_no_answer_from_controller,
 };
 use super::history::{LagBounds, Period};
 use super::judge::{BrokerEvidence, Judge, is_true_count};
@@ -14,8 +15,8 @@ use kafkarium_engine::observe::{EventKind, ReplicaRole};
 use kafkarium_faults::BrokerExit;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerState, ClusterView, InSyncCount, PartitionDetailView, PartitionName, PartitionRow, QuorumRoleView,
-    ReplicaSyncStatus,
+    BrokerState, ClusterView, InSyncCount, PartitionDetailView, PartitionName, PartitionRow,
+    QuorumRoleView, ReplicaSyncStatus,
 };
 use std::fmt;
 
@@ -44,7 +45,8 @@ fn partition_rows(view: &ClusterView) -> impl Iterator<Item = &PartitionRow> {
 }
 
 fn partition_details(view: &ClusterView) -> impl Iterator<Item = &PartitionDetailView> {
-    let of_scene = view.scene.iter().flat_map(|scene| &scene.partitions).map(|(partition, _)| partition);
+    let of_scene =
+        view.scene.iter().flat_map(|scene| &scene.partitions).map(|(partition, _)| partition);
     view.partition_detail.as_deref().into_iter().chain(of_scene)
 }
 
@@ -56,15 +58,19 @@ fn is_led(detail: &PartitionDetailView) -> bool {
 pub(super) fn shown_replicas(view: &ClusterView) -> Vec<ShownReplica<'_>> {
     let mut shown = Vec::new();
     for row in partition_rows(view) {
-        shown.extend(row.replicas.iter().map(|replica| ShownReplica {
-            partition: &row.name,
-            broker: replica.broker,
-            role: replica.role,
-            log_end: replica.log_end,
-            behind: replica.behind,
-            has_leader: row.leader.is_some(),
-            diverges_at:
-                replica.log_end.filter(|_| replica.to_truncate > 0).map(|end| end - replica.to_truncate.cast_signed()),
+        shown.extend(row.replicas.iter().map(|replica| {
+            ShownReplica {
+                partition: &row.name,
+                broker: replica.broker,
+                role: replica.role,
+                log_end: replica.log_end,
+                behind: replica.behind,
+                has_leader: row.leader.is_some(),
+                diverges_at: replica
+                    .log_end
+                    .filter(|_| replica.to_truncate > 0)
+                    .map(|end| end - replica.to_truncate.cast_signed()),
+            }
         }));
     }
     for detail in partition_details(view) {
@@ -86,7 +92,8 @@ impl Judge<'_> {
         let period = self.just_now();
         for card in view.nodes() {
             // An attached console knows a broker that has never registered only as a voter, and shows it as one.
-            let is_voter_only = !self.tolerances.is_hosted && view.node_name(card.id).is_dedicated_controller;
+            let is_voter_only =
+                !self.tolerances.is_hosted && view.node_name(card.id).is_dedicated_controller;
             let is_true = match card.state {
                 BrokerState::Running if is_voter_only => period.any(|truth| truth.runs(card.id)),
                 BrokerState::Unknown if is_voter_only => true,
@@ -94,17 +101,24 @@ impl Judge<'_> {
             };
             self.check("broker state", card.id, &card.state, is_true);
             if card.quorum == QuorumRoleView::Controller {
-                let leads_quorum = period.any(|truth| truth.node_is(card.id, |node| node.leads_quorum));
+                let leads_quorum =
+                    period.any(|truth| truth.node_is(card.id, |node| node.leads_quorum));
                 self.check("controller", card.id, card.quorum, leads_quorum);
             }
         }
         for id in self.now().brokers() {
-            let serves = |truth: &Truth| truth.is_observable(id) && !truth.fencing(id).any(|fenced| fenced);
+            let serves =
+                |truth: &Truth| truth.is_observable(id) && !truth.fencing(id).any(|fenced| fenced);
             self.require("missing broker", id, view.node(id).is_some(), serves);
         }
     }
 
-    pub(super) fn was_in_state(&self, period: Period<'_>, id: BrokerId, state: &BrokerState) -> bool {
+    pub(super) fn was_in_state(
+        &self,
+        period: Period<'_>,
+        id: BrokerId,
+        state: &BrokerState,
+    ) -> bool {
         let is_hosted = self.tolerances.is_hosted;
         period.any(|truth| {
             let Some(node) = truth.nodes.get(&id) else { return false };
@@ -112,11 +126,14 @@ impl Judge<'_> {
             let may_be_fenced = truth.fencing(id).any(|fenced| fenced);
             match state {
                 BrokerState::Running if node.is_dedicated_controller => truth.runs(id),
-                BrokerState::Running => truth.is_observable(id) && truth.fencing(id).any(|fenced| !fenced),
+                BrokerState::Running => {
+                    truth.is_observable(id) && truth.fencing(id).any(|fenced| !fenced)
+                }
                 // An attached console says that such a broker has not answered yet.
                 BrokerState::Starting => (truth.runs(id) || !is_hosted) && !truth.is_observable(id),
                 BrokerState::Fenced => {
-                    may_be_fenced && (truth.runs(id) || !is_hosted && period.any(|one| one.is_observable(id)))
+                    may_be_fenced
+                        && (truth.runs(id) || !is_hosted && period.any(|one| one.is_observable(id)))
                 }
                 BrokerState::Stopping => node.is_stopping,
                 BrokerState::Suspended => node.power == SimProcessState::Suspended,
@@ -136,11 +153,16 @@ impl Judge<'_> {
         self.judge_totals(view, brokers);
         if output.request.row_count > 0 {
             self.require("missing rows", "the table", !view.rows.rows.is_empty(), |truth| {
-                truth.partition_names().iter().any(|name| truth.must_be(name, |one| !is_leaderless(one)))
+                truth
+                    .partition_names()
+                    .iter()
+                    .any(|name| truth.must_be(name, |one| !is_leaderless(one)))
             });
         }
 
-        for row in view.rows.rows.iter().filter(|row| row.summary.is_some() || !row.name.is_all_of_topic()) {
+        for row in
+            view.rows.rows.iter().filter(|row| row.summary.is_some() || !row.name.is_all_of_topic())
+        {
             self.judge_in_sync_count(&row.name, row.in_sync(), brokers);
         }
         for row in partition_rows(view) {
@@ -153,7 +175,9 @@ impl Judge<'_> {
             self.judge_high_watermark(&row.name, row.high_watermark, row.leader.is_none());
         }
         for detail in partition_details(view) {
-            self.check_partition("leader", &detail.name, detail.leader, |one| one.leader == detail.leader);
+            self.check_partition("leader", &detail.name, detail.leader, |one| {
+                one.leader == detail.leader
+            });
             self.judge_isr(&detail.name, &detail.isr);
             self.judge_in_sync_count(&detail.name, detail.in_sync(), brokers);
             self.judge_high_watermark(&detail.name, detail.high_watermark, !is_led(detail));
@@ -178,8 +202,10 @@ impl Judge<'_> {
         type Counts<'a> = &'a dyn Fn(PartitionTruth<'_>) -> bool;
         let totals = view.totals;
         let lacks_leader: Counts = &|one| brokers.may_lack_leader(one);
-        let is_whole: Counts =
-            &|one| one.leader.is_some_and(|id| brokers.may_answer(one.truth, id)) && !one.state.is_under_replicated();
+        let is_whole: Counts = &|one| {
+            one.leader.is_some_and(|id| brokers.may_answer(one.truth, id))
+                && !one.state.is_under_replicated()
+        };
         let counts: [(&str, u32, Counts, Counts); 5] = [
             ("all", totals.partitions, &|_| true, &|_| true),
             ("without a leader", totals.no_leader, lacks_leader, &is_leaderless),
@@ -201,28 +227,45 @@ impl Judge<'_> {
     }
 
     /// Judges the count of a partition, or of that partition of a topic which lacks the most.
-    fn judge_in_sync_count(&mut self, name: &PartitionName, shown: InSyncCount, brokers: &BrokerEvidence) {
+    fn judge_in_sync_count(
+        &mut self,
+        name: &PartitionName,
+        shown: InSyncCount,
+        brokers: &BrokerEvidence,
+    ) {
         let size = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         let bounds = |one: PartitionTruth<'_>| {
             let members = || one.state.isr.iter().copied();
-            let serving = members().filter(|id| !brokers.may_be_silent(*id) && !is_out_of_service(one.truth, *id));
-            size(serving.count())..=size(members().filter(|id| brokers.may_answer(one.truth, *id)).count())
+            let serving = members()
+                .filter(|id| !brokers.may_be_silent(*id) && !is_out_of_service(one.truth, *id));
+            size(serving.count())
+                ..=size(members().filter(|id| brokers.may_answer(one.truth, *id)).count())
         };
         let of_versions = |truth: &Truth| -> Vec<_> {
             if !name.is_all_of_topic() {
                 return truth.partition(name).into_iter().map(bounds).collect();
             }
             // All internal topics share one row.
-            let is_in_row = |one: &PartitionName| one.topic == name.topic || one.is_internal() && name.is_internal();
+            let is_in_row = |one: &PartitionName| {
+                one.topic == name.topic || one.is_internal() && name.is_internal()
+            };
             let names = truth.partition_names().into_iter().filter(is_in_row);
             let all: Vec<_> = names.flat_map(|one| truth.partition(&one)).collect();
-            let lacks = |one: &PartitionTruth<'_>, in_sync: i64| size(one.state.replicas.len()) - in_sync;
+            let lacks =
+                |one: &PartitionTruth<'_>, in_sync: i64| size(one.state.replicas.len()) - in_sync;
             let worst = all.iter().map(|one| lacks(one, *bounds(*one).end())).max().unwrap_or(0);
             let has_versions = truth.has_several_versions();
-            let may_be_worst = |one: &&PartitionTruth<'_>| has_versions || lacks(one, *bounds(**one).start()) >= worst;
+            let may_be_worst = |one: &&PartitionTruth<'_>| {
+                has_versions || lacks(one, *bounds(**one).start()) >= worst
+            };
             all.iter().filter(may_be_worst).copied().map(bounds).collect()
         };
-        self.check("count in sync", name, shown, self.just_now().spans(size(shown.running), of_versions));
+        self.check(
+            "count in sync",
+            name,
+            shown,
+            self.just_now().spans(size(shown.running), of_versions),
+        );
     }
 
     /// Without a leader, the screens show the last known high watermark.
@@ -234,15 +277,21 @@ impl Judge<'_> {
 
         let period = if is_old { self.ever() } else { self.just_now() };
         let bounds = |one: PartitionTruth<'_>| {
-            let of_leader = one.leader_state().map(|leader| leader.high_watermark..=leader.high_watermark);
+            let of_leader =
+                one.leader_state().map(|leader| leader.high_watermark..=leader.high_watermark);
             one.truth.high_watermark(one.id).into_iter().chain(of_leader)
         };
-        let is_true = period.spans(shown, |truth| truth.partition(name).into_iter().flat_map(bounds));
+        let is_true =
+            period.spans(shown, |truth| truth.partition(name).into_iter().flat_map(bounds));
         self.check("high watermark", name, shown, is_true);
     }
 
     fn judge_past_truncation(&mut self, detail: &PartitionDetailView) {
-        let Some(shown) = detail.truncation.as_ref().filter(|truncation| truncation.at_ms.is_some()) else { return };
+        let Some(shown) =
+            detail.truncation.as_ref().filter(|truncation| truncation.at_ms.is_some())
+        else {
+            return;
+        };
         let has_happened = self.history.events.iter().any(|event| {
             let EventKind::Truncated { from, to, .. } = event.kind else { return false };
             (event.reporter, from, to) == (shown.broker, shown.from, shown.to)
@@ -257,30 +306,41 @@ impl Judge<'_> {
         let has_role = match replica.role {
             // A client reads the ISR and the log end with different requests.
             ReplicaSyncStatus::CatchingUp if !is_hosted => {
-                self.was(name, |one| one.is_out_of_sync(broker)) && self.was(name, |one| one.fetches(broker))
+                self.was(name, |one| one.is_out_of_sync(broker))
+                    && self.was(name, |one| one.fetches(broker))
             }
-            _ => period.any(|truth| truth.may_be(name, |one| has_role(one, replica, brokers, is_hosted))),
+            _ => period
+                .any(|truth| truth.may_be(name, |one| has_role(one, replica, brokers, is_hosted))),
         };
         self.check("replica state", replica, replica.role, has_role);
 
         let is_readable = |one: PartitionTruth<'_>| {
             // A broker refuses the request of a client until it has the metadata.
             let answers = is_hosted || one.truth.node_is(broker, |node| !node.has_old_metadata);
-            answers && one.truth.is_observable(broker) && one.replica(broker).is_some_and(|own| own.state.is_some())
+            answers
+                && one.truth.is_observable(broker)
+                && one.replica(broker).is_some_and(|own| own.state.is_some())
         };
-        self.require("missing log end", replica, replica.log_end.is_some(), |truth| truth.must_be(name, is_readable));
+        self.require("missing log end", replica, replica.log_end.is_some(), |truth| {
+            truth.must_be(name, is_readable)
+        });
         let Some(log_end) = replica.log_end else { return };
 
         // Beside the mark of a silent broker, the log end is its last known one. A hosted console reads the disk.
-        let is_silent = matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
+        let is_silent =
+            matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
         let period = if is_silent && !is_hosted { self.ever() } else { period };
-        let end = |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end..=own.peak_end);
-        let is_true = period.spans(log_end, |truth| truth.partition(name).into_iter().filter_map(end));
+        let end =
+            |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end..=own.peak_end);
+        let is_true =
+            period.spans(log_end, |truth| truth.partition(name).into_iter().filter_map(end));
         self.check("log end", replica, log_end, is_true);
 
         let period = if replica.has_leader || is_hosted { period } else { self.ever() };
         let bounds = |one: PartitionTruth<'_>| lag_bounds(one, broker, is_hosted);
-        let is_true = period.spans_lag(replica.behind, |truth| truth.partition(name).into_iter().filter_map(bounds));
+        let is_true = period.spans_lag(replica.behind, |truth| {
+            truth.partition(name).into_iter().filter_map(bounds)
+        });
         self.check("replica lag", replica, replica.behind, is_true);
 
         self.judge_divergence(replica, log_end);
@@ -291,15 +351,19 @@ impl Judge<'_> {
         let own_end = |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end);
         if self.tolerances.is_hosted {
             let diverges = |one: PartitionTruth<'_>| {
-                one.leader_state().is_some() && one.shared_end(broker).map(|shared| *shared.end()) < own_end(one)
+                one.leader_state().is_some()
+                    && one.shared_end(broker).map(|shared| *shared.end()) < own_end(one)
             };
             let is_shown = replica.diverges_at.is_some();
-            self.require("missing divergence", replica, is_shown, |truth| truth.must_be(name, diverges));
+            self.require("missing divergence", replica, is_shown, |truth| {
+                truth.must_be(name, diverges)
+            });
         }
 
         let Some(offset) = replica.diverges_at else { return };
         let diverges_there = |one: PartitionTruth<'_>| {
-            one.shared_end(broker).is_some_and(|shared| shared.contains(&offset)) && own_end(one) > Some(offset)
+            one.shared_end(broker).is_some_and(|shared| shared.contains(&offset))
+                && own_end(one) > Some(offset)
         };
         let is_true = self.just_now().any(|truth| truth.may_be(name, diverges_there));
         self.check("divergence", replica, offset..log_end, is_true);
@@ -310,35 +374,58 @@ impl Judge<'_> {
 pub(super) fn is_silent(truth: &Truth, id: BrokerId) -> bool {
     if truth.node_is(id, |node| node.is_dedicated_controller) {
         // Only the active controller reports it.
-        let is_cut_off = truth.controller.is_some_and(|controller| truth.is_link_faulty(controller, id));
+        let is_cut_off =
+            truth.controller.is_some_and(|controller| truth.is_link_faulty(controller, id));
         return !truth.runs(id) || is_cut_off || may_get_no_answer_from_controller(truth);
     }
     // The metadata has no address of a fenced broker.
     !truth.is_observable(id) || truth.fencing(id).any(|fenced| fenced)
 }
 
-fn has_role(partition: PartitionTruth<'_>, shown: ShownReplica<'_>, brokers: &BrokerEvidence, is_hosted: bool) -> bool {
+fn has_role(
+    partition: PartitionTruth<'_>,
+    shown: ShownReplica<'_>,
+    brokers: &BrokerEvidence,
+    is_hosted: bool,
+) -> bool {
     let ShownReplica { broker, role, .. } = shown;
     let truth = partition.truth;
     let has_power = |power| truth.node_is(broker, |node| node.power == power);
-    let is_dead = if is_hosted { has_power(SimProcessState::Off) } else { brokers.may_be_silent(broker) };
+    let is_dead =
+        if is_hosted { has_power(SimProcessState::Off) } else { brokers.may_be_silent(broker) };
     let is_in_isr = partition.state.isr.contains(&broker);
     match role {
-        ReplicaSyncStatus::Leader => partition.leader == Some(broker) && brokers.may_answer(truth, broker),
-        ReplicaSyncStatus::InSync => is_in_isr && (truth.runs(broker) || brokers.may_answer(truth, broker)),
+        ReplicaSyncStatus::Leader => {
+            partition.leader == Some(broker) && brokers.may_answer(truth, broker)
+        }
+        ReplicaSyncStatus::InSync => {
+            is_in_isr && (truth.runs(broker) || brokers.may_answer(truth, broker))
+        }
         ReplicaSyncStatus::OutOfSync => partition.is_out_of_sync(broker),
-        ReplicaSyncStatus::CatchingUp => partition.is_out_of_sync(broker) && partition.fetches(broker),
-        ReplicaSyncStatus::Truncating => partition.acting(broker, ReplicaRole::Truncating).is_some(),
+        ReplicaSyncStatus::CatchingUp => {
+            partition.is_out_of_sync(broker) && partition.fetches(broker)
+        }
+        ReplicaSyncStatus::Truncating => {
+            partition.acting(broker, ReplicaRole::Truncating).is_some()
+        }
         ReplicaSyncStatus::Dead => is_dead,
-        ReplicaSyncStatus::LastComplete => is_dead && (is_in_isr || partition.state.elr.contains(&broker)),
-        ReplicaSyncStatus::Starting => (truth.runs(broker) || !is_hosted) && brokers.may_not_answer(truth, broker),
+        ReplicaSyncStatus::LastComplete => {
+            is_dead && (is_in_isr || partition.state.elr.contains(&broker))
+        }
+        ReplicaSyncStatus::Starting => {
+            (truth.runs(broker) || !is_hosted) && brokers.may_not_answer(truth, broker)
+        }
         ReplicaSyncStatus::StaleLeader => is_stale_leader(partition, broker),
         ReplicaSyncStatus::Suspended => has_power(SimProcessState::Suspended),
     }
 }
 
 /// From the records that a replica shares with the leader to the leader's log end, or to the highest one while there is no leader.
-fn lag_bounds(partition: PartitionTruth<'_>, broker: BrokerId, is_hosted: bool) -> Option<LagBounds> {
+fn lag_bounds(
+    partition: PartitionTruth<'_>,
+    broker: BrokerId,
+    is_hosted: bool,
+) -> Option<LagBounds> {
     let end = match partition.leader {
         Some(leader) => partition.replica(leader)?.log_end,
         None => partition.truth.highest_log_end(partition.id),
@@ -359,7 +446,12 @@ fn lag_bounds(partition: PartitionTruth<'_>, broker: BrokerId, is_hosted: bool) 
     let least_end = if is_end_readable { end } else { own_end.min(end) };
 
     // It can have read the leader's log end before the election. Without one, a lag counts up to the highest.
-    let peaks = partition.state.replicas.iter().filter_map(|id| partition.replica(*id)).map(|replica| replica.peak_end);
+    let peaks = partition
+        .state
+        .replicas
+        .iter()
+        .filter_map(|id| partition.replica(*id))
+        .map(|replica| replica.peak_end);
     let most_end = if knows_epochs { end } else { peaks.fold(end, i64::max) };
     Some(LagBounds { position: *shared.start()..=highest, end: least_end..=most_end })
 }

@@ -13,10 +13,13 @@ impl Judge<'_> {
     pub(super) fn judge_scene(&mut self, output: &ConsoleOutput) {
         let Some(selected) = &output.request.scene else { return };
         let has_records = |one: PartitionTruth<'_>| {
-            !is_leaderless(one) && one.leader_state().is_some_and(|leader| leader.log_end > leader.log_start)
+            !is_leaderless(one)
+                && one.leader_state().is_some_and(|leader| leader.log_end > leader.log_start)
         };
         let is_drawn = output.scene.iter().any(|cell| cell.partition == selected.partition);
-        self.require("missing scene", &selected.topic, is_drawn, |truth| truth.must_be(selected, has_records));
+        self.require("missing scene", &selected.topic, is_drawn, |truth| {
+            truth.must_be(selected, has_records)
+        });
 
         for cell in &output.scene {
             let name = PartitionName { partition: cell.partition, ..selected.clone() };
@@ -30,21 +33,26 @@ impl Judge<'_> {
     fn is_true_cell(&self, name: &PartitionName, cell: &SceneLogCell) -> bool {
         let SceneLogCell { broker, offsets, .. } = cell;
         // The box of a silent broker is marked, and has its last known log.
-        let is_old = !self.tolerances.is_hosted && self.just_now().any(|truth| is_silent(truth, *broker));
+        let is_old =
+            !self.tolerances.is_hosted && self.just_now().any(|truth| is_silent(truth, *broker));
         let period = if is_old { self.ever() } else { self.just_now() };
-        let was = |holds: &dyn Fn(PartitionTruth<'_>) -> bool| period.any(|truth| truth.may_be(name, holds));
+        let was = |holds: &dyn Fn(PartitionTruth<'_>) -> bool| {
+            period.any(|truth| truth.may_be(name, holds))
+        };
         let log_end = |one: PartitionTruth<'_>| one.replica(*broker).map_or(0, |own| own.peak_end);
         let is_stored = |one: PartitionTruth<'_>| log_end(one) >= offsets.end;
-        let lacks_last =
-            |one: PartitionTruth<'_>| one.shared_end(*broker).is_some_and(|end| *end.start() < offsets.end);
+        let lacks_last = |one: PartitionTruth<'_>| {
+            one.shared_end(*broker).is_some_and(|end| *end.start() < offsets.end)
+        };
         match cell.state {
             SceneRecordState::Committed => {
                 // A client cannot see that the log of a follower diverges. A leader that is down can have lost committed records.
-                let is_shared =
-                    |one: PartitionTruth<'_>| match self.tolerances.is_hosted && one.leader_state().is_some() {
-                        true => one.shared_end(*broker).is_some_and(|end| *end.end() >= offsets.end),
-                        false => is_stored(one),
-                    };
+                let is_shared = |one: PartitionTruth<'_>| match self.tolerances.is_hosted
+                    && one.leader_state().is_some()
+                {
+                    true => one.shared_end(*broker).is_some_and(|end| *end.end() >= offsets.end),
+                    false => is_stored(one),
+                };
                 let is_committed = |one: PartitionTruth<'_>| {
                     one.truth.high_watermark(one.id).is_some_and(|end| *end.end() >= offsets.end)
                 };
@@ -65,15 +73,27 @@ impl Judge<'_> {
     /// A replica with a shorter log than another never looks fuller than that one.
     fn judge_lengths(&mut self, partition: &PartitionDetailView, cells: &[SceneLogCell]) {
         let full_cells = |broker: BrokerId| {
-            let own = cells.iter().filter(|cell| (cell.partition, cell.broker) == (partition.name.partition, broker));
+            let own = cells
+                .iter()
+                .filter(|cell| (cell.partition, cell.broker) == (partition.name.partition, broker));
             own.filter(|cell| cell.state == SceneRecordState::Committed).count()
         };
-        let Some(leader) = partition.leader_replica().filter(|leader| full_cells(leader.broker) > 0) else { return };
-        for follower in partition.replicas.iter().filter(|replica| replica.log_end < leader.log_end) {
+        let Some(leader) =
+            partition.leader_replica().filter(|leader| full_cells(leader.broker) > 0)
+        else {
+            return;
+        };
+        for follower in partition.replicas.iter().filter(|replica| replica.log_end < leader.log_end)
+        {
             // Retention can have removed the leader's first records.
             if follower.log_start >= leader.log_start {
                 let shown = [follower.broker, leader.broker].map(full_cells);
-                self.check("length of a log in the scene", &partition.name, shown, shown[0] <= shown[1]);
+                self.check(
+                    "length of a log in the scene",
+                    &partition.name,
+                    shown,
+                    shown[0] <= shown[1],
+                );
             }
         }
     }

@@ -31,8 +31,12 @@ impl Judge<'_> {
         for event in &view.timeline.events {
             if self.verdicts.judged_events.insert(event.id) {
                 let time_ms = self.time_range(event.since_ms, event.at_ms);
-                let shown =
-                    ShownEvent { kind: event.kind, broker: event.broker, partition: event.partition.as_ref(), time_ms };
+                let shown = ShownEvent {
+                    kind: event.kind,
+                    broker: event.broker,
+                    partition: event.partition.as_ref(),
+                    time_ms,
+                };
                 self.judge_time("time of an event", &event.text, &shown);
             }
         }
@@ -59,7 +63,8 @@ impl Judge<'_> {
     /// Without a start of its own, the time of an attached console is when it noticed the event.
     fn time_range(&self, since_ms: Option<u64>, at_ms: u64) -> RangeInclusive<u64> {
         let delay_ms = if self.tolerances.is_hosted { 0 } else { self.tolerances.finding_ms };
-        since_ms.unwrap_or(at_ms.saturating_sub(delay_ms)).saturating_sub(PRECISION_MS)..=at_ms + PRECISION_MS
+        since_ms.unwrap_or(at_ms.saturating_sub(delay_ms)).saturating_sub(PRECISION_MS)
+            ..=at_ms + PRECISION_MS
     }
 
     fn judge_time(&mut self, kind: &'static str, text: &str, shown: &ShownEvent<'_>) {
@@ -71,16 +76,20 @@ impl Judge<'_> {
     /// A broker has an ongoing outage on the timeline exactly while it is down.
     fn judge_outages(&mut self, events: &[TimelineEvent]) {
         let is_outage = |event: &&TimelineEvent| {
-            event.ongoing && matches!(event.kind, Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended)
+            event.ongoing
+                && matches!(event.kind, Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended)
         };
         let is_hosted = self.tolerances.is_hosted;
         for &id in self.now().nodes.keys() {
             let outage = events.iter().filter(is_outage).find(|event| event.broker == Some(id));
             if let Some(outage) = outage {
-                let is_down = |truth: &Truth| if is_hosted { !truth.runs(id) } else { is_silent(truth, id) };
+                let is_down =
+                    |truth: &Truth| if is_hosted { !truth.runs(id) } else { is_silent(truth, id) };
                 self.check("ongoing outage", id, &outage.text, self.just_now().any(is_down));
             }
-            self.require("missing outage", id, outage.is_some(), |truth| is_hosted && !truth.runs(id));
+            self.require("missing outage", id, outage.is_some(), |truth| {
+                is_hosted && !truth.runs(id)
+            });
         }
     }
 
@@ -93,56 +102,82 @@ impl Judge<'_> {
         let node_was = |holds: &dyn Fn(&Truth, BrokerId) -> bool| {
             then.any(|truth| truth.nodes.keys().any(|id| is_meant(*id) && holds(truth, *id)))
         };
-        let has_exit =
-            || self.history.exits.iter().any(|exit| is_meant(exit.node) && shown.time_ms.contains(&exit.at_ms));
+        let has_exit = || {
+            self.history
+                .exits
+                .iter()
+                .any(|exit| is_meant(exit.node) && shown.time_ms.contains(&exit.at_ms))
+        };
 
         // A fault is measured by its effects, which come later. It is never dated before it began.
-        let until_then = self.history.period(from_ms.saturating_sub(self.tolerances.finding_ms), until_ms);
+        let until_then =
+            self.history.period(from_ms.saturating_sub(self.tolerances.finding_ms), until_ms);
         Some(match shown.kind {
             // Without a broker, it is about a consumer that a command has slowed down.
             Kind::Suspended | Kind::Resumed if shown.broker.is_none() => return None,
             // A client knows of a dedicated controller only through brokers, and notices their return late.
             Kind::BrokerDied if !is_hosted => {
-                let is_controller =
-                    shown.broker.is_some_and(|id| self.now().node_is(id, |node| node.is_dedicated_controller));
+                let is_controller = shown
+                    .broker
+                    .is_some_and(|id| self.now().node_is(id, |node| node.is_dedicated_controller));
                 node_was(&is_silent)
-                    || is_controller && self.now().brokers().all(|id| until_then.any(|truth| !truth.is_observable(id)))
+                    || is_controller
+                        && self
+                            .now()
+                            .brokers()
+                            .all(|id| until_then.any(|truth| !truth.is_observable(id)))
             }
             Kind::BrokerUp if !is_hosted => node_was(&|truth, id| truth.runs(id)),
             Kind::BrokerUp => {
                 then.any(|last| {
                     // A broker that resumes before it is fenced is up without any event.
-                    let was_out =
-                        |id: BrokerId| then.any(|truth| truth.at_ms < last.at_ms && is_out_of_service(truth, id));
+                    let was_out = |id: BrokerId| {
+                        then.any(|truth| truth.at_ms < last.at_ms && is_out_of_service(truth, id))
+                    };
                     let is_up = |id: BrokerId| {
-                        !is_out_of_service(last, id) || last.is_observable(id) && last.fencing(id).next() == Some(false)
+                        !is_out_of_service(last, id)
+                            || last.is_observable(id) && last.fencing(id).next() == Some(false)
                     };
                     last.nodes.keys().any(|id| is_meant(*id) && is_up(*id) && was_out(*id))
                 }) || self.has_event(shown)
             }
             // A group is also said to be stable or empty since the console first saw it.
             Kind::GroupStable => {
-                then.any(|truth| truth.groups.values().any(|group| group.is_stable || group.members == 0))
-                    || self.history.events.iter().any(|event| {
-                        shown.time_ms.contains(&event.at_ms)
-                            && matches!(event.kind, EventKind::Group(GroupCoordinatorEvent::Stable { .. }))
-                    })
+                then.any(|truth| {
+                    truth.groups.values().any(|group| group.is_stable || group.members == 0)
+                }) || self.history.events.iter().any(|event| {
+                    shown.time_ms.contains(&event.at_ms)
+                        && matches!(
+                            event.kind,
+                            EventKind::Group(GroupCoordinatorEvent::Stable { .. })
+                        )
+                })
             }
             Kind::BrokerDied => has_exit(),
-            Kind::BrokerStopped => has_exit() || node_was(&|truth, id| truth.nodes[&id].is_stopping),
+            Kind::BrokerStopped => {
+                has_exit() || node_was(&|truth, id| truth.nodes[&id].is_stopping)
+            }
             Kind::BrokerStarting | Kind::Resumed => {
                 node_was(&|truth, id| truth.nodes[&id].power != SimProcessState::Off)
             }
-            Kind::Suspended => node_was(&|truth, id| truth.nodes[&id].power == SimProcessState::Suspended),
-            Kind::LinkCut | Kind::LinkSlow | Kind::LinkLossy => until_then.any(Truth::has_faulty_link),
-            Kind::DiskSlow => until_then.any(|truth| truth.nodes.values().any(|node| node.has_faulty_disk)),
+            Kind::Suspended => {
+                node_was(&|truth, id| truth.nodes[&id].power == SimProcessState::Suspended)
+            }
+            Kind::LinkCut | Kind::LinkSlow | Kind::LinkLossy => {
+                until_then.any(Truth::has_faulty_link)
+            }
+            Kind::DiskSlow => {
+                until_then.any(|truth| truth.nodes.values().any(|node| node.has_faulty_disk))
+            }
             Kind::ControllerLost if is_hosted => then.any(|truth| !truth.has_working_quorum()),
             Kind::ControllerLost => then.any(may_get_no_answer_from_controller),
             Kind::HighWatermarkStalled => self.had_stall(shown),
             // A client sees a decision of the controller only in the metadata.
-            Kind::LeaderElected | Kind::LeaderLost | Kind::Fenced | Kind::IsrShrunk | Kind::IsrExpanded => {
-                self.has_event(shown) || self.has_commit(shown)
-            }
+            Kind::LeaderElected
+            | Kind::LeaderLost
+            | Kind::Fenced
+            | Kind::IsrShrunk
+            | Kind::IsrExpanded => self.has_event(shown) || self.has_commit(shown),
             // The leader of the quorum answers clients only once it is active.
             Kind::ControllerElected => {
                 let is_active = |truth: &Truth| truth.controller.is_some_and(is_meant);
@@ -156,34 +191,51 @@ impl Judge<'_> {
     /// Whether a high watermark was below the log end at that time.
     fn had_stall(&self, shown: &ShownEvent<'_>) -> bool {
         // A stall begins between two samples.
-        let period =
-            self.history.period(*shown.time_ms.start(), shown.time_ms.end() + self.tolerances.view_interval_ms);
+        let period = self
+            .history
+            .period(*shown.time_ms.start(), shown.time_ms.end() + self.tolerances.view_interval_ms);
         period.any(|truth| {
             let mut names = truth.partition_names().into_iter();
-            names.any(|name| shown.partition.is_none_or(|one| *one == name) && truth.may_be(&name, may_stall))
+            names.any(|name| {
+                shown.partition.is_none_or(|one| *one == name) && truth.may_be(&name, may_stall)
+            })
         })
     }
 
     /// Whether the metadata has got such a change at that time. A client sees it only when a broker has applied it.
     fn has_commit(&self, shown: &ShownEvent<'_>) -> bool {
         let (from_ms, until_ms) = shown.time_ms.clone().into_inner();
-        let is_applied =
-            |truth: &&Truth| self.tolerances.is_hosted || truth.nodes.values().all(|node| !node.has_old_metadata);
-        let applied_ms = self.history.period(0, from_ms).samples().find(is_applied).map_or(0, |truth| truth.at_ms);
+        let is_applied = |truth: &&Truth| {
+            self.tolerances.is_hosted || truth.nodes.values().all(|node| !node.has_old_metadata)
+        };
+        let applied_ms = self
+            .history
+            .period(0, from_ms)
+            .samples()
+            .find(is_applied)
+            .map_or(0, |truth| truth.at_ms);
         let period = self.history.period(applied_ms, until_ms);
-        period.samples().zip(period.samples().skip(1)).any(|(after, before)| commits_change(before, after, shown))
+        period
+            .samples()
+            .zip(period.samples().skip(1))
+            .any(|(after, before)| commits_change(before, after, shown))
     }
 
     /// Whether a broker has reported such an event at that time.
     fn has_event(&self, shown: &ShownEvent<'_>) -> bool {
         let is_meant = |id: BrokerId| shown.broker.is_none_or(|broker| broker == id);
         let is_named = |id: PartitionId| {
-            shown.partition.is_none_or(|name| self.ever().any(|truth| truth.may_be(name, |one| one.id == id)))
+            shown
+                .partition
+                .is_none_or(|name| self.ever().any(|truth| truth.may_be(name, |one| one.id == id)))
         };
 
-        let events = self.history.events.iter().filter(|event| shown.time_ms.contains(&event.at_ms));
+        let events =
+            self.history.events.iter().filter(|event| shown.time_ms.contains(&event.at_ms));
         events.filter_map(describe).any(|event| {
-            event.kind == shown.kind && event.broker.is_none_or(is_meant) && event.partition.is_none_or(is_named)
+            event.kind == shown.kind
+                && event.broker.is_none_or(is_meant)
+                && event.partition.is_none_or(is_named)
         })
     }
 }
@@ -193,18 +245,26 @@ fn commits_change(before: &Truth, after: &Truth, shown: &ShownEvent<'_>) -> bool
     let is_meant = |id: BrokerId| shown.broker.is_none_or(|broker| broker == id);
     if shown.kind == Kind::Fenced {
         return after.brokers().any(|id| {
-            is_meant(id) && [before, after].map(|truth| truth.fencing(id).next()) == [Some(false), Some(true)]
+            is_meant(id)
+                && [before, after].map(|truth| truth.fencing(id).next())
+                    == [Some(false), Some(true)]
         });
     }
 
-    let mut names = after.partition_names().into_iter().filter(|name| shown.partition.is_none_or(|one| one == name));
+    let mut names = after
+        .partition_names()
+        .into_iter()
+        .filter(|name| shown.partition.is_none_or(|one| one == name));
     names.any(|name| {
-        let [Some(old), Some(new)] = [before, after].map(|truth| truth.partition(&name).first().map(|one| one.state))
+        let [Some(old), Some(new)] =
+            [before, after].map(|truth| truth.partition(&name).first().map(|one| one.state))
         else {
             return false;
         };
         match shown.kind {
-            Kind::LeaderElected => new.leader_epoch > old.leader_epoch && new.leader.is_some_and(is_meant),
+            Kind::LeaderElected => {
+                new.leader_epoch > old.leader_epoch && new.leader.is_some_and(is_meant)
+            }
             Kind::LeaderLost => new.leader_epoch > old.leader_epoch && new.leader.is_none(),
             Kind::IsrShrunk => old.isr.iter().any(|id| !new.isr.contains(id)),
             _ => new.isr.iter().any(|id| !old.isr.contains(id)),
@@ -224,11 +284,21 @@ fn describe(event: &PastEvent) -> Option<TrueEvent> {
     let (kind, broker, partition) = match event.kind {
         EventKind::BrokerUnfenced { broker } => (Kind::BrokerUp, Some(broker), None),
         EventKind::BrokerFenced { broker, .. } => (Kind::Fenced, Some(broker), None),
-        EventKind::LeaderElected { partition, leader: None, .. } => (Kind::LeaderLost, None, Some(partition)),
-        EventKind::LeaderElected { partition, leader, .. } => (Kind::LeaderElected, leader, Some(partition)),
-        EventKind::QuorumRole { to: QuorumRole::Leader, .. } => (Kind::ControllerElected, reporter, None),
-        EventKind::QuorumRole { to: QuorumRole::Candidate, .. } => (Kind::CandidateStands, reporter, None),
-        EventKind::IsrChanged { partition, shrunk: true, .. } => (Kind::IsrShrunk, None, Some(partition)),
+        EventKind::LeaderElected { partition, leader: None, .. } => {
+            (Kind::LeaderLost, None, Some(partition))
+        }
+        EventKind::LeaderElected { partition, leader, .. } => {
+            (Kind::LeaderElected, leader, Some(partition))
+        }
+        EventKind::QuorumRole { to: QuorumRole::Leader, .. } => {
+            (Kind::ControllerElected, reporter, None)
+        }
+        EventKind::QuorumRole { to: QuorumRole::Candidate, .. } => {
+            (Kind::CandidateStands, reporter, None)
+        }
+        EventKind::IsrChanged { partition, shrunk: true, .. } => {
+            (Kind::IsrShrunk, None, Some(partition))
+        }
         EventKind::IsrChanged { partition, .. } => (Kind::IsrExpanded, None, Some(partition)),
         EventKind::Truncated { partition, .. } => (Kind::Truncated, reporter, Some(partition)),
         _ => return None,

@@ -160,7 +160,8 @@ impl ProgressSinceSample {
             }
             EventKind::HighWatermark { partition, leader_epoch, offset }
             | EventKind::BecameLeader { partition, leader_epoch, high_watermark: offset, .. } => {
-                let newest = self.high_watermarks.entry(partition).or_insert((leader_epoch, offset));
+                let newest =
+                    self.high_watermarks.entry(partition).or_insert((leader_epoch, offset));
                 *newest = (leader_epoch, offset).max(*newest);
             }
             EventKind::LeaderElected { partition, leader, leader_epoch, .. } => {
@@ -197,7 +198,11 @@ impl<'a> PartitionTruth<'a> {
     }
 
     /// The state of a replica that acts in this role.
-    pub(super) fn acting(self, broker: BrokerId, role: ReplicaRole) -> Option<&'a ReplicaStateReport> {
+    pub(super) fn acting(
+        self,
+        broker: BrokerId,
+        role: ReplicaRole,
+    ) -> Option<&'a ReplicaStateReport> {
         self.replica(broker)?.state.as_ref().filter(|state| state.role == role)
     }
 
@@ -208,7 +213,9 @@ impl<'a> PartitionTruth<'a> {
 
     /// The high watermark, if the leader has records above it.
     pub(super) fn pending_high_watermark(self) -> Option<i64> {
-        self.leader_state().filter(|leader| leader.log_end > leader.high_watermark).map(|leader| leader.high_watermark)
+        self.leader_state()
+            .filter(|leader| leader.log_end > leader.high_watermark)
+            .map(|leader| leader.high_watermark)
     }
 
     /// A new leader returns no high watermark to clients until it has reached the start of its epoch (KIP-207).
@@ -216,7 +223,10 @@ impl<'a> PartitionTruth<'a> {
         let is_readable = |leader: &ReplicaStateReport| {
             leader.leader_epoch >= self.state.leader_epoch
                 && (self.truth.is_hosted
-                    || leader.epochs.last().is_none_or(|(_, start)| *start <= leader.high_watermark))
+                    || leader
+                        .epochs
+                        .last()
+                        .is_none_or(|(_, start)| *start <= leader.high_watermark))
         };
         self.observable_leader().is_some() && self.leader_state().is_some_and(is_readable)
     }
@@ -227,24 +237,34 @@ impl<'a> PartitionTruth<'a> {
 
     /// Whether a replica is out of the ISR, or is only listed there while its broker is down.
     pub(super) fn lacks_replica(self) -> bool {
-        self.state.replicas.iter().any(|id| self.is_out_of_sync(*id) || !self.truth.is_observable(*id))
+        self.state
+            .replicas
+            .iter()
+            .any(|id| self.is_out_of_sync(*id) || !self.truth.is_observable(*id))
     }
 
     pub(super) fn is_below_min_isr(self) -> bool {
-        self.truth.min_isr.get(&self.id.topic).is_some_and(|min_isr| self.state.isr.len() < *min_isr)
+        self.truth
+            .min_isr
+            .get(&self.id.topic)
+            .is_some_and(|min_isr| self.state.isr.len() < *min_isr)
     }
 
     /// Whether a replica acts as a follower of the present leader epoch.
     pub(super) fn follows(self, broker: BrokerId) -> bool {
-        let state = self.acting(broker, ReplicaRole::Follower).or(self.acting(broker, ReplicaRole::Truncating));
+        let state = self
+            .acting(broker, ReplicaRole::Follower)
+            .or(self.acting(broker, ReplicaRole::Truncating));
         state.is_some_and(|state| state.leader_epoch >= self.state.leader_epoch)
     }
 
     /// Whether a replica follows a leader that runs, over a link that delivers, or has just fetched records.
     pub(super) fn fetches(self, broker: BrokerId) -> bool {
-        let reaches_leader = self.leader.is_some_and(|leader| !self.truth.is_link_blocked(leader, broker));
+        let reaches_leader =
+            self.leader.is_some_and(|leader| !self.truth.is_link_blocked(leader, broker));
         let fetched_at_ms = self.replica(broker).and_then(|replica| replica.fetched_at_ms);
-        let has_fetched = fetched_at_ms.is_some_and(|at_ms| self.truth.at_ms <= at_ms + CATCHING_UP_MS);
+        let has_fetched =
+            fetched_at_ms.is_some_and(|at_ms| self.truth.at_ms <= at_ms + CATCHING_UP_MS);
         self.follows(broker) && (has_fetched || self.leader_state().is_some() && reaches_leader)
     }
 
@@ -252,10 +272,12 @@ impl<'a> PartitionTruth<'a> {
     pub(super) fn shared_end(self, broker: BrokerId) -> Option<RangeInclusive<i64>> {
         let replica = self.replica(broker)?;
         let shared = replica.shared_ends.iter().find(|(leader, _)| Some(*leader) == self.leader);
-        let (least, most) = shared.map_or((replica.log_end, replica.log_end), |(_, end)| end.clone().into_inner());
+        let (least, most) =
+            shared.map_or((replica.log_end, replica.log_end), |(_, end)| end.clone().into_inner());
 
         // The leader keeps no epochs below its log start offset, so divergence cannot be detected there.
-        let deleted_end = self.leader_state().map_or(0, |leader| leader.log_start.min(replica.log_end));
+        let deleted_end =
+            self.leader_state().map_or(0, |leader| leader.log_start.min(replica.log_end));
         Some(least..=most.max(deleted_end))
     }
 }
@@ -269,18 +291,28 @@ impl Truth {
             let id = PartitionId::new(topic.id, name.partition);
             let committed = PartitionTruth { truth: self, id, state, leader: state.leader };
             versions.push(committed);
-            versions.extend(self.decided_leaders.get(&id).map(|&leader| PartitionTruth { leader, ..committed }));
+            versions.extend(
+                self.decided_leaders.get(&id).map(|&leader| PartitionTruth { leader, ..committed }),
+            );
         }
         versions
     }
 
     /// Whether something holds for some version of a partition.
-    pub(super) fn may_be(&self, name: &PartitionName, holds: impl FnMut(PartitionTruth<'_>) -> bool) -> bool {
+    pub(super) fn may_be(
+        &self,
+        name: &PartitionName,
+        holds: impl FnMut(PartitionTruth<'_>) -> bool,
+    ) -> bool {
         self.partition(name).into_iter().any(holds)
     }
 
     /// Whether something holds for every version of a partition.
-    pub(super) fn must_be(&self, name: &PartitionName, holds: impl FnMut(PartitionTruth<'_>) -> bool) -> bool {
+    pub(super) fn must_be(
+        &self,
+        name: &PartitionName,
+        holds: impl FnMut(PartitionTruth<'_>) -> bool,
+    ) -> bool {
         let versions = self.partition(name);
         let is_in_all = self.images.iter().all(|image| image.topic_ids.contains_key(&*name.topic));
         is_in_all && !versions.is_empty() && versions.into_iter().all(holds)
@@ -314,12 +346,26 @@ impl Truth {
     }
 
     pub(super) fn highest_log_end(&self, id: PartitionId) -> i64 {
-        self.replicas.get(&id).into_iter().flatten().map(|(_, replica)| replica.log_end).max().unwrap_or(0)
+        self.replicas
+            .get(&id)
+            .into_iter()
+            .flatten()
+            .map(|(_, replica)| replica.log_end)
+            .max()
+            .unwrap_or(0)
     }
 
     /// The replicas of a partition that act as its leader.
-    pub(super) fn acting_leaders(&self, id: PartitionId) -> impl Iterator<Item = &ReplicaStateReport> {
-        let states = self.replicas.get(&id).into_iter().flatten().filter_map(|(_, replica)| replica.state.as_ref());
+    pub(super) fn acting_leaders(
+        &self,
+        id: PartitionId,
+    ) -> impl Iterator<Item = &ReplicaStateReport> {
+        let states = self
+            .replicas
+            .get(&id)
+            .into_iter()
+            .flatten()
+            .filter_map(|(_, replica)| replica.state.as_ref());
         states.filter(|state| state.role == ReplicaRole::Leader)
     }
 
@@ -342,7 +388,8 @@ impl Truth {
 
     /// Whether a broker serves clients, and the console has a path to it.
     pub(super) fn is_observable(&self, id: BrokerId) -> bool {
-        self.node_is(id, |node| node.serves) && (self.is_hosted || !self.is_link_blocked(id, CLIENTS))
+        self.node_is(id, |node| node.serves)
+            && (self.is_hosted || !self.is_link_blocked(id, CLIENTS))
     }
 
     pub(super) fn is_link_faulty(&self, one: BrokerId, other: BrokerId) -> bool {
@@ -359,16 +406,24 @@ impl Truth {
 
     /// Whether nothing keeps the controller from committing: it and a majority of the voters have working links and disks.
     pub(super) fn has_working_quorum(&self) -> bool {
-        let (Some(controller), Some(image)) = (self.controller, self.images.first()) else { return false };
+        let (Some(controller), Some(image)) = (self.controller, self.images.first()) else {
+            return false;
+        };
         let works = |id: BrokerId| self.runs(id) && self.node_is(id, |node| !node.has_faulty_disk);
-        let connected = image.voters.keys().filter(|id| works(**id) && !self.is_link_faulty(controller, **id));
+        let connected =
+            image.voters.keys().filter(|id| works(**id) && !self.is_link_faulty(controller, **id));
         works(controller) && connected.count() > image.voters.len() / 2
     }
 
     /// Whether the console can get the controller's metadata. An attached one needs a broker that passes it on.
     pub(super) fn reaches_controller(&self) -> bool {
-        let Some(controller) = self.controller.filter(|_| self.has_working_quorum()) else { return false };
-        self.is_hosted || self.brokers().any(|id| self.is_observable(id) && !self.is_link_faulty(id, controller))
+        let Some(controller) = self.controller.filter(|_| self.has_working_quorum()) else {
+            return false;
+        };
+        self.is_hosted
+            || self
+                .brokers()
+                .any(|id| self.is_observable(id) && !self.is_link_faulty(id, controller))
     }
 
     /// Reads the present. `previous` has what processes forget when they end.
@@ -379,7 +434,10 @@ impl Truth {
         is_hosted: bool,
     ) -> Truth {
         let earlier_images = previous.map_or(&[][..], |previous| &previous.images);
-        let newest = newest_metadata(world).into_iter().chain(earlier_images).max_by_key(|image| image.end_offset);
+        let newest = newest_metadata(world)
+            .into_iter()
+            .chain(earlier_images)
+            .max_by_key(|image| image.end_offset);
         let controllers = running(world).filter(|(_, broker)| broker.is_active_controller());
         let mut truth = Truth {
             at_ms: world.now.as_millis(),
@@ -387,9 +445,13 @@ impl Truth {
             nodes: world
                 .nodes
                 .iter()
-                .map(|(id, node)| (*id, read_node(world, node, newest.map_or(0, |image| image.end_offset))))
+                .map(|(id, node)| {
+                    (*id, read_node(world, node, newest.map_or(0, |image| image.end_offset)))
+                })
                 .collect(),
-            controller: controllers.max_by_key(|(_, broker)| broker.quorum().epoch()).map(|(id, _)| id),
+            controller: controllers
+                .max_by_key(|(_, broker)| broker.quorum().epoch())
+                .map(|(id, _)| id),
             links: read_links(world),
             images: newest.into_iter().cloned().collect(),
             replaced_images: Vec::new(),
@@ -415,7 +477,9 @@ impl Truth {
         truth.replaced_images = recent.cloned().chain(replaced).collect();
 
         // The last sample was in force until now. A controller that ends at once has reported nothing.
-        if !truth.reaches_controller() || previous.is_some_and(|previous| !previous.reaches_controller()) {
+        if !truth.reaches_controller()
+            || previous.is_some_and(|previous| !previous.reaches_controller())
+        {
             truth.unreachable_at_ms = Some(truth.at_ms);
         }
         if truth.unreachable_at_ms.is_some_and(|at_ms| truth.at_ms <= at_ms + REPORT_DELAY_MS) {
@@ -424,12 +488,16 @@ impl Truth {
                 .iter()
                 .take(EARLIER_IMAGES_MAX)
                 .chain(truth.replaced_images.iter().map(|(_, image)| image));
-            truth.images.extend(of_processes.map(|(_, broker)| broker.metadata_image()).chain(earlier).cloned());
+            truth.images.extend(
+                of_processes.map(|(_, broker)| broker.metadata_image()).chain(earlier).cloned(),
+            );
             truth.images.sort_by_key(|image| Reverse(image.end_offset));
             truth.images.dedup_by_key(|image| image.end_offset);
         }
         for (id, decision) in &progress.decisions {
-            let is_ahead = image.partition(*id).is_some_and(|state| state.leader_epoch < decision.leader_epoch);
+            let is_ahead = image
+                .partition(*id)
+                .is_some_and(|state| state.leader_epoch < decision.leader_epoch);
             if is_ahead && truth.at_ms <= decision.at_ms + UNCOMMITTED_DECISION_MS {
                 truth.decided_leaders.insert(*id, decision.leader);
             }
@@ -457,17 +525,31 @@ impl Truth {
             let log_of = |broker: BrokerId| world.nodes.get(&broker)?.disk.partition_log(id);
             let read = |broker: &BrokerId| {
                 let own = log_of(*broker);
-                let others = brokers.iter().filter(|other| *other != broker && leaders.contains(&(id, **other)));
-                let shared_ends = others.map(|leader| (*leader, shared_end(own, log_of(*leader)))).collect();
+                let others = brokers
+                    .iter()
+                    .filter(|other| *other != broker && leaders.contains(&(id, **other)));
+                let shared_ends =
+                    others.map(|leader| (*leader, shared_end(own, log_of(*leader)))).collect();
                 let log_end = own.map_or(0, |log| log.end_offset);
-                (*broker, ReplicaTruth { state: None, log_end, peak_end: log_end, fetched_at_ms: None, shared_ends })
+                (
+                    *broker,
+                    ReplicaTruth {
+                        state: None,
+                        log_end,
+                        peak_end: log_end,
+                        fetched_at_ms: None,
+                        shared_ends,
+                    },
+                )
             };
             self.replicas.insert(id, brokers.iter().map(read).collect());
         }
 
         for (id, broker) in running(world) {
             for state in broker.replica_manager().snapshot(&BrokerSnapshotScope::default()) {
-                if let Some(replica) = self.replicas.get_mut(&state.partition).and_then(|all| all.get_mut(&id)) {
+                if let Some(replica) =
+                    self.replicas.get_mut(&state.partition).and_then(|all| all.get_mut(&id))
+                {
                     replica.state = Some(state);
                 }
             }
@@ -488,7 +570,9 @@ impl Truth {
             if remaining.is_some() {
                 continue;
             }
-            if let Some((range, (_, last))) = self.high_watermarks.get_mut(id).zip(progress.high_watermarks.get(id)) {
+            if let Some((range, (_, last))) =
+                self.high_watermarks.get_mut(id).zip(progress.high_watermarks.get(id))
+            {
                 *range = hull(range, &(*last..=*last));
             }
         }
@@ -497,35 +581,50 @@ impl Truth {
     /// Notes how each log has changed since the previous sample.
     fn read_log_changes(&mut self, previous: &Truth, progress: &ProgressSinceSample) {
         for (id, replicas) in &mut self.replicas {
-            let written_end = previous.highest_log_end(*id).max(progress.appended_ends.get(id).copied().unwrap_or(0));
+            let written_end = previous
+                .highest_log_end(*id)
+                .max(progress.appended_ends.get(id).copied().unwrap_or(0));
             for (broker, replica) in replicas {
                 let node = self.nodes.get(broker);
                 let has_ended = previous.node_is(*broker, |before| {
                     before.power != SimProcessState::Off
                         && node.is_none_or(|now| {
-                            now.power == SimProcessState::Off || now.incarnation != before.incarnation
+                            now.power == SimProcessState::Off
+                                || now.incarnation != before.incarnation
                         })
                 });
                 let before = previous.replicas.get(id).and_then(|all| all.get(broker));
                 let truncated_end = progress.truncated_ends.get(&(*id, *broker)).copied();
-                let is_deleted =
-                    truncated_end.is_none() && before.is_some_and(|before| before.log_end > replica.log_end);
-                let dropped_end = if has_ended || is_deleted { Some(written_end) } else { truncated_end };
+                let is_deleted = truncated_end.is_none()
+                    && before.is_some_and(|before| before.log_end > replica.log_end);
+                let dropped_end =
+                    if has_ended || is_deleted { Some(written_end) } else { truncated_end };
                 replica.peak_end = replica.log_end.max(dropped_end.unwrap_or(0));
 
-                let follows = replica.state.as_ref().is_some_and(|state| state.role == ReplicaRole::Follower);
-                let has_fetched = follows && replica.log_end > before.map_or(0, |before| before.log_end);
-                replica.fetched_at_ms =
-                    if has_fetched { Some(self.at_ms) } else { before.and_then(|before| before.fetched_at_ms) };
+                let follows =
+                    replica.state.as_ref().is_some_and(|state| state.role == ReplicaRole::Follower);
+                let has_fetched =
+                    follows && replica.log_end > before.map_or(0, |before| before.log_end);
+                replica.fetched_at_ms = if has_fetched {
+                    Some(self.at_ms)
+                } else {
+                    before.and_then(|before| before.fetched_at_ms)
+                };
             }
         }
     }
 
     fn read_high_watermarks(&mut self, previous: Option<&Truth>, progress: &ProgressSinceSample) {
         for id in self.replicas.keys() {
-            let acting = self.acting_leaders(*id).map(|leader| (leader.leader_epoch, leader.high_watermark));
-            let newest = acting.chain(progress.high_watermarks.get(id).copied()).max().map_or(0, |(_, offset)| offset);
-            let earlier = previous.and_then(|previous| previous.high_watermark(*id)).map_or(0, |range| *range.end());
+            let acting =
+                self.acting_leaders(*id).map(|leader| (leader.leader_epoch, leader.high_watermark));
+            let newest = acting
+                .chain(progress.high_watermarks.get(id).copied())
+                .max()
+                .map_or(0, |(_, offset)| offset);
+            let earlier = previous
+                .and_then(|previous| previous.high_watermark(*id))
+                .map_or(0, |range| *range.end());
 
             // After an unclean election, the log can end below the earlier high watermark.
             let leader = self.acting_leaders(*id).max_by_key(|leader| leader.leader_epoch);
@@ -536,15 +635,20 @@ impl Truth {
 
     fn read_groups(&mut self, world: &World, image: &MetadataImage, previous: Option<&Truth>) {
         for (name, group) in previous.iter().flat_map(|previous| &previous.groups) {
-            self.groups.insert(Arc::clone(name), GroupTruth { has_coordinator: false, ..group.clone() });
+            self.groups
+                .insert(Arc::clone(name), GroupTruth { has_coordinator: false, ..group.clone() });
         }
         for (id, broker) in running(world) {
-            for group in broker.group_coordinators().snapshot(broker.metadata_image(), &broker.config().cluster) {
+            for group in broker
+                .group_coordinators()
+                .snapshot(broker.metadata_image(), &broker.config().cluster)
+            {
                 let is_coordinator = coordinator_of(image, &group.group) == Some(id);
 
                 // Without a successor, a client with old metadata still finds the former one.
                 let is_former = !self.is_hosted
-                    && coordinator_of(image, &group.group).is_none_or(|present| !self.is_observable(present));
+                    && coordinator_of(image, &group.group)
+                        .is_none_or(|present| !self.is_observable(present));
                 if is_coordinator || is_former || !self.groups.contains_key(&group.group) {
                     let read = self.read_group(world, image, &group);
                     let has_coordinator = is_coordinator && self.is_observable(id);
@@ -554,31 +658,55 @@ impl Truth {
         }
     }
 
-    fn read_group(&self, world: &World, image: &MetadataImage, group: &GroupSnapshot) -> GroupTruth {
-        let id_of = |topic: &str, number: i32| Some(PartitionId::new(*image.topic_ids.get(topic)?, number));
+    fn read_group(
+        &self,
+        world: &World,
+        image: &MetadataImage,
+        group: &GroupSnapshot,
+    ) -> GroupTruth {
+        let id_of =
+            |topic: &str, number: i32| Some(PartitionId::new(*image.topic_ids.get(topic)?, number));
         let mut positions = BTreeMap::new();
         for (topic, offsets) in &group.offsets {
             for (number, committed) in offsets {
-                positions.extend(id_of(topic, *number).map(|id| (id, committed.offset..=committed.offset)));
+                positions.extend(
+                    id_of(topic, *number).map(|id| (id, committed.offset..=committed.offset)),
+                );
             }
         }
 
         let is_share_group = group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
         if is_share_group {
-            positions = self.groups.get(&group.group).map(|known| known.positions.clone()).unwrap_or_default();
+            positions = self
+                .groups
+                .get(&group.group)
+                .map(|known| known.positions.clone())
+                .unwrap_or_default();
             let mut reported: BTreeMap<PartitionId, RangeInclusive<i64>> = BTreeMap::new();
             let mut add = |id, position: RangeInclusive<i64>| {
-                _ = reported.entry(id).and_modify(|known| *known = hull(known, &position)).or_insert(position.clone())
+                _ = reported
+                    .entry(id)
+                    .and_modify(|known| *known = hull(known, &position))
+                    .or_insert(position.clone())
             };
             for (_, broker) in running(world) {
                 for share in broker.share_partition_snapshots(&group.group) {
-                    let is_waiting = |state| matches!(state, ShareRecordState::Available | ShareRecordState::Acquired);
+                    let is_waiting = |state| {
+                        matches!(state, ShareRecordState::Available | ShareRecordState::Acquired)
+                    };
                     let is_contiguous = share.ranges.iter().all(|range| is_waiting(range.state));
-                    add(share.partition, share.start..=if is_contiguous { share.start } else { share.end });
+                    add(
+                        share.partition,
+                        share.start..=if is_contiguous { share.start } else { share.end },
+                    );
                 }
 
                 // A leader stores its progress a little later.
-                for stored in broker.stored_share_progress().into_iter().filter(|stored| stored.group == group.group) {
+                for stored in broker
+                    .stored_share_progress()
+                    .into_iter()
+                    .filter(|stored| stored.group == group.group)
+                {
                     add(stored.partition, stored.start..=stored.start + stored.finished);
                 }
             }
@@ -595,40 +723,60 @@ impl Truth {
             offsets_partition: PartitionName::new(OFFSETS_TOPIC, group.partition),
             members: group.members.len(),
             is_share_group,
-            is_stable: group.consumer.as_ref().map_or(group.state == ClassicGroupState::Stable, |consumer| {
-                consumer.state == ConsumerGroupState::Stable
-            }),
+            is_stable: group
+                .consumer
+                .as_ref()
+                .map_or(group.state == ClassicGroupState::Stable, |consumer| {
+                    consumer.state == ConsumerGroupState::Stable
+                }),
             positions,
             assigned: owned.filter_map(|(topic, number)| id_of(topic, *number)).collect(),
         }
     }
 
-    fn read_transactions(&mut self, world: &World, image: &MetadataImage, previous: Option<&Truth>) {
+    fn read_transactions(
+        &mut self,
+        world: &World,
+        image: &MetadataImage,
+        previous: Option<&Truth>,
+    ) {
         let Some(previous) = previous else { return };
         for (id, known) in &previous.transactions {
-            self.transactions.insert(Arc::clone(id), TransactionTruth { has_coordinator: false, ..*known });
+            self.transactions
+                .insert(Arc::clone(id), TransactionTruth { has_coordinator: false, ..*known });
         }
 
         for (node, broker) in running(world) {
             for one in broker.transaction_coordinators().snapshot() {
-                let state = TransactionCoordinators::partition_of(image, &one.id).and_then(|id| image.partition(id));
+                let state = TransactionCoordinators::partition_of(image, &one.id)
+                    .and_then(|id| image.partition(id));
                 if state.is_none_or(|state| state.leader != Some(node)) {
                     continue;
                 }
 
                 let started_at_ms = one.state.started_at_ms;
-                let same = self.transactions.remove(&one.id).filter(|known| known.started_at_ms == started_at_ms);
+                let same = self
+                    .transactions
+                    .remove(&one.id)
+                    .filter(|known| known.started_at_ms == started_at_ms);
                 if one.state.status == TransactionStatus::Ongoing {
                     // A new coordinator can find a transaction that its predecessor began a moment before it ended.
                     let stamped_since_ms = started_at_ms - wall_time(Instant::ZERO).0;
                     let by_wall_clock = u64::try_from(stamped_since_ms).unwrap_or(0);
-                    let is_skewed = world.nodes.values().any(|node| node.skew_ms != 0) || by_wall_clock > self.at_ms;
-                    let first_ms = if is_skewed { previous.at_ms } else { by_wall_clock.min(previous.at_ms) };
+                    let is_skewed = world.nodes.values().any(|node| node.skew_ms != 0)
+                        || by_wall_clock > self.at_ms;
+                    let first_ms =
+                        if is_skewed { previous.at_ms } else { by_wall_clock.min(previous.at_ms) };
                     let since_ms = same.map_or(first_ms, |known| known.since_ms);
                     let has_coordinator = self.is_observable(node);
                     self.transactions.insert(
                         one.id,
-                        TransactionTruth { since_ms, started_at_ms, stamped_since_ms, has_coordinator },
+                        TransactionTruth {
+                            since_ms,
+                            started_at_ms,
+                            stamped_since_ms,
+                            has_coordinator,
+                        },
                     );
                 }
             }
@@ -640,12 +788,15 @@ impl Truth {
         let config = &world.nodes.values().next().expect("a cluster has nodes").config.cluster;
         for (id, topic, state) in self.images.iter().flat_map(|image| image.partitions()) {
             if state.isr.len() < state.replicas.len() {
-                let min_isr = || state.effective_min_isr(min_insync_replicas(image, config, &topic.name));
+                let min_isr =
+                    || state.effective_min_isr(min_insync_replicas(image, config, &topic.name));
                 self.min_isr.entry(id.topic).or_insert_with(min_isr);
             }
         }
 
-        for client in world.clients.values().filter(|client| !client.is_paused && !client.drops_responses) {
+        for client in
+            world.clients.values().filter(|client| !client.is_paused && !client.drops_responses)
+        {
             let Some(producer) = client.as_producer() else { continue };
             let waits = producer.config().acks == Acks::All && producer.pending_count() > 0;
             if waits && image.topic_by_name(&producer.config().topic).is_some() {
@@ -666,10 +817,9 @@ fn running(world: &World) -> impl Iterator<Item = (BrokerId, &Broker)> {
 
 /// The newest metadata that any process has applied.
 pub(super) fn newest_metadata(world: &World) -> Option<&Arc<MetadataImage>> {
-    let of_processes = world
-        .nodes
-        .values()
-        .flat_map(|node| node.broker.as_ref().map(Broker::metadata_image).into_iter().chain(&node.last_image));
+    let of_processes = world.nodes.values().flat_map(|node| {
+        node.broker.as_ref().map(Broker::metadata_image).into_iter().chain(&node.last_image)
+    });
     of_processes.max_by_key(|image| image.end_offset)
 }
 
@@ -680,14 +830,14 @@ fn read_node(world: &World, node: &SimBroker, metadata_end: i64) -> NodeTruth {
         incarnation: node.incarnation,
         last_exit: node.last_exit,
         is_dedicated_controller: node.config.is_dedicated_controller,
-        serves: node.power == SimProcessState::On && node.broker.as_ref().is_some_and(Broker::serves_clients),
+        serves: node.power == SimProcessState::On
+            && node.broker.as_ref().is_some_and(Broker::serves_clients),
         is_stopping: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
         leads_quorum: node.power == SimProcessState::On
             && node.broker.as_ref().is_some_and(|one| one.quorum().is_leader()),
-        has_old_metadata: node
-            .broker
-            .as_ref()
-            .is_some_and(|one| one.serves_clients() && one.metadata_image().end_offset < metadata_end),
+        has_old_metadata: node.broker.as_ref().is_some_and(|one| {
+            one.serves_clients() && one.metadata_image().end_offset < metadata_end
+        }),
         has_faulty_disk: node.has_disk_problem(world.now)
             || world.faults.injected().any(|fault| fault.target() == disk),
     }
@@ -695,7 +845,8 @@ fn read_node(world: &World, node: &SimBroker, metadata_end: i64) -> NodeTruth {
 
 fn read_links(world: &World) -> BTreeMap<[BrokerId; 2], bool> {
     let mut links: BTreeMap<[BrokerId; 2], bool> = BTreeMap::new();
-    let mut add = |from, to, is_blocked: bool| *links.entry(link_ends(from, to)).or_default() |= is_blocked;
+    let mut add =
+        |from, to, is_blocked: bool| *links.entry(link_ends(from, to)).or_default() |= is_blocked;
     for ((from, to), link) in world.network.faulty_links() {
         add(from, to, link.is_cut);
     }
@@ -704,7 +855,11 @@ fn read_links(world: &World) -> BTreeMap<[BrokerId; 2], bool> {
             add(from, to, world.links.faults((from, to)).is_blocked());
         }
         if let Fault::DropMessages { broker: Some(broker), .. } = fault {
-            world.nodes.keys().filter(|other| *other != broker).for_each(|other| add(*broker, *other, false));
+            world
+                .nodes
+                .keys()
+                .filter(|other| *other != broker)
+                .for_each(|other| add(*broker, *other, false));
         }
     }
     links
@@ -723,7 +878,9 @@ pub(super) fn shared_end(
         if header.base_offset >= end {
             continue;
         }
-        let other = leader.and_then(|log| log.batches_from(header.base_offset).next()).map(|batch| &batch.header);
+        let other = leader
+            .and_then(|log| log.batches_from(header.base_offset).next())
+            .map(|batch| &batch.header);
         match other {
             // One leader writes an epoch, so two logs with the same epoch at an offset are equal up to there (KIP-101).
             Some(other) if other.leader_epoch == header.leader_epoch => {

@@ -12,7 +12,9 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), Invar
     for event in &outcome.events {
         let EventKind::MetadataCommitted { offset, .. } = event.kind else { continue };
         let node = &world.nodes[&id];
-        let (Some(broker), Some(log)) = (&node.broker, node.disk.log(LogId::METADATA)) else { continue };
+        let (Some(broker), Some(log)) = (&node.broker, node.disk.log(LogId::METADATA)) else {
+            continue;
+        };
         let Some(last) = log.batches.get(log.batch_index(offset - 1)) else { continue };
         let epoch = last.header.leader_epoch;
         let own_epoch = broker.quorum().epoch();

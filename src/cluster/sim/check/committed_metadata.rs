@@ -15,8 +15,13 @@ pub(crate) struct NewestAppliedMetadata {
 
 impl NewestAppliedMetadata {
     /// Adopts the metadata of the broker that took a step, if it is newer. Returns the metadata before.
-    pub(super) fn update(&mut self, world: &World, outcome: &SimStepOutcome) -> Option<Arc<MetadataImage>> {
-        let running = || world.nodes[&outcome.stepped?].broker.as_ref().map(|broker| broker.metadata_image());
+    pub(super) fn update(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Option<Arc<MetadataImage>> {
+        let running =
+            || world.nodes[&outcome.stepped?].broker.as_ref().map(|broker| broker.metadata_image());
         let image = outcome.last_metadata.as_ref().or_else(running)?;
         if image.end_offset <= self.image.end_offset {
             return None;
@@ -34,6 +39,7 @@ impl NewestAppliedMetadata {
 
     /// Whether a broker is in the ISR or the ELR of a partition: it may be made the leader.
     pub(crate) fn is_in_isr_or_elr(&self, id: PartitionId, broker: BrokerId) -> bool {
-        self.partition(id).is_some_and(|state| state.isr.contains(&broker) || state.elr.contains(&broker))
+        self.partition(id)
+            .is_some_and(|state| state.isr.contains(&broker) || state.elr.contains(&broker))
     }
 }

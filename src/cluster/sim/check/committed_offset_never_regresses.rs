@@ -44,7 +44,10 @@ impl OffsetCommitRegressionChecker {
         new_commits: &[SimNewlyCommittedBatches],
     ) -> Result<(), InvariantViolation> {
         for SimNewlyCommittedBatches { partition, leader, from } in new_commits {
-            let Some(log) = world.nodes[leader].disk.partition_log(*partition).filter(|log| log.topic == OFFSETS_TOPIC)
+            let Some(log) = world.nodes[leader]
+                .disk
+                .partition_log(*partition)
+                .filter(|log| log.topic == OFFSETS_TOPIC)
             else {
                 continue;
             };
@@ -60,7 +63,9 @@ impl OffsetCommitRegressionChecker {
         let producer = batch.header.producer_id;
         if batch.header.is_control() {
             let ended = self.pending.remove(&producer).unwrap_or_default();
-            for (key, (offset, at)) in ended.into_iter().filter(|_| is_commit_marker(batch) == Some(true)) {
+            for (key, (offset, at)) in
+                ended.into_iter().filter(|_| is_commit_marker(batch) == Some(true))
+            {
                 // A later commit outside the transaction stays.
                 if self.committed.get(&key).is_none_or(|(_, before)| *before < at) {
                     self.record_commit(key, (offset, at))?;
@@ -68,7 +73,9 @@ impl OffsetCommitRegressionChecker {
             }
             return Ok(());
         }
-        for (at, record) in (batch.header.base_offset..).zip(records::decode(batch).unwrap_or_default()) {
+        for (at, record) in
+            (batch.header.base_offset..).zip(records::decode(batch).unwrap_or_default())
+        {
             let Some(key) = record.key else { continue };
             let Ok(Some(GroupRecord::Offset { group, topic, partition, value })) =
                 GroupRecord::decode(&key, record.value.as_deref())
@@ -83,7 +90,10 @@ impl OffsetCommitRegressionChecker {
                 Some(value) => self.record_commit(key, (value.offset, at))?,
                 None if key.0 != READERS_GROUP => _ = self.committed.remove(&key),
                 None => {
-                    let what = format!("{} is forgotten for {} at {at}, and no client asked for it", key.1, key.0);
+                    let what = format!(
+                        "{} is forgotten for {} at {at}, and no client asked for it",
+                        key.1, key.0
+                    );
                     return Err(InvariantViolation { rule: RULE, what });
                 }
             }
@@ -91,10 +101,17 @@ impl OffsetCommitRegressionChecker {
         Ok(())
     }
 
-    fn record_commit(&mut self, key: GroupPartition, logged: OffsetCommitRecord) -> Result<(), InvariantViolation> {
+    fn record_commit(
+        &mut self,
+        key: GroupPartition,
+        logged: OffsetCommitRecord,
+    ) -> Result<(), InvariantViolation> {
         match self.committed.insert(key.clone(), logged) {
             Some((before, _)) if before > logged.0 && key.0 == READERS_GROUP => {
-                let what = format!("{} of {} goes from {before} back to {} at {}", key.1, key.0, logged.0, logged.1);
+                let what = format!(
+                    "{} of {} goes from {before} back to {} at {}",
+                    key.1, key.0, logged.0, logged.1
+                );
                 Err(InvariantViolation { rule: RULE, what })
             }
             _ => Ok(()),
@@ -111,7 +128,10 @@ impl OffsetCommitRegressionChecker {
             let key = (membership.config.group.clone(), partition.clone());
             let acknowledged = self.acknowledged.entry(key).or_insert((-1, -1));
             let received = offset.unwrap_or(-1);
-            if *is_fetched && !membership.config.is_mixed && *generation >= acknowledged.0 && received < acknowledged.1
+            if *is_fetched
+                && !membership.config.is_mixed
+                && *generation >= acknowledged.0
+                && received < acknowledged.1
             {
                 let what = format!(
                     "client {} has to continue in {partition} at {offset:?} in generation {generation}: {} was acknowledged in {}",
@@ -134,7 +154,10 @@ impl OffsetCommitRegressionChecker {
         for (key, (_, acknowledged)) in &self.acknowledged {
             let committed = self.committed.get(key).map_or(-1, |(offset, _)| *offset);
             if committed < *acknowledged {
-                let what = format!("{} of {}: {acknowledged} was acknowledged, the log says {committed}", key.1, key.0);
+                let what = format!(
+                    "{} of {}: {acknowledged} was acknowledged, the log says {committed}",
+                    key.1, key.0
+                );
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }

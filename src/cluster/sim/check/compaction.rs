@@ -49,7 +49,11 @@ pub(crate) struct CompactionChecker {
 }
 
 impl CompactionChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
@@ -71,7 +75,10 @@ impl CompactionChecker {
     /// All replicas of all compacted partitions.
     pub(super) fn check_final(&self, world: &World) -> Result<(), InvariantViolation> {
         for partition in self.partitions.keys() {
-            world.nodes.keys().try_for_each(|id| self.check_replica(world, *id, *partition, i64::MAX))?;
+            world
+                .nodes
+                .keys()
+                .try_for_each(|id| self.check_replica(world, *id, *partition, i64::MAX))?;
         }
         Ok(())
     }
@@ -87,11 +94,20 @@ impl CompactionChecker {
     }
 
     /// Adds what a leader's high watermark has just passed.
-    fn record_committed(&mut self, world: &World, partition: PartitionId, leader: BrokerId, high_watermark: i64) {
+    fn record_committed(
+        &mut self,
+        world: &World,
+        partition: PartitionId,
+        leader: BrokerId,
+        high_watermark: i64,
+    ) {
         // The leader can have failed in this step: any broker's metadata will do, and its disk is still there.
         let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
         let is_compacted = brokers.any(|broker| is_compacted(broker.metadata_image(), partition));
-        let (Some(log), true) = (world.nodes[&leader].disk.partition_log(partition), is_compacted) else { return };
+        let (Some(log), true) = (world.nodes[&leader].disk.partition_log(partition), is_compacted)
+        else {
+            return;
+        };
         let contents = self.partitions.entry(partition).or_default();
         for batch in log.batches_from(contents.end) {
             if batch.header.next_offset() > high_watermark {
@@ -102,8 +118,10 @@ impl CompactionChecker {
                 continue;
             }
             let is_transactional = batch.header.is_transactional();
-            let new =
-                records::decode(batch).unwrap_or_default().into_iter().filter(|record| record.offset >= known_end);
+            let new = records::decode(batch)
+                .unwrap_or_default()
+                .into_iter()
+                .filter(|record| record.offset >= known_end);
             contents.records.extend(new.map(|record| CompactionCheckRecord {
                 offset: record.offset,
                 content: (record.key, record.value),
@@ -125,23 +143,40 @@ impl CompactionChecker {
         let mut found: BTreeMap<i64, KeyValue> = BTreeMap::new();
         for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
             let decoded = records::decode(batch).map_err(|error| {
-                build_violation(partition, id, &format!("offset {}: {error}", batch.header.base_offset))
+                build_violation(
+                    partition,
+                    id,
+                    &format!("offset {}: {error}", batch.header.base_offset),
+                )
             })?;
-            found.extend(decoded.into_iter().map(|record| (record.offset, (record.key, record.value))));
+            found.extend(
+                decoded.into_iter().map(|record| (record.offset, (record.key, record.value))),
+            );
         }
         let mut committed = found.range(..contents.end);
-        let other = committed.find(|(offset, pair)| contents.contradicts(**offset, pair)).map(|(at, _)| *at);
+        let other = committed
+            .find(|(offset, pair)| contents.contradicts(**offset, pair))
+            .map(|(at, _)| *at);
         // A former leader can also have a transaction's marker where a record was committed.
-        let markers =
-            log.batches.iter().filter(|batch| batch.header.is_control()).map(|batch| batch.header.base_offset);
-        let other = markers.filter(|offset| contents.record_at(*offset).is_some()).chain(other).min();
+        let markers = log
+            .batches
+            .iter()
+            .filter(|batch| batch.header.is_control())
+            .map(|batch| batch.header.base_offset);
+        let other =
+            markers.filter(|offset| contents.record_at(*offset).is_some()).chain(other).min();
         if let Some(offset) = other.filter(|offset| *offset < clean_end) {
-            return Err(build_violation(partition, id, &format!("what is at {offset} was not committed there")));
+            return Err(build_violation(
+                partition,
+                id,
+                &format!("what is at {offset} was not committed there"),
+            ));
         }
         if other.is_none() && log.end_offset < contents.end {
             return Ok(());
         }
-        let required = contents.last_offsets_by_key(log.start_offset, other.unwrap_or(contents.end));
+        let required =
+            contents.last_offsets_by_key(log.start_offset, other.unwrap_or(contents.end));
         match required.into_iter().find(|(_, offset)| !found.contains_key(offset)) {
             Some((key, offset)) => {
                 let key = String::from_utf8_lossy(key);
@@ -168,7 +203,8 @@ impl CompactionCheckRecords {
 
     /// Whether something else was committed at an offset, as far as that is still known.
     fn contradicts(&self, offset: i64, content: &KeyValue) -> bool {
-        self.record_at(offset).map_or(offset >= self.complete_from, |record| record.content != *content)
+        self.record_at(offset)
+            .map_or(offset >= self.complete_from, |record| record.content != *content)
     }
 
     /// The offset of each key's last record within a range, if it has to remain.
@@ -191,7 +227,11 @@ impl CompactionCheckRecords {
             let last = self.last_offsets_by_key(start_offset, self.cleaned_end);
             let remains = |record: &&CompactionCheckRecord| {
                 record.offset >= self.cleaned_end
-                    || record.content.0.as_ref().is_some_and(|key| last.get(key) == Some(&record.offset))
+                    || record
+                        .content
+                        .0
+                        .as_ref()
+                        .is_some_and(|key| last.get(key) == Some(&record.offset))
             };
             self.records = self.records.iter().filter(remains).cloned().collect();
         }
@@ -202,7 +242,9 @@ impl CompactionCheckRecords {
 fn is_compacted(image: &MetadataImage, partition: PartitionId) -> bool {
     let Some(topic) = image.topics.get(&partition.topic) else { return false };
     let configs = image.configs.get(&ConfigResource::Topic(topic.name.clone()));
-    configs.and_then(|configs| configs.get("cleanup.policy")).is_some_and(|policy| policy.contains("compact"))
+    configs
+        .and_then(|configs| configs.get("cleanup.policy"))
+        .is_some_and(|policy| policy.contains("compact"))
 }
 
 fn build_violation(partition: PartitionId, id: BrokerId, what: &str) -> InvariantViolation {
@@ -219,17 +261,32 @@ mod tests {
 
     #[test]
     fn of_the_compacted_part_only_the_last_record_of_each_key_is_kept_and_still_required() {
-        let written = [("a", Some("1")), ("b", Some("1")), ("c", Some("1")), ("b", Some("2")), ("c", None)];
-        let records = (0..).zip(written.into_iter().chain([("b", Some("3"))])).map(|(offset, (key, value))| {
-            CompactionCheckRecord { offset, content: content(key, value), is_transactional: false }
-        });
-        let mut contents =
-            CompactionCheckRecords { end: 6, records: records.collect(), cleaned_end: 5, complete_from: 0 };
+        let written =
+            [("a", Some("1")), ("b", Some("1")), ("c", Some("1")), ("b", Some("2")), ("c", None)];
+        let records = (0..).zip(written.into_iter().chain([("b", Some("3"))])).map(
+            |(offset, (key, value))| CompactionCheckRecord {
+                offset,
+                content: content(key, value),
+                is_transactional: false,
+            },
+        );
+        let mut contents = CompactionCheckRecords {
+            end: 6,
+            records: records.collect(),
+            cleaned_end: 5,
+            complete_from: 0,
+        };
         let before = contents.clone();
         contents.forget_deleted(0);
-        assert_eq!(contents.records.iter().map(|record| record.offset).collect::<Vec<_>>(), [0, 3, 5]);
+        assert_eq!(
+            contents.records.iter().map(|record| record.offset).collect::<Vec<_>>(),
+            [0, 3, 5]
+        );
         assert_eq!(contents.last_offsets_by_key(0, 6), before.last_offsets_by_key(0, 6));
-        assert!(!contents.contradicts(1, &content("b", Some("1"))), "another replica compacts later");
+        assert!(
+            !contents.contradicts(1, &content("b", Some("1"))),
+            "another replica compacts later"
+        );
         assert!(contents.contradicts(3, &content("b", Some("1"))));
         contents.forget_deleted(4);
         assert_eq!(contents.records.len(), 1);

@@ -17,7 +17,10 @@ pub(crate) fn check(
     let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
     for batch in partitions.flat_map(|data| &data.records) {
         let header = &batch.header;
-        if !history.batch_at(partition, header.base_offset).is_some_and(|committed| committed.matches(header)) {
+        if !history
+            .batch_at(partition, header.base_offset)
+            .is_some_and(|committed| committed.matches(header))
+        {
             let what = format!(
                 "broker {broker} shows the batch at {} of epoch {} in {partition}, which is not what was committed there",
                 header.base_offset, header.leader_epoch

@@ -28,10 +28,15 @@ pub(crate) struct CoordinatorReplayChecker {
 }
 
 impl CoordinatorReplayChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         if self.next_check.is_none_or(|at| at <= world.now) {
             let batches = check_all(world)?;
-            self.next_check = Some(world.now.plus_millis(CHECK_INTERVAL_MS + DELAY_PER_BATCH_MS * batches));
+            self.next_check =
+                Some(world.now.plus_millis(CHECK_INTERVAL_MS + DELAY_PER_BATCH_MS * batches));
             return Ok(());
         }
         let has_loaded = |kind: &EventKind| {
@@ -80,14 +85,27 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
         let replayed = replay_transactions(log);
         let differs = |id: &&String| live.get(*id) != replayed.get(*id);
         if let Some(name) = live.keys().chain(replayed.keys()).find(differs) {
-            return Err(build_violation(id, log, shard.partition_id().partition, &format!("the state of {name}")));
+            return Err(build_violation(
+                id,
+                log,
+                shard.partition_id().partition,
+                &format!("the state of {name}"),
+            ));
         }
     }
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
-fn build_violation(id: BrokerId, log: &SimDiskPartitionLog, partition: i32, what: &str) -> InvariantViolation {
-    let what = format!("{}-{partition} on broker {id}: its coordinator differs from the log in {what}", log.topic);
+fn build_violation(
+    id: BrokerId,
+    log: &SimDiskPartitionLog,
+    partition: i32,
+    what: &str,
+) -> InvariantViolation {
+    let what = format!(
+        "{}-{partition} on broker {id}: its coordinator differs from the log in {what}",
+        log.topic
+    );
     InvariantViolation { rule: RULE, what }
 }
 
@@ -103,10 +121,16 @@ fn replay_groups(log: &SimDiskPartitionLog) -> GroupShardImage {
             continue;
         }
         let decoded = records::decode(batch).unwrap_or_default().into_iter();
-        let read = decoded.filter_map(|record| GroupRecord::decode(&record.key?, record.value.as_deref()).ok()?);
+        let read = decoded.filter_map(|record| {
+            GroupRecord::decode(&record.key?, record.value.as_deref()).ok()?
+        });
         let read: Vec<GroupRecord> = read.collect();
         image.apply_change(&if batch.header.is_transactional() {
-            GroupImageChange::InTransaction { producer_id, end: batch.header.next_offset(), records: read }
+            GroupImageChange::InTransaction {
+                producer_id,
+                end: batch.header.next_offset(),
+                records: read,
+            }
         } else {
             GroupImageChange::Plain(read)
         });
@@ -120,7 +144,9 @@ fn replay_transactions(log: &SimDiskPartitionLog) -> BTreeMap<String, Bytes> {
     for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
         for record in records::decode(batch).unwrap_or_default() {
             let Some(key) = record.key else { continue };
-            let Ok(Some(read)) = TransactionLogRecord::decode(&key, record.value.as_deref()) else { continue };
+            let Ok(Some(read)) = TransactionLogRecord::decode(&key, record.value.as_deref()) else {
+                continue;
+            };
             match read.encode_value() {
                 Some(value) => states.insert(read.id.to_string(), value),
                 None => states.remove(&*read.id),
@@ -133,7 +159,9 @@ fn replay_transactions(log: &SimDiskPartitionLog) -> BTreeMap<String, Bytes> {
 fn describe_difference(live: &GroupShardImage, replayed: &GroupShardImage) -> String {
     let names = live.groups().chain(replayed.groups()).map(|(name, _)| name);
     match names.into_iter().find(|name| live.group(name) != replayed.group(name)) {
-        Some(name) => format!("group {name}: {:?} and {:?}", live.group(name), replayed.group(name)),
+        Some(name) => {
+            format!("group {name}: {:?} and {:?}", live.group(name), replayed.group(name))
+        }
         None => "offsets of open transactions".to_owned(),
     }
 }

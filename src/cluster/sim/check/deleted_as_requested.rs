@@ -21,7 +21,8 @@ pub(super) fn check(
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         match event.kind {
-            EventKind::LogStartMoved { partition, .. } | EventKind::BecameLeader { partition, .. } => {
+            EventKind::LogStartMoved { partition, .. }
+            | EventKind::BecameLeader { partition, .. } => {
                 check_start_offset(history, world, id, partition)?;
             }
             _ => {}
@@ -31,9 +32,14 @@ pub(super) fn check(
 }
 
 /// All replicas of all partitions.
-pub(super) fn check_final(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
+pub(super) fn check_final(
+    history: &CommittedBatchHistory,
+    world: &World,
+) -> Result<(), InvariantViolation> {
     let operator = find_admin_client(world);
-    let Some(image) = world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.metadata_image())) else {
+    let Some(image) =
+        world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.metadata_image()))
+    else {
         return Ok(());
     };
     for (partition, _) in history.partitions() {
@@ -66,8 +72,8 @@ fn check_start_offset(
     partition: PartitionId,
 ) -> Result<(), InvariantViolation> {
     let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
-    let requested =
-        find_admin_client(world).map_or(0, |operator| operator.max_log_start_offset(&log.topic, partition.partition));
+    let requested = find_admin_client(world)
+        .map_or(0, |operator| operator.max_log_start_offset(&log.topic, partition.partition));
     let allowed = requested.min(history.end_offset(partition));
     if log.start_offset <= allowed {
         return Ok(());
@@ -75,7 +81,8 @@ fn check_start_offset(
     let topic = &log.topic;
     let number = partition.partition;
     let start = log.start_offset;
-    let what =
-        format!("{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and is committed");
+    let what = format!(
+        "{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and is committed"
+    );
     Err(InvariantViolation { rule: RULE, what })
 }

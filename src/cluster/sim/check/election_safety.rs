@@ -32,14 +32,21 @@ struct SimUnsyncedQuorumVote {
 }
 
 impl QuorumElectionChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         let Some(broker) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
                 EventKind::Started { .. } => _ = self.unsynced_votes.remove(&broker),
                 EventKind::Voted { epoch, candidate } => {
-                    let vote =
-                        SimUnsyncedQuorumVote { epoch, candidate, step: world.nodes[&broker].disk.last_ended_step() };
+                    let vote = SimUnsyncedQuorumVote {
+                        epoch,
+                        candidate,
+                        step: world.nodes[&broker].disk.last_ended_step(),
+                    };
                     self.unsynced_votes.entry(broker).or_default().push(vote);
                 }
                 _ => self.leaders.check_event(broker, &event.kind)?,
@@ -54,15 +61,22 @@ impl QuorumElectionChecker {
         self.votes.retain(|(_, epoch), _| *epoch >= newest - EPOCHS_RETAINED);
     }
 
-    fn check_votes_persisted(&mut self, world: &World, broker: BrokerId) -> Result<(), InvariantViolation> {
+    fn check_votes_persisted(
+        &mut self,
+        world: &World,
+        broker: BrokerId,
+    ) -> Result<(), InvariantViolation> {
         let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
         let node = &world.nodes[&broker];
         let persisted = node.disk.last_persisted_step();
-        let safe: Vec<SimUnsyncedQuorumVote> = waiting.extract_if(.., |vote| vote.step <= persisted).collect();
+        let safe: Vec<SimUnsyncedQuorumVote> =
+            waiting.extract_if(.., |vote| vote.step <= persisted).collect();
         for SimUnsyncedQuorumVote { epoch, candidate, .. } in safe {
             let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);
             if first != candidate {
-                let what = format!("broker {broker} votes for {first} and for {candidate} in epoch {epoch}");
+                let what = format!(
+                    "broker {broker} votes for {first} and for {candidate} in epoch {epoch}"
+                );
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }

@@ -24,7 +24,8 @@ impl ExactlyOnceChecker {
         let checked = self.checked.entry(client.id()).or_default();
         for (partition, offset, checked_record) in &consumer.checked_records[*checked..] {
             let SimTxnTestRecord::Processed(done) = checked_record else { continue };
-            if !self.processed.entry(client.id()).or_default().insert((done.partition, done.offset)) {
+            if !self.processed.entry(client.id()).or_default().insert((done.partition, done.offset))
+            {
                 let what = format!(
                     "the record at {} of partition {} is processed again at {offset} of partition {partition}",
                     done.offset, done.partition
@@ -37,21 +38,40 @@ impl ExactlyOnceChecker {
     }
 
     /// After healing, when every reader has read to the end.
-    pub(super) fn check_final(&self, history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
-        let processed =
-            world.clients.values().filter_map(|client| client.as_group_member().filter(|one| one.is_processor()));
-        let input: Option<&String> = processed.flat_map(|membership| membership.config.topics.first()).next();
+    pub(super) fn check_final(
+        &self,
+        history: &CommittedBatchHistory,
+        world: &World,
+    ) -> Result<(), InvariantViolation> {
+        let processed = world
+            .clients
+            .values()
+            .filter_map(|client| client.as_group_member().filter(|one| one.is_processor()));
+        let input: Option<&String> =
+            processed.flat_map(|membership| membership.config.topics.first()).next();
         let Some(input) = input else { return Ok(()) };
-        let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
-        let Some(topic) = images.flat_map(|image| image.topic_ids.get(input.as_str()).copied()).next() else {
+        let images =
+            world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
+        let Some(topic) =
+            images.flat_map(|image| image.topic_ids.get(input.as_str()).copied()).next()
+        else {
             return Ok(());
         };
         for done in self.processed.values() {
-            for (partition, batches) in history.partitions().filter(|(partition, _)| partition.topic == topic) {
-                let offsets = batches.iter().flat_map(|batch| batch.header.base_offset..batch.header.next_offset());
-                let missing = offsets.into_iter().find(|offset| !done.contains(&(partition.partition, *offset)));
+            for (partition, batches) in
+                history.partitions().filter(|(partition, _)| partition.topic == topic)
+            {
+                let offsets = batches
+                    .iter()
+                    .flat_map(|batch| batch.header.base_offset..batch.header.next_offset());
+                let missing = offsets
+                    .into_iter()
+                    .find(|offset| !done.contains(&(partition.partition, *offset)));
                 if let Some(offset) = missing {
-                    let what = format!("nothing was made of the record at {offset} of {input}-{}", partition.partition);
+                    let what = format!(
+                        "nothing was made of the record at {offset} of {input}-{}",
+                        partition.partition
+                    );
                     return Err(InvariantViolation { rule: RULE, what });
                 }
             }

@@ -20,7 +20,11 @@ pub(crate) struct SimHighWatermarkChecker {
 }
 
 impl SimHighWatermarkChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         self.steps += 1;
         if self.steps.is_multiple_of(FULL_CHECK_ONE_IN) {
@@ -28,12 +32,18 @@ impl SimHighWatermarkChecker {
         }
         for event in &outcome.events {
             check_epoch_start(id, &event.kind)?;
-            let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
+            let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else {
+                continue;
+            };
             self.known.check_leader(id, partition, leader_epoch, offset)?;
-            let end = world.nodes[&id].disk.partition_log(partition).map_or(i64::MAX, |log| log.end_offset);
+            let end = world.nodes[&id]
+                .disk
+                .partition_log(partition)
+                .map_or(i64::MAX, |log| log.end_offset);
             if offset > end {
-                let what =
-                    format!("{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the log end {end}");
+                let what = format!(
+                    "{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the log end {end}"
+                );
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }

@@ -78,7 +78,9 @@ impl CommittedBatchHistory {
     }
 
     /// All partitions with committed records.
-    pub(crate) fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &ChunkedList<SimCommittedBatch>)> {
+    pub(crate) fn partitions(
+        &self,
+    ) -> impl Iterator<Item = (&PartitionId, &ChunkedList<SimCommittedBatch>)> {
         self.partitions.iter()
     }
 
@@ -89,23 +91,35 @@ impl CommittedBatchHistory {
 
     /// A topic's names; none if nothing was committed in it.
     pub(crate) fn names_of_topic(&self, topic: TopicId) -> impl Iterator<Item = &str> {
-        self.topics.iter().filter(move |(_, ids)| ids.contains(&topic)).map(|(name, _)| name.as_str())
+        self.topics
+            .iter()
+            .filter(move |(_, ids)| ids.contains(&topic))
+            .map(|(name, _)| name.as_str())
     }
 
     /// The batch at an offset.
-    pub(crate) fn batch_at(&self, partition: PartitionId, base_offset: i64) -> Option<&SimCommittedBatch> {
+    pub(crate) fn batch_at(
+        &self,
+        partition: PartitionId,
+        base_offset: i64,
+    ) -> Option<&SimCommittedBatch> {
         let batches = self.batches(partition);
         let index = batches.partition_point(|batch| batch.header.base_offset < base_offset);
         batches.get(index).filter(|batch| batch.header.base_offset == base_offset)
     }
 
     /// Whether an offset of a topic with this name was committed and removed in one step.
-    pub(crate) fn was_committed_and_removed(&self, name: &str, partition: i32, offset: i64) -> bool {
+    pub(crate) fn was_committed_and_removed(
+        &self,
+        name: &str,
+        partition: i32,
+        offset: i64,
+    ) -> bool {
         // A topic without other committed batches has no known name.
         let is_named = |topic| self.names_of_topic(topic).next().is_none_or(|known| known == name);
-        self.skipped
-            .iter()
-            .any(|(id, offsets)| id.partition == partition && offsets.contains(&offset) && is_named(id.topic))
+        self.skipped.iter().any(|(id, offsets)| {
+            id.partition == partition && offsets.contains(&offset) && is_named(id.topic)
+        })
     }
 
     /// Whether a replica has compacted a partition. Its batches then differ from the committed ones, and
@@ -123,7 +137,8 @@ impl CommittedBatchHistory {
     ) -> bool {
         let Some(log) = log else { return false };
         let found = log.batches.get(log.batch_index(batch.header.base_offset));
-        let is_past = || self.was_compacted(partition) && log.end_offset >= batch.header.next_offset();
+        let is_past =
+            || self.was_compacted(partition) && log.end_offset >= batch.header.next_offset();
         found.is_some_and(|found| batch.matches(&found.header)) || is_past()
     }
 
@@ -135,8 +150,11 @@ impl CommittedBatchHistory {
     /// Forgets the batches that any replica has deleted, and the partitions that no broker has any more. Not the
     /// replica that has deleted least counts, because a broker may stay down.
     pub(super) fn forget_deleted(&mut self, world: &World, image: &MetadataImage) {
-        let logs = |id: PartitionId| world.nodes.values().filter_map(move |node| node.disk.partition_log(id));
-        let exists = |id: &PartitionId| image.partition(*id).is_some() || logs(*id).next().is_some();
+        let logs = |id: PartitionId| {
+            world.nodes.values().filter_map(move |node| node.disk.partition_log(id))
+        };
+        let exists =
+            |id: &PartitionId| image.partition(*id).is_some() || logs(*id).next().is_some();
         self.partitions.retain(|id, _| exists(id));
         self.ends.retain(|id, _| exists(id));
         self.unclean.retain(|id, _| exists(id));
@@ -158,21 +176,32 @@ impl CommittedBatchHistory {
         self.cleaned_ends.clear();
     }
 
-    fn reset_after_data_loss(&mut self, world: &World, outcome: &SimStepOutcome, stepped: BrokerId) {
+    fn reset_after_data_loss(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+        stepped: BrokerId,
+    ) {
         for event in &outcome.events {
             if matches!(event.kind, EventKind::Started { was_clean: false }) {
                 let disk = &world.nodes[&stepped].disk;
-                for partition in self.ends.keys().filter(|partition| disk.partition_log(**partition).is_some()) {
+                for partition in
+                    self.ends.keys().filter(|partition| disk.partition_log(**partition).is_some())
+                {
                     self.unclean.entry(*partition).or_default().insert(stepped);
                 }
             }
-            let EventKind::LeaderElected { partition, leader, leader_epoch, reason } = event.kind else { continue };
+            let EventKind::LeaderElected { partition, leader, leader_epoch, reason } = event.kind
+            else {
+                continue;
+            };
             let is_beyond_contract = match reason {
                 PartitionElectionReason::Unclean => world.may_lose_records,
                 PartitionElectionReason::LastKnownLeader => {
                     world.may_lose_records
-                        || leader
-                            .is_some_and(|leader| self.exceeds_power_loss_tolerance(world, stepped, partition, leader))
+                        || leader.is_some_and(|leader| {
+                            self.exceeds_power_loss_tolerance(world, stepped, partition, leader)
+                        })
                 }
                 _ => false,
             };
@@ -198,12 +227,21 @@ impl CommittedBatchHistory {
         let controller = &world.nodes[&controller];
         let has_lost = node.power_losses > 0
             && node.disk.partition_log(id).is_some_and(|log| log.end_offset < self.end_offset(id));
-        let Some(image) = controller.broker.as_ref().map(|broker| broker.metadata_image()) else { return false };
-        let (Some(topic), Some(state)) = (image.topics.get(&id.topic), image.partition(id)) else { return false };
-        let needed = state.effective_min_isr(min_insync_replicas(image, &controller.config.cluster, &topic.name));
+        let Some(image) = controller.broker.as_ref().map(|broker| broker.metadata_image()) else {
+            return false;
+        };
+        let (Some(topic), Some(state)) = (image.topics.get(&id.topic), image.partition(id)) else {
+            return false;
+        };
+        let needed = state.effective_min_isr(min_insync_replicas(
+            image,
+            &controller.config.cluster,
+            &topic.name,
+        ));
         let Some(unclean) = self.unclean.get(&id) else { return false };
-        let is_complete =
-            |node: &SimBroker| node.disk.partition_log(id).is_some_and(|log| log.end_offset >= self.end_offset(id));
+        let is_complete = |node: &SimBroker| {
+            node.disk.partition_log(id).is_some_and(|log| log.end_offset >= self.end_offset(id))
+        };
         let mut others = state.replicas.iter().filter(|replica| !unclean.contains(replica));
         has_lost
             && unclean.contains(&leader)
@@ -227,7 +265,9 @@ impl CommittedBatchHistory {
             if let EventKind::LogCleaned { partition, end, .. } = event.kind {
                 self.cleaned_ends.insert(partition, end);
             }
-            let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
+            let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else {
+                continue;
+            };
             // A former leader may not know yet that it was replaced.
             if self.reset_epochs.get(&partition).is_some_and(|epoch| leader_epoch < *epoch) {
                 continue;

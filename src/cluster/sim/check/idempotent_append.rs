@@ -22,7 +22,10 @@ impl IdempotenceChecker {
     /// Forgets the producers whose last batch the history has forgotten.
     pub(super) fn forget_deleted(&mut self, history: &CommittedBatchHistory) {
         self.last.retain(|(partition, _, _), last| {
-            history.batches(*partition).get(0).is_some_and(|first| first.header.base_offset <= last.base_offset)
+            history
+                .batches(*partition)
+                .get(0)
+                .is_some_and(|first| first.header.base_offset <= last.base_offset)
         });
     }
 
@@ -35,7 +38,10 @@ impl IdempotenceChecker {
         // A coordinator that lost records can assign a producer epoch again.
         let new_commits = if history.was_reset() { &[] } else { new_commits };
         for SimNewlyCommittedBatches { partition, leader, from } in new_commits {
-            let start = world.nodes[leader].disk.partition_log(*partition).map_or(0, |log| log.start_offset);
+            let start = world.nodes[leader]
+                .disk
+                .partition_log(*partition)
+                .map_or(0, |log| log.start_offset);
             for batch in history.batches(*partition).iter_from(*from) {
                 let header = &batch.header;
                 // A coordinator writes a transaction's offsets without sequence numbers.
@@ -46,8 +52,9 @@ impl IdempotenceChecker {
                 let key = (*partition, header.producer_id, header.producer_epoch);
                 let before = self.last.insert(key, *header);
                 // If a command loses committed records, their offsets are used again.
-                let is_comparable =
-                    |before: &BatchHeader| before.base_offset < header.base_offset && before.next_offset() > start;
+                let is_comparable = |before: &BatchHeader| {
+                    before.base_offset < header.base_offset && before.next_offset() > start
+                };
                 let Some(before) = before.filter(is_comparable) else { continue };
                 let expected = before.last_sequence().wrapping_add(1).max(0);
                 if header.base_sequence != expected {

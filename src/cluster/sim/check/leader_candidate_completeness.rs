@@ -25,8 +25,13 @@ pub(super) fn check(
     for SimNewlyCommittedBatches { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
         let end = history.end_offset(*partition);
-        for member in state.elr.iter().filter(|member| !strong_isr.lost_power_since_join(world, *partition, **member)) {
-            let own_end = world.nodes[member].disk.partition_log(*partition).map_or(0, |log| log.end_offset);
+        for member in state
+            .elr
+            .iter()
+            .filter(|member| !strong_isr.lost_power_since_join(world, *partition, **member))
+        {
+            let own_end =
+                world.nodes[member].disk.partition_log(*partition).map_or(0, |log| log.end_offset);
             if own_end < end {
                 let what = format!(
                     "{partition}: broker {leader} has committed up to {end}; broker {member} in the ELR has up to {own_end}"
@@ -63,15 +68,16 @@ fn check_new_isr_members(
     for (id, _, state) in metadata.image().partitions() {
         let old = before.partition(id).map_or(&[][..], |old| &old.isr);
         let end = history.end_offset(id);
-        let joined = state
-            .isr
-            .iter()
-            .filter(|member| !old.contains(member) && !strong_isr.lost_power_since_join(world, id, **member));
+        let joined = state.isr.iter().filter(|member| {
+            !old.contains(member) && !strong_isr.lost_power_since_join(world, id, **member)
+        });
         for member in joined {
-            let own_end = world.nodes[member].disk.partition_log(id).map_or(0, |log| log.end_offset);
+            let own_end =
+                world.nodes[member].disk.partition_log(id).map_or(0, |log| log.end_offset);
             if own_end < end {
-                let what =
-                    format!("{id}: broker {member} joins the ISR with records up to {own_end}; {end} is committed");
+                let what = format!(
+                    "{id}: broker {member} joins the ISR with records up to {own_end}; {end} is committed"
+                );
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }

@@ -10,5 +10,6 @@ pub(super) fn check_partitions(
     before: &MetadataImage,
 ) -> Result<(), InvariantViolation> {
     let mut partitions = metadata.image().partitions();
-    partitions.try_for_each(|(id, topic, state)| check(&topic.name, id, before.partition(id), state))
+    partitions
+        .try_for_each(|(id, topic, state)| check(&topic.name, id, before.partition(id), state))
 }

@@ -13,7 +13,10 @@ pub(super) fn check(world: &World) -> Result<(), InvariantViolation> {
     }
     let what = match world.ledger.report().lost {
         Some(lost) => {
-            format!("{} acknowledged and gone, from {} at {} on", lost.count, lost.partition, lost.first_offset)
+            format!(
+                "{} acknowledged and gone, from {} at {} on",
+                lost.count, lost.partition, lost.first_offset
+            )
         }
         None => format!("read twice: {}, out of order: {}", counts.duplicated, counts.reordered),
     };

@@ -38,13 +38,17 @@ pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Op
         return None;
     }
     // An operator waits for a broker that is down, if it is a preferred leader.
-    let works = |role: &SimClientRole| !matches!(role, SimClientRole::Consumer(_) | SimClientRole::Operator(_));
+    let works = |role: &SimClientRole| {
+        !matches!(role, SimClientRole::Consumer(_) | SimClientRole::Operator(_))
+    };
     find_client_blocker(world, works).or_else(|| find_group_blocker(world))
 }
 
 /// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
 fn needs_down_broker(image: &MetadataImage, down: Option<BrokerId>) -> bool {
-    down.is_some_and(|down| image.partitions().any(|(_, _, state)| is_only_leader_candidate(state, down)))
+    down.is_some_and(|down| {
+        image.partitions().any(|(_, _, state)| is_only_leader_candidate(state, down))
+    })
 }
 
 /// Whether no other broker is in a partition's ISR or ELR.
@@ -60,7 +64,8 @@ fn any_metadata_image(world: &World) -> Option<&Arc<MetadataImage>> {
 /// groups become stable, then they leave.
 pub(crate) fn find_recovery_blocker(world: &mut World) -> Option<String> {
     let reads = |role: &SimClientRole| matches!(role, SimClientRole::Consumer(_));
-    let missing = find_metadata_blocker(world, None).or_else(|| find_client_blocker(world, |role| !reads(role)));
+    let missing = find_metadata_blocker(world, None)
+        .or_else(|| find_client_blocker(world, |role| !reads(role)));
     if let Some(missing) = missing.or_else(|| find_group_blocker(world)) {
         return Some(missing);
     }
@@ -83,7 +88,8 @@ fn find_metadata_blocker(world: &World, down: Option<BrokerId>) -> Option<String
     let mut end = None;
     for (id, node) in world.nodes.iter().filter(|(id, _)| Some(**id) != down) {
         // A broker that was asked to stop may have stopped only now. It has to run again.
-        let Some(broker) = node.broker.as_ref().filter(|_| node.power == SimProcessState::On) else {
+        let Some(broker) = node.broker.as_ref().filter(|_| node.power == SimProcessState::On)
+        else {
             return Some(format!("broker {id} does not run"));
         };
         if broker.is_fenced() {
@@ -98,7 +104,10 @@ fn find_metadata_blocker(world: &World, down: Option<BrokerId>) -> Option<String
 }
 
 /// Readers continue as long as a client writes.
-fn find_client_blocker(world: &World, is_selected: impl Fn(&SimClientRole) -> bool) -> Option<String> {
+fn find_client_blocker(
+    world: &World,
+    is_selected: impl Fn(&SimClientRole) -> bool,
+) -> Option<String> {
     let selected = |(_, client): &(&SimClientId, &SimClient)| is_selected(&client.role);
     world.clients.iter().filter(selected).find_map(|(id, client)| {
         let what = client.describe_pending_work(world.now)?;
@@ -110,12 +119,19 @@ fn find_client_blocker(world: &World, is_selected: impl Fn(&SimClientRole) -> bo
 fn find_group_blocker(world: &World) -> Option<String> {
     let image = any_metadata_image(world)?;
     let staying = |membership: &&SimGroupMember| !membership.must_leave();
-    for membership in world.clients.values().filter_map(SimClient::as_group_member).filter(staying) {
+    for membership in world.clients.values().filter_map(SimClient::as_group_member).filter(staying)
+    {
         let group = &membership.config.group;
-        let others = world.clients.values().filter_map(|client| client.as_group_member()?.owned_partitions());
-        let of_group: Vec<OwnedPartitions> = others.filter(|ownership| ownership.group == group).collect();
+        let others = world
+            .clients
+            .values()
+            .filter_map(|client| client.as_group_member()?.owned_partitions());
+        let of_group: Vec<OwnedPartitions> =
+            others.filter(|ownership| ownership.group == group).collect();
         for name in &membership.config.topics {
-            let Some(topic) = image.topic_by_name(name) else { return Some(format!("there is no topic {name}")) };
+            let Some(topic) = image.topic_by_name(name) else {
+                return Some(format!("there is no topic {name}"));
+            };
             for partition in 0..topic.partitions.len() {
                 let number = i32::try_from(partition).expect("a few partitions");
                 let topic_partition = TopicPartition::new(name, number);
@@ -140,22 +156,30 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
             let key = SharePartitionKey::new(&Arc::from(config.group.as_str()), partition);
             let coordinator = ShareCoordinators::coordinator_of(image, &key.coordinator_key());
             let coordinator = coordinator.and_then(|id| world.nodes[&id].broker.as_ref());
-            let mut shards = coordinator.into_iter().flat_map(|broker| broker.share_coordinators().shards());
+            let mut shards =
+                coordinator.into_iter().flat_map(|broker| broker.share_coordinators().shards());
             let stored = shards.find_map(|shard| Some(shard.states().get(&key)?.start_offset));
             let leader = image.partition(partition).and_then(|state| state.leader);
-            let end = leader.and_then(|id| Some(world.nodes[&id].disk.partition_log(partition)?.end_offset));
+            let end = leader
+                .and_then(|id| Some(world.nodes[&id].disk.partition_log(partition)?.end_offset));
             if stored.is_none() || stored != end {
                 let group = &config.group;
                 let name = &config.topic;
                 let partition = partition.partition;
-                return Some(format!("{group} is done with {name}-{partition} up to {stored:?} of {end:?}"));
+                return Some(format!(
+                    "{group} is done with {name}-{partition} up to {stored:?} of {end:?}"
+                ));
             }
         }
     }
     None
 }
 
-fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
+fn find_partition_blocker(
+    world: &World,
+    image: &MetadataImage,
+    down: Option<BrokerId>,
+) -> Option<String> {
     let may_be_open = needs_down_broker(image, down);
     for (partition, topic, state) in image.partitions() {
         if down.is_some_and(|down| is_only_leader_candidate(state, down)) {
@@ -168,16 +192,20 @@ fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<Bro
             let removing = &state.removing;
             return Some(format!("{name} is still moving: {adding:?} come, {removing:?} go"));
         }
-        let live: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| Some(*id) != down).collect();
+        let live: Vec<BrokerId> =
+            state.replicas.iter().copied().filter(|id| Some(*id) != down).collect();
         if !live.iter().all(|id| state.isr.contains(id)) || state.isr.len() != live.len() {
             return Some(format!("{name} misses an in-sync replica: {:?} of {live:?}", state.isr));
         }
-        let end = |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map(|log| log.end_offset);
+        let end =
+            |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map(|log| log.end_offset);
         let ends: Vec<Option<i64>> = live.iter().map(end).collect();
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
             return Some(format!("{name} ends differently: {ends:?}"));
         }
-        if let Some(missing) = unsettled_leader_reason(&world.nodes[&leader], partition, &name, may_be_open) {
+        if let Some(missing) =
+            unsettled_leader_reason(&world.nodes[&leader], partition, &name, may_be_open)
+        {
             return Some(missing);
         }
     }
@@ -190,7 +218,8 @@ fn unsettled_leader_reason(
     name: &str,
     may_be_open: bool,
 ) -> Option<String> {
-    let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
+    let scope =
+        BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
     let replica = leader.broker.as_ref()?.replica_manager().snapshot(&scope).pop()?;
     if replica.role != ReplicaRole::Leader {
         return Some(format!("the leader of {name} does not know yet that it is"));
@@ -202,19 +231,21 @@ fn unsettled_leader_reason(
     }
     // Its producer has ended each transaction, or its coordinator after the timeout.
     let stable = replica.last_stable_offset;
-    (stable < end && !may_be_open)
-        .then(|| format!("{name} has an open transaction: what is stable ends at {stable} of {end}"))
+    (stable < end && !may_be_open).then(|| {
+        format!("{name} has an open transaction: what is stable ends at {stable} of {end}")
+    })
 }
 
 fn find_broker_blocker(world: &World, image: &MetadataImage) -> Option<String> {
     for (id, node) in &world.nodes {
-        let expected = image.partitions().filter(|(_, _, state)| state.replicas.contains(id)).count();
+        let expected =
+            image.partitions().filter(|(_, _, state)| state.replicas.contains(id)).count();
         if node.disk.log_summaries().len() != 1 + expected {
             return Some(format!("broker {id} has logs it should not have"));
         }
         let broker = node.broker.as_ref()?;
-        let parked =
-            broker.replica_manager().parked_request_count() + broker.share_partition_manager().parked_request_count();
+        let parked = broker.replica_manager().parked_request_count()
+            + broker.share_partition_manager().parked_request_count();
         if parked > 0 {
             return Some(format!("{parked} requests wait on broker {id}"));
         }

@@ -33,7 +33,9 @@ impl LogMatchingChecker {
     ) -> Result<(), InvariantViolation> {
         for event in &outcome.events {
             match event.kind {
-                EventKind::BecameLeader { partition, .. } => compare_replicas(history, world, partition, usize::MAX)?,
+                EventKind::BecameLeader { partition, .. } => {
+                    compare_replicas(history, world, partition, usize::MAX)?
+                }
                 EventKind::HighWatermark { partition, .. } => {
                     self.advances += 1;
                     if self.advances.is_multiple_of(COMPARE_ONE_IN) {
@@ -48,10 +50,19 @@ impl LogMatchingChecker {
 }
 
 /// All logs of all replicas.
-pub(super) fn check_all(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
-    let partitions: BTreeSet<PartitionId> =
-        world.nodes.values().flat_map(|node| node.disk.log_summaries()).map(|log| log.partition).collect();
-    partitions.into_iter().try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
+pub(super) fn check_all(
+    history: &CommittedBatchHistory,
+    world: &World,
+) -> Result<(), InvariantViolation> {
+    let partitions: BTreeSet<PartitionId> = world
+        .nodes
+        .values()
+        .flat_map(|node| node.disk.log_summaries())
+        .map(|log| log.partition)
+        .collect();
+    partitions
+        .into_iter()
+        .try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
 }
 
 fn compare_replicas(
@@ -71,9 +82,13 @@ fn compare_replicas(
         for (b, log_b) in &logs[index + 1..] {
             let Some((at_a, at_b)) = last_common_batch(log_a, log_b) else { continue };
             // Before it both logs have to be equal, as far as both reach.
-            let before = log_a.batches.range(0..at_a + 1).rev().zip(log_b.batches.range(0..at_b + 1).rev());
-            for (ours, theirs) in before.take(last).map(|(ours, theirs)| (&ours.header, &theirs.header)) {
-                let key = |header: &BatchHeader| (header.base_offset, header.leader_epoch, header.crc);
+            let before =
+                log_a.batches.range(0..at_a + 1).rev().zip(log_b.batches.range(0..at_b + 1).rev());
+            for (ours, theirs) in
+                before.take(last).map(|(ours, theirs)| (&ours.header, &theirs.header))
+            {
+                let key =
+                    |header: &BatchHeader| (header.base_offset, header.leader_epoch, header.crc);
                 if key(ours) != key(theirs) {
                     let what = format!(
                         "{partition}: brokers {a} and {b} agree at {}, and before it have offset {} of epoch {} and offset {} of epoch {}",
@@ -99,7 +114,9 @@ fn last_common_batch(a: &SimDiskPartitionLog, b: &SimDiskPartitionLog) -> Option
         let ours = &a.batches[at_a].header;
         let theirs = &b.batches[at_b].header;
         match ours.base_offset.cmp(&theirs.base_offset) {
-            Ordering::Equal if ours.leader_epoch == theirs.leader_epoch => return Some((at_a, at_b)),
+            Ordering::Equal if ours.leader_epoch == theirs.leader_epoch => {
+                return Some((at_a, at_b));
+            }
             Ordering::Equal => (at_a, at_b) = (at_a.checked_sub(1)?, at_b.checked_sub(1)?),
             Ordering::Greater => at_a = at_a.checked_sub(1)?,
             Ordering::Less => at_b = at_b.checked_sub(1)?,

@@ -15,13 +15,16 @@ pub(super) fn check(
 ) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
-        let EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } = event.kind else { continue };
+        let EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } = event.kind else {
+            continue;
+        };
         let log = world.nodes[&id].disk.log(LogId::METADATA);
         let start = log.map_or(0, |log| log.start_offset);
         for (offset, batch_epoch, crc) in committed.committed_since(start, epoch) {
             let found = log.and_then(|log| log.batches.get(log.batch_index(offset)));
             let is_there = found.is_some_and(|batch| {
-                (batch.header.base_offset, batch.header.leader_epoch, batch.header.crc) == (offset, batch_epoch, crc)
+                (batch.header.base_offset, batch.header.leader_epoch, batch.header.crc)
+                    == (offset, batch_epoch, crc)
             });
             if !is_there {
                 let what = format!(

@@ -17,9 +17,16 @@ pub(crate) struct MetadataPrefixChecker {
 
 impl MetadataPrefixChecker {
     /// Batches committed from an offset on in earlier epochs: base offset, epoch and checksum of each.
-    pub(super) fn committed_since(&self, offset: i64, before_epoch: i32) -> impl Iterator<Item = (i64, i32, u32)> + '_ {
-        let is_required = move |offset: &i64| self.committed_in.get(offset).is_some_and(|epoch| *epoch < before_epoch);
-        let committed = self.committed.range(offset..).filter(move |(offset, _)| is_required(offset));
+    pub(super) fn committed_since(
+        &self,
+        offset: i64,
+        before_epoch: i32,
+    ) -> impl Iterator<Item = (i64, i32, u32)> + '_ {
+        let is_required = move |offset: &i64| {
+            self.committed_in.get(offset).is_some_and(|epoch| *epoch < before_epoch)
+        };
+        let committed =
+            self.committed.range(offset..).filter(move |(offset, _)| is_required(offset));
         committed.map(|(offset, (epoch, crc, _))| (*offset, *epoch, *crc))
     }
 
@@ -31,7 +38,11 @@ impl MetadataPrefixChecker {
         self.committed_in = self.committed_in.split_off(&start);
     }
 
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         let node = &world.nodes[&id];
         let Some(broker) = &node.broker else { return Ok(()) };

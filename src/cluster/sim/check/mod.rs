@@ -72,7 +72,11 @@ impl SimInvariantCheckers {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    pub fn check(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         self.check_quorum(world, outcome)?;
         let new_commits = self.history.update(world, outcome)?;
         let before = self.metadata.update(world, outcome);
@@ -102,7 +106,11 @@ impl SimInvariantCheckers {
     }
 
     /// What a client received and believes: only its own steps change it.
-    fn check_client(&mut self, world: &World, client: &SimClient) -> Result<(), InvariantViolation> {
+    fn check_client(
+        &mut self,
+        world: &World,
+        client: &SimClient,
+    ) -> Result<(), InvariantViolation> {
         self.no_committed_record_lost.check(&self.history, client)?;
         one_owner_per_partition::check(world, client)?;
         self.committed_offset.check_member(client)?;
@@ -112,7 +120,11 @@ impl SimInvariantCheckers {
         ledger_balances::check(world)
     }
 
-    fn check_quorum(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    fn check_quorum(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         self.election_safety.check(world, outcome)?;
         self.no_disruptive_candidate.check(world, outcome)?;
         commit_in_own_epoch::check(world, outcome)?;
@@ -133,7 +145,15 @@ impl SimInvariantCheckers {
         self.idempotent_append.check(history, world, new_commits)?;
         leader_completeness::check(history, world, outcome)?;
         self.strong_isr.check(metadata, history, world, outcome, new_commits)?;
-        leader_candidate_completeness::check(metadata, history, &self.strong_isr, world, outcome, new_commits, before)
+        leader_candidate_completeness::check(
+            metadata,
+            history,
+            &self.strong_isr,
+            world,
+            outcome,
+            new_commits,
+            before,
+        )
     }
 
     /// After healing, when the cluster is idle.

@@ -24,22 +24,28 @@ impl RecordLossChecker {
     ) -> Result<(), InvariantViolation> {
         let id = client.id();
         if let Some(what) = client.violation() {
-            return Err(InvariantViolation { rule: "IdempotentAppend", what: format!("client {}: {what}", id.0) });
+            return Err(InvariantViolation {
+                rule: "IdempotentAppend",
+                what: format!("client {}: {what}", id.0),
+            });
         }
         let Some(producer) = client.as_producer() else { return Ok(()) };
         let checked = self.checked.entry(id).or_default();
         for acked in &producer.acked[*checked..] {
             // The topic may have been deleted since, and another one may have its name.
-            let mut topics =
-                history.topic_ids_by_name(&producer.config().topic).map(|id| PartitionId::new(id, acked.partition));
+            let mut topics = history
+                .topic_ids_by_name(&producer.config().topic)
+                .map(|id| PartitionId::new(id, acked.partition));
             let matches = |batch: &SimCommittedBatch| batch.header.crc == acked.crc;
             let topic = &producer.config().topic;
             let partition = acked.partition;
             let offset = acked.base_offset;
             let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
             if !is_known && !history.was_committed_and_removed(topic, partition, offset) {
-                let what =
-                    format!("client {}: acknowledged at {offset} of {topic}-{partition}, never committed there", id.0);
+                let what = format!(
+                    "client {}: acknowledged at {offset} of {topic}-{partition}, never committed there",
+                    id.0
+                );
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }
@@ -49,21 +55,34 @@ impl RecordLossChecker {
 }
 
 /// After healing: every leader has all records.
-pub(super) fn check_final(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
-    let Some(image) =
-        world.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.metadata_image()).next()
+pub(super) fn check_final(
+    history: &CommittedBatchHistory,
+    world: &World,
+) -> Result<(), InvariantViolation> {
+    let Some(image) = world
+        .nodes
+        .values()
+        .filter_map(|node| node.broker.as_ref())
+        .map(|broker| broker.metadata_image())
+        .next()
     else {
         return Ok(());
     };
     for (partition, committed) in history.partitions() {
-        let Some(leader) = image.partition(*partition).and_then(|state| state.leader) else { continue };
+        let Some(leader) = image.partition(*partition).and_then(|state| state.leader) else {
+            continue;
+        };
         let log = world.nodes[&leader].disk.partition_log(*partition);
         // Earlier records were deleted; DeletedAsAsked checks whether that was allowed.
         let start_offset = log.map_or(0, |log| log.start_offset);
-        let mut required = committed.iter().filter(|batch| batch.header.next_offset() > start_offset);
+        let mut required =
+            committed.iter().filter(|batch| batch.header.next_offset() > start_offset);
         let lost = required.find(|batch| !history.is_in_log(*partition, log, batch));
         if let Some(batch) = lost {
-            let what = format!("{partition}: committed at {}, gone from broker {leader}", batch.header.base_offset);
+            let what = format!(
+                "{partition}: committed at {}, gone from broker {leader}",
+                batch.header.base_offset
+            );
             return Err(InvariantViolation { rule: RULE, what });
         }
     }

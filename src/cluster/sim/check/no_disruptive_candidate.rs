@@ -21,22 +21,33 @@ pub(crate) struct PreVoteChecker {
 }
 
 impl PreVoteChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<(), InvariantViolation> {
         let candidate_epoch = outcome.events.iter().find_map(|event| match event.kind {
             EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => Some(epoch),
             _ => None,
         });
-        let has_started = outcome.events.iter().any(|event| matches!(event.kind, EventKind::Started { .. }));
+        let has_started =
+            outcome.events.iter().any(|event| matches!(event.kind, EventKind::Started { .. }));
         // Links, processes and disks change in events without a broker or client.
-        if (outcome.stepped.is_some() || outcome.client.is_some()) && candidate_epoch.is_none() && !has_started {
+        if (outcome.stepped.is_some() || outcome.client.is_some())
+            && candidate_epoch.is_none()
+            && !has_started
+        {
             return Ok(());
         }
         // A request and its response pass their directions at different times, so those need never be open together.
-        for (from, to) in self.cuts.drain(..).filter(|(from, to)| !world.network.is_cut(*from, *to)) {
+        for (from, to) in self.cuts.drain(..).filter(|(from, to)| !world.network.is_cut(*from, *to))
+        {
             self.isolated_since.remove(&from);
             self.isolated_since.remove(&to);
         }
-        self.cuts.extend(world.network.faulty_links().filter(|(_, link)| link.is_cut).map(|(ends, _)| ends));
+        self.cuts.extend(
+            world.network.faulty_links().filter(|(_, link)| link.is_cut).map(|(ends, _)| ends),
+        );
         for (id, node) in &world.nodes {
             // A suspended voter has not received earlier pre-votes yet: its time begins when it resumes.
             if node.power != SimProcessState::Suspended && is_isolated(world, *id) {
@@ -50,7 +61,9 @@ impl PreVoteChecker {
         if since.plus_millis(GRACE_MS) > world.now {
             return Ok(());
         }
-        let what = format!("broker {id} raises the epoch to {epoch}, and has reached no majority since {since}");
+        let what = format!(
+            "broker {id} raises the epoch to {epoch}, and has reached no majority since {since}"
+        );
         Err(InvariantViolation { rule: "NoDisruptiveCandidate", what })
     }
 }

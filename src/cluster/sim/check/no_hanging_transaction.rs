@@ -17,10 +17,15 @@ pub(crate) fn find_hanging(world: &World) -> Option<String> {
         let Some(broker) = &node.broker else { continue };
         let open = broker.transaction_coordinators().snapshot().into_iter().find(|transaction| {
             transaction.is_open()
-                && now_ms - transaction.state.updated_at_ms.max(transaction.state.started_at_ms) > HANGING_AFTER_MS
+                && now_ms - transaction.state.updated_at_ms.max(transaction.state.started_at_ms)
+                    > HANGING_AFTER_MS
         });
         if let Some(open) = open {
-            return Some(format!("{} is {} on its coordinator {id}", open.id, open.state.status.name()));
+            return Some(format!(
+                "{} is {} on its coordinator {id}",
+                open.id,
+                open.state.status.name()
+            ));
         }
         for replica in broker.replica_manager().snapshot(&BrokerSnapshotScope::default()) {
             let stable = replica.last_stable_offset;
@@ -31,7 +36,10 @@ pub(crate) fn find_hanging(world: &World) -> Option<String> {
             let batch = &log.batches[log.batch_index(stable)];
             if now_ms - batch.header.max_timestamp > HANGING_AFTER_MS {
                 let producer = batch.header.producer_id;
-                let what = format!("{} on {id} is stable up to {stable} of {}", log.topic, replica.high_watermark);
+                let what = format!(
+                    "{} on {id} is stable up to {stable} of {}",
+                    log.topic, replica.high_watermark
+                );
                 return Some(format!("{what}: producer {producer} has a transaction open there"));
             }
         }

@@ -24,7 +24,9 @@ const VERSION: i16 = 12;
 /// After healing: no partition is open to clients without ACLs.
 pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     for (id, node) in world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On) {
-        let Some(broker) = node.broker.as_ref().filter(|broker| broker.serves_clients()) else { continue };
+        let Some(broker) = node.broker.as_ref().filter(|broker| broker.serves_clients()) else {
+            continue;
+        };
         let led = led_partitions(broker);
         if led.is_empty() {
             continue;
@@ -44,7 +46,9 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
 /// The partitions that a broker leads, with their topics' names and the offsets at which they start.
 fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
     let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
-    let led = replicas.into_iter().filter(|replica| broker.leader_log_cleanup_progress(replica.partition).is_some());
+    let led = replicas
+        .into_iter()
+        .filter(|replica| broker.leader_log_cleanup_progress(replica.partition).is_some());
     let named = led.filter_map(|replica| {
         let topic = broker.metadata_image().topics.get(&replica.partition.topic)?;
         Some((replica.partition, topic.name.clone(), replica.log_start))
@@ -53,30 +57,48 @@ fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
 }
 
 /// How many requests of a client without ACLs are refused: one read and one write per partition.
-fn count_denied_probes(world: &World, node: &SimBroker, led: &[(PartitionId, String, i64)]) -> usize {
+fn count_denied_probes(
+    world: &World,
+    node: &SimBroker,
+    led: &[(PartitionId, String, i64)],
+) -> usize {
     let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
-    let records = BatchBuilder::new().with_keyless_record(1, b"a stranger's").build().expect("a batch").to_bytes();
+    let records = BatchBuilder::new()
+        .with_keyless_record(1, b"a stranger's")
+        .build()
+        .expect("a batch")
+        .to_bytes();
     let read = led.iter().map(|(id, topic, start)| {
-        let partition = FetchPartition::default().with_partition(id.partition).with_fetch_offset(*start);
+        let partition =
+            FetchPartition::default().with_partition(id.partition).with_fetch_offset(*start);
         let partition = partition.with_partition_max_bytes(1 << 20);
         FetchTopic::default().with_topic(name(topic)).with_partitions(vec![partition])
     });
     let written = led.iter().map(|(id, topic, _)| {
-        let data = PartitionProduceData::default().with_index(id.partition).with_records(Some(records.clone()));
+        let data = PartitionProduceData::default()
+            .with_index(id.partition)
+            .with_records(Some(records.clone()));
         TopicProduceData::default().with_name(name(topic)).with_partition_data(vec![data])
     });
     let fetch = FetchRequest::default().with_max_bytes(1 << 20).with_topics(read.collect());
-    let produce = ProduceRequest::default().with_acks(1).with_timeout_ms(1_000).with_topic_data(written.collect());
+    let produce = ProduceRequest::default()
+        .with_acks(1)
+        .with_timeout_ms(1_000)
+        .with_topic_data(written.collect());
     let requests = vec![(VERSION, Request::Fetch(fetch)), (VERSION, Request::Produce(produce))];
     let is_denied = |error: ErrorCode| error == ErrorCode::TopicAuthorizationFailed;
     let count = |response: Response| match response {
         Response::Fetch(reply) => {
             let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
-            partitions.filter(|partition| is_denied(partition.error) && partition.records.is_empty()).count()
+            partitions
+                .filter(|partition| is_denied(partition.error) && partition.records.is_empty())
+                .count()
         }
         Response::Produce(produced) => {
             let partitions = produced.responses.iter().flat_map(|topic| &topic.partition_responses);
-            partitions.filter(|partition| is_denied(ErrorCode::from_code(partition.error_code))).count()
+            partitions
+                .filter(|partition| is_denied(ErrorCode::from_code(partition.error_code)))
+                .count()
         }
         _ => 0,
     };

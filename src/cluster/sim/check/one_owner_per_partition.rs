@@ -11,7 +11,9 @@ const RULE: &str = "OneOwnerPerPartition";
 
 /// Compares the partitions that a client owns with those of all others.
 pub(super) fn check(world: &World, client: &SimClient) -> Result<(), InvariantViolation> {
-    let Some(one) = client.as_group_member().and_then(SimGroupMember::owned_partitions) else { return Ok(()) };
+    let Some(one) = client.as_group_member().and_then(SimGroupMember::owned_partitions) else {
+        return Ok(());
+    };
     let others = world.clients.values().filter(|other| other.id() != client.id());
     let ownerships = others.filter_map(|other| other.as_group_member()?.owned_partitions());
     for other in ownerships.filter(|other| other.group == one.group) {
@@ -30,14 +32,17 @@ pub(super) fn check(world: &World, client: &SimClient) -> Result<(), InvariantVi
 
 /// Whether the coordinator in the newest metadata has a consumer group's member in the epoch that the member believes.
 fn is_confirmed_owner(world: &World, ownership: &OwnedPartitions) -> bool {
-    let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
+    let images =
+        world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
     let Some(newest) = images.max_by_key(|image| image.end_offset) else { return false };
-    let coordinator = group::coordinator_of(newest, ownership.group).and_then(|id| world.nodes[&id].broker.as_ref());
+    let coordinator = group::coordinator_of(newest, ownership.group)
+        .and_then(|id| world.nodes[&id].broker.as_ref());
     let Some(coordinator) = coordinator else { return false };
     let shards = coordinator.group_coordinators().shards().filter(|shard| shard.is_active());
     let found = shards.filter_map(|shard| shard.appended_image().group(ownership.group)).next();
     found.is_some_and(|found| {
         let consumers = &found.consumer;
-        consumers.member(ownership.member).is_some() && consumers.member_epoch(ownership.member) == ownership.generation
+        consumers.member(ownership.member).is_some()
+            && consumers.member_epoch(ownership.member) == ownership.generation
     })
 }

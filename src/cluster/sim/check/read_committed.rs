@@ -51,7 +51,9 @@ impl ReadCommittedChecker {
         let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
         let Some(topic) = consumer.read_committed_topic() else { return Ok(()) };
         let checked = self.readers.entry(client.id()).or_default();
-        let is_same = |(partition, next): (i32, i64)| checked.next.get(&partition).copied().unwrap_or(0) == next;
+        let is_same = |(partition, next): (i32, i64)| {
+            checked.next.get(&partition).copied().unwrap_or(0) == next
+        };
         if consumer.checked_records.len() == checked.records && consumer.positions().all(is_same) {
             return Ok(());
         }
@@ -68,7 +70,8 @@ impl ReadCommittedChecker {
                 .collect();
             let expected: Vec<i64> = decided.visible_between(from, next).collect();
             if read != expected {
-                let what = format!("{id} from {from} to {next}: read {read:?}, committed is {expected:?}");
+                let what =
+                    format!("{id} from {from} to {next}: read {read:?}, committed is {expected:?}");
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }
@@ -115,7 +118,9 @@ fn is_commit_marker(world: &World, partition: PartitionId, marker: &BatchHeader)
 /// After healing, when every reader has read to the end.
 pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     let readers = world.clients.values().filter_map(|client| match &client.role {
-        SimClientRole::Consumer(consumer) if consumer.read_committed_topic().is_some() => Some(consumer),
+        SimClientRole::Consumer(consumer) if consumer.read_committed_topic().is_some() => {
+            Some(consumer)
+        }
         _ => None,
     });
     for consumer in readers {
@@ -144,7 +149,10 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), Invarian
                 Some(TransactionOutcome::Unknown(_)) | None => is_complete || legs.is_empty(),
             };
             if !is_right {
-                let what = format!("transfer {number} of client {} ended as {outcome:?}, read were {legs:?}", id.0);
+                let what = format!(
+                    "transfer {number} of client {} ended as {outcome:?}, read were {legs:?}",
+                    id.0
+                );
                 return Err(InvariantViolation { rule: SUM_RULE, what });
             }
         }
@@ -153,5 +161,9 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), Invarian
 }
 
 fn topic_id(world: &World, name: &str) -> Option<TopicId> {
-    world.nodes.values().filter_map(|node| node.broker.as_ref()?.metadata_image().topic_ids.get(name).copied()).next()
+    world
+        .nodes
+        .values()
+        .filter_map(|node| node.broker.as_ref()?.metadata_image().topic_ids.get(name).copied())
+        .next()
 }

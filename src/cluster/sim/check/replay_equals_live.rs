@@ -41,26 +41,39 @@ pub(super) fn check_all(world: &World) -> Result<(), InvariantViolation> {
     Ok(())
 }
 
-fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), InvariantViolation> {
+fn check_producers(
+    world: &World,
+    id: BrokerId,
+    partition: PartitionId,
+) -> Result<(), InvariantViolation> {
     let node = &world.nodes[&id];
     if node.disk.fault().is_some() {
         // Nothing can be read there.
         return Ok(());
     }
-    let Some(live) = node.broker.as_ref().and_then(|broker| broker.replica_manager().partition_log(partition)) else {
+    let Some(live) =
+        node.broker.as_ref().and_then(|broker| broker.replica_manager().partition_log(partition))
+    else {
         return Ok(());
     };
-    let Some(info) = node.disk.log_summaries().into_iter().find(|info| info.log == live.id()) else { return Ok(()) };
+    let Some(info) = node.disk.log_summaries().into_iter().find(|info| info.log == live.id())
+    else {
+        return Ok(());
+    };
     let replayed = match PartitionLog::recover(&info, &node.disk, &TopicConfig::default()) {
         Ok(replayed) => replayed,
         // Damage that no reader has found yet.
         Err(error) if error.damaged.is_some() => return Ok(()),
-        Err(error) => return Err(InvariantViolation { rule: RULE, what: format!("broker {id}: {error}") }),
+        Err(error) => {
+            return Err(InvariantViolation { rule: RULE, what: format!("broker {id}: {error}") });
+        }
     };
     // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp, as in Kafka. That
     // only changes when the producer expires.
-    let is_compacted =
-        world.nodes.values().any(|node| node.disk.compacted_partitions().any(|rewritten| rewritten == partition));
+    let is_compacted = world
+        .nodes
+        .values()
+        .any(|node| node.disk.compacted_partitions().any(|rewritten| rewritten == partition));
     let comparable = |producer: DescribedProducerState| match is_compacted {
         false => producer,
         true => DescribedProducerState { last_timestamp: 0, ..producer },
@@ -70,14 +83,24 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
     if live == replayed {
         return Ok(());
     }
-    let what = format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
+    let what =
+        format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
     Err(InvariantViolation { rule: RULE, what })
 }
 
 /// A log that begins with a snapshot is not replayed: its beginning is gone.
-fn check_metadata(id: BrokerId, node: &SimBroker, live: &MetadataImage) -> Result<(), InvariantViolation> {
-    let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else { return Ok(()) };
-    let broken = |what: String| InvariantViolation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
+fn check_metadata(
+    id: BrokerId,
+    node: &SimBroker,
+    live: &MetadataImage,
+) -> Result<(), InvariantViolation> {
+    let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else {
+        return Ok(());
+    };
+    let broken = |what: String| InvariantViolation {
+        rule: RULE,
+        what: format!("metadata on broker {id}: {what}"),
+    };
     let mut image = MetadataImage::default();
     let mut delta = MetadataDelta::default();
     for batch in log.batches.iter().filter(|batch| batch.header.next_offset() <= live.end_offset) {

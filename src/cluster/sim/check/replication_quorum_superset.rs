@@ -38,11 +38,15 @@ fn check_leader(
     leader: BrokerId,
     id: PartitionId,
 ) -> Result<(), InvariantViolation> {
-    let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else { return Ok(()) };
+    let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else {
+        return Ok(());
+    };
     let Some(broker) = node.broker.as_ref() else { return Ok(()) };
-    let scope = BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
+    let scope =
+        BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
     for replica in broker.replica_manager().snapshot(&scope) {
-        let is_this_term = replica.role == ReplicaRole::Leader && replica.leader_epoch == state.leader_epoch;
+        let is_this_term =
+            replica.role == ReplicaRole::Leader && replica.leader_epoch == state.leader_epoch;
         let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));
         if let Some(member) = left_out.filter(|_| is_this_term) {
             let what = format!(

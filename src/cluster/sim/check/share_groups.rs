@@ -64,7 +64,8 @@ impl ShareGroupChecker {
     /// Records the leaders of the partitions that share groups read.
     pub(super) fn track_leaders(&mut self, world: &World, outcome: &SimStepOutcome) {
         let Some(id) = outcome.stepped.filter(|_| !self.terms.is_empty()) else { return };
-        let partition_ids: BTreeSet<PartitionId> = self.terms.keys().map(|(_, partition)| *partition).collect();
+        let partition_ids: BTreeSet<PartitionId> =
+            self.terms.keys().map(|(_, partition)| *partition).collect();
         for partition in partition_ids {
             self.record_leader_term(world, id, partition);
         }
@@ -72,8 +73,12 @@ impl ShareGroupChecker {
 
     fn record_leader_term(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
         let node = &world.nodes[&id];
-        let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
-        let replica = node.broker.as_ref().and_then(|broker| broker.replica_manager().snapshot(&scope).pop());
+        let scope = BrokerSnapshotScope {
+            partitions: Some(vec![partition]),
+            ..BrokerSnapshotScope::default()
+        };
+        let replica =
+            node.broker.as_ref().and_then(|broker| broker.replica_manager().snapshot(&scope).pop());
         let Some(replica) = replica.filter(|replica| replica.role == ReplicaRole::Leader) else {
             self.terms.remove(&(id, partition));
             return;
@@ -83,8 +88,11 @@ impl ShareGroupChecker {
         let since_ms = world.now.as_millis();
         let highest = self.epochs.entry(partition).or_insert(leader_epoch);
         *highest = leader_epoch.max(*highest);
-        let known =
-            self.terms.entry((id, partition)).or_insert(SimShareLeaderTerm { incarnation, leader_epoch, since_ms });
+        let known = self.terms.entry((id, partition)).or_insert(SimShareLeaderTerm {
+            incarnation,
+            leader_epoch,
+            since_ms,
+        });
         if (known.incarnation, known.leader_epoch) != (incarnation, leader_epoch) {
             *known = SimShareLeaderTerm { incarnation, leader_epoch, since_ms };
         }
@@ -93,16 +101,25 @@ impl ShareGroupChecker {
     /// Whether the broker that delivered records has led since before the fetch, and is still the leader.
     fn is_from_current_leader(&self, world: &World, delivery: &AcquiredOffsetRange) -> bool {
         let partition_key = partition_id(delivery);
-        let newest = world.newest_image().and_then(|image| Some(image.partition(partition_key)?.leader_epoch));
+        let newest = world
+            .newest_image()
+            .and_then(|image| Some(image.partition(partition_key)?.leader_epoch));
         let term = self.terms.get(&(delivery.broker, partition_key));
         let newest = newest.max(self.epochs.get(&partition_key).copied());
-        term.is_some_and(|term| term.since_ms < delivery.requested_ms && Some(term.leader_epoch) == newest)
+        term.is_some_and(|term| {
+            term.since_ms < delivery.requested_ms && Some(term.leader_epoch) == newest
+        })
     }
 
     /// Checks a member's new deliveries and acknowledgements.
-    pub(super) fn check_member(&mut self, world: &World, client: &SimClient) -> Result<(), InvariantViolation> {
+    pub(super) fn check_member(
+        &mut self,
+        world: &World,
+        client: &SimClient,
+    ) -> Result<(), InvariantViolation> {
         let Some(member) = client.as_share_member() else { return Ok(()) };
-        let (delivered_count, settled_count) = self.checked.get(&client.id()).copied().unwrap_or_default();
+        let (delivered_count, settled_count) =
+            self.checked.get(&client.id()).copied().unwrap_or_default();
         for delivery in &member.delivered[delivered_count..] {
             self.check_delivery(world, client, member, delivery)?;
         }
@@ -113,11 +130,16 @@ impl ShareGroupChecker {
             let key = (member.config.group.clone(), delivery.partition.clone());
             let records = self.partitions.entry(key).or_default();
             if is_sure && settled.outcome == ShareAckOutcome::Stored {
-                records.first = Some(records.first.map_or(delivery.first, |first| first.min(delivery.first)));
+                records.first =
+                    Some(records.first.map_or(delivery.first, |first| first.min(delivery.first)));
             }
-            for offset in (delivery.first..=delivery.last).filter(|_| settled.ack_type == AcknowledgeType::Accept) {
+            for offset in (delivery.first..=delivery.last)
+                .filter(|_| settled.ack_type == AcknowledgeType::Accept)
+            {
                 let is_again = match settled.outcome {
-                    ShareAckOutcome::Stored if is_sure => records.accepted.insert(offset, settled.at_ms).is_some(),
+                    ShareAckOutcome::Stored if is_sure => {
+                        records.accepted.insert(offset, settled.at_ms).is_some()
+                    }
                     ShareAckOutcome::Stored | ShareAckOutcome::Unknown => {
                         records.unknown.insert(offset);
                         false
@@ -125,7 +147,10 @@ impl ShareGroupChecker {
                     ShareAckOutcome::Invalid => false,
                 };
                 if is_again {
-                    let what = format!("the record at {offset} of {} is accepted twice", delivery.partition);
+                    let what = format!(
+                        "the record at {offset} of {} is accepted twice",
+                        delivery.partition
+                    );
                     return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
                 }
             }
@@ -146,7 +171,9 @@ impl ShareGroupChecker {
             self.record_leader_term(world, delivery.broker, partition_key);
         }
         if let Some(connection) = client.connections.main_connection(delivery.broker) {
-            self.connections.entry((client.id(), delivery.broker, delivery.session)).or_insert(connection.id);
+            self.connections
+                .entry((client.id(), delivery.broker, delivery.session))
+                .or_insert(connection.id);
         }
         if !self.is_from_current_leader(world, delivery) {
             return Ok(());
@@ -154,16 +181,21 @@ impl ShareGroupChecker {
         let key = (member.config.group.clone(), delivery.partition.clone());
         let records = self.partitions.entry(key).or_default();
         let mut accepted = records.accepted.range(delivery.first..=delivery.last);
-        let again = accepted.find(|(_, at_ms)| **at_ms < delivery.requested_ms).map(|(offset, _)| *offset);
+        let again =
+            accepted.find(|(_, at_ms)| **at_ms < delivery.requested_ms).map(|(offset, _)| *offset);
         if let Some(offset) = again {
-            let what =
-                format!("the record at {offset} of {} is given out although it was accepted", delivery.partition);
+            let what = format!(
+                "the record at {offset} of {} is given out although it was accepted",
+                delivery.partition
+            );
             return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
         }
         let now_ms = world.now.as_millis();
-        let others = std::iter::once(client).chain(world.clients.values().filter(|other| other.id() != client.id()));
+        let others = std::iter::once(client)
+            .chain(world.clients.values().filter(|other| other.id() != client.id()));
         for other in others {
-            let Some(theirs) = other.as_share_member().filter(|theirs| theirs.config.group == member.config.group)
+            let Some(theirs) =
+                other.as_share_member().filter(|theirs| theirs.config.group == member.config.group)
             else {
                 continue;
             };
@@ -183,8 +215,10 @@ impl ShareGroupChecker {
                 let id = other.id().0;
                 let first = held.first;
                 let last = held.last;
-                let what =
-                    format!("client {id} has {first} to {last} of {partition}, and client {} too", client.id().0);
+                let what = format!(
+                    "client {id} has {first} to {last} of {partition}, and client {} too",
+                    client.id().0
+                );
                 return Err(InvariantViolation { rule: ONE_MEMBER, what });
             }
         }
@@ -193,25 +227,46 @@ impl ShareGroupChecker {
 
     /// Whether the session in which a member received records continues: its end releases them. A late request from an
     /// earlier connection can end it, without the member's knowledge.
-    fn is_session_open(&self, world: &World, client: &SimClient, held: &AcquiredOffsetRange) -> bool {
+    fn is_session_open(
+        &self,
+        world: &World,
+        client: &SimClient,
+        held: &AcquiredOffsetRange,
+    ) -> bool {
         let then = self.connections.get(&(client.id(), held.broker, held.session));
         let now = client.connections.main_connection(held.broker);
         let node = &world.nodes[&held.broker];
-        let has_session = |id| node.broker.as_ref().is_some_and(|broker| broker.has_share_session(id));
-        now.is_some_and(|now| Some(&now.id) == then && now.incarnation == node.incarnation && has_session(now.id))
+        let has_session =
+            |id| node.broker.as_ref().is_some_and(|broker| broker.has_share_session(id));
+        now.is_some_and(|now| {
+            Some(&now.id) == then && now.incarnation == node.incarnation && has_session(now.id)
+        })
     }
 
     /// After healing, when every group is done with all records.
-    pub(super) fn check_final(&self, history: &CommittedBatchHistory) -> Result<(), InvariantViolation> {
+    pub(super) fn check_final(
+        &self,
+        history: &CommittedBatchHistory,
+    ) -> Result<(), InvariantViolation> {
         for ((group, partition), records) in &self.partitions {
             let Some(first) = records.first else { continue };
             let topics: BTreeSet<TopicId> = history.topic_ids_by_name(&partition.topic).collect();
-            let is_it = |id: &PartitionId| topics.contains(&id.topic) && id.partition == partition.partition;
+            let is_it = |id: &PartitionId| {
+                topics.contains(&id.topic) && id.partition == partition.partition
+            };
             for (_, batches) in history.partitions().filter(|(id, _)| is_it(id)) {
-                let offsets = batches.iter().flat_map(|batch| batch.header.base_offset..batch.header.next_offset());
-                let is_done = |offset: &i64| records.accepted.contains_key(offset) || records.unknown.contains(offset);
-                if let Some(offset) = offsets.filter(|offset| *offset >= first).find(|offset| !is_done(offset)) {
-                    let what = format!("no member of {group} ever accepted the record at {offset} of {partition}");
+                let offsets = batches
+                    .iter()
+                    .flat_map(|batch| batch.header.base_offset..batch.header.next_offset());
+                let is_done = |offset: &i64| {
+                    records.accepted.contains_key(offset) || records.unknown.contains(offset)
+                };
+                if let Some(offset) =
+                    offsets.filter(|offset| *offset >= first).find(|offset| !is_done(offset))
+                {
+                    let what = format!(
+                        "no member of {group} ever accepted the record at {offset} of {partition}"
+                    );
                     return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
                 }
             }

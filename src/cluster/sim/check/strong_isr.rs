@@ -34,22 +34,23 @@ impl StrongIsrChecker {
             if let EventKind::IsrChanged { partition, isr, shrunk: false, .. } = &event.kind {
                 for member in isr {
                     // A broker that joins by a fetch from before its power loss is removed when it registers.
-                    let registered_after = self.registered_after.get(member).copied().unwrap_or_default();
+                    let registered_after =
+                        self.registered_after.get(member).copied().unwrap_or_default();
                     self.joined_after.insert((*partition, *member), registered_after);
                 }
             }
         }
         for SimNewlyCommittedBatches { partition, leader, from } in new_commits {
-            let isr = metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
+            let isr =
+                metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
             for member in isr {
                 let node = &world.nodes[&member];
                 if self.lost_power_since_join(world, *partition, member) {
                     continue;
                 }
-                let missing = history
-                    .batches(*partition)
-                    .iter_from(*from)
-                    .find(|batch| !history.is_in_log(*partition, node.disk.partition_log(*partition), batch));
+                let missing = history.batches(*partition).iter_from(*from).find(|batch| {
+                    !history.is_in_log(*partition, node.disk.partition_log(*partition), batch)
+                });
                 if let Some(batch) = missing {
                     let offset = batch.header.base_offset;
                     let what = format!(
@@ -68,7 +69,12 @@ impl StrongIsrChecker {
     }
 
     /// Whether a broker lost power since it joined the ISR: it may have lost records.
-    pub(super) fn lost_power_since_join(&self, world: &World, partition: PartitionId, member: BrokerId) -> bool {
+    pub(super) fn lost_power_since_join(
+        &self,
+        world: &World,
+        partition: PartitionId,
+        member: BrokerId,
+    ) -> bool {
         let joined_after = self.joined_after.get(&(partition, member)).copied().unwrap_or(0);
         joined_after < world.nodes[&member].power_losses
     }

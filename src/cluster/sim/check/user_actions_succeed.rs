@@ -11,7 +11,9 @@
 
 use super::InvariantViolation;
 use crate::faults::links;
-use crate::user_actions::{REPLICATION_FACTOR, User, UserAction, UserActionError, UserResources, UserTransport};
+use crate::user_actions::{
+    REPLICATION_FACTOR, User, UserAction, UserActionError, UserResources, UserTransport,
+};
 use crate::world::{SimProcessState, World};
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
@@ -63,15 +65,18 @@ impl UserActionChecker {
             self.next_at = world.now.plus_millis(POLL_INTERVAL_MS);
             return Ok(());
         }
-        self.next_at = world.now.plus_millis(self.rng.next_between(POLL_INTERVAL_MS, INTERVAL_MS_MAX));
+        self.next_at =
+            world.now.plus_millis(self.rng.next_between(POLL_INTERVAL_MS, INTERVAL_MS_MAX));
 
         let mut copy = copy_with_unavailable_nodes(world);
         let Some(bootstrap) = wait_until_settled(&mut copy) else { return Ok(()) };
-        let is_first_group = copy.newest_image().is_some_and(|image| image.topic_by_name(OFFSETS_TOPIC).is_none());
+        let is_first_group =
+            copy.newest_image().is_some_and(|image| image.topic_by_name(OFFSETS_TOPIC).is_none());
 
         let succeeded = check_actions(&mut copy, bootstrap)?;
         if !succeeded.is_empty() {
-            *world.counts.entry("user actions during a failure").or_default() += succeeded.len() as u64;
+            *world.counts.entry("user actions during a failure").or_default() +=
+                succeeded.len() as u64;
         }
         if is_first_group && succeeded.contains(&UserAction::JoinGroup) {
             *world.counts.entry("first groups during a failure").or_default() += 1;
@@ -100,7 +105,9 @@ fn has_available_majority(world: &World) -> bool {
 
 fn active_controller(world: &World) -> Option<&Broker> {
     let available = world.nodes.iter().filter(|(id, _)| is_available(world, **id));
-    available.filter_map(|(_, node)| node.broker.as_ref()).find(|broker| broker.is_active_controller())
+    available
+        .filter_map(|(_, node)| node.broker.as_ref())
+        .find(|broker| broker.is_active_controller())
 }
 
 /// A copy without clients and planned faults, whose only faults are the nodes that are unavailable now.
@@ -127,7 +134,8 @@ fn copy_with_unavailable_nodes(world: &World) -> World {
 fn wait_until_settled(world: &mut World) -> Option<BrokerId> {
     let settled_broker = |world: &World| {
         let image = active_controller(world)?.metadata_image();
-        let is_unfenced = |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
+        let is_unfenced =
+            |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
         let is_settled = world.brokers().all(|(id, _)| is_unfenced(id) == is_available(world, *id));
         image.brokers.keys().copied().find(|id| is_settled && is_unfenced(id))
     };
@@ -138,22 +146,32 @@ fn wait_until_settled(world: &mut World) -> Option<BrokerId> {
 }
 
 /// Runs every action whose conditions hold, and returns these.
-fn check_actions(world: &mut World, bootstrap: BrokerId) -> Result<Vec<UserAction>, InvariantViolation> {
+fn check_actions(
+    world: &mut World,
+    bootstrap: BrokerId,
+) -> Result<Vec<UserAction>, InvariantViolation> {
     let resources = UserResources::with_prefix("user");
     let mut succeeded = Vec::new();
     for action in UserAction::ALL {
         if !is_possible_on_kafka(world, action, &resources) {
             continue;
         }
-        match (User { transport: world, bootstrap, resources: &resources, attempts: ATTEMPTS }).run(action) {
+        match (User { transport: world, bootstrap, resources: &resources, attempts: ATTEMPTS })
+            .run(action)
+        {
             Ok(()) => succeeded.push(action),
             // A broker repeats a request whose response is lost, and then gets an error such as TOPIC_ALREADY_EXISTS, as on Kafka.
-            Err(UserActionError::Refused(_)) if has_changed_topic(world, action, &resources) => succeeded.push(action),
+            Err(UserActionError::Refused(_)) if has_changed_topic(world, action, &resources) => {
+                succeeded.push(action)
+            }
             // The replicas of a topic that the action has created are known only now.
             Err(_) if !is_possible_on_kafka(world, action, &resources) => {}
             Err(error) => {
-                let unavailable = Vec::from_iter(world.nodes.keys().copied().filter(|id| !is_available(world, *id)));
-                let what = format!("without {}, a user cannot {action}: {error}", join_ids(&unavailable));
+                let unavailable = Vec::from_iter(
+                    world.nodes.keys().copied().filter(|id| !is_available(world, *id)),
+                );
+                let what =
+                    format!("without {}, a user cannot {action}: {error}", join_ids(&unavailable));
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }
@@ -164,11 +182,15 @@ fn check_actions(world: &mut World, bootstrap: BrokerId) -> Result<Vec<UserActio
 /// Whether the controller has made the change of an action that creates, extends or deletes a topic.
 fn has_changed_topic(world: &World, action: UserAction, resources: &UserResources) -> bool {
     let Some(controller) = active_controller(world) else { return false };
-    let partitions =
-        controller.metadata_image().topic_by_name(&resources.topic).map_or(0, |topic| topic.partitions.len());
+    let partitions = controller
+        .metadata_image()
+        .topic_by_name(&resources.topic)
+        .map_or(0, |topic| topic.partitions.len());
     matches!(
         (action, partitions),
-        (UserAction::CreateTopic, 1) | (UserAction::AddPartitions, 2) | (UserAction::DeleteTopic, 0)
+        (UserAction::CreateTopic, 1)
+            | (UserAction::AddPartitions, 2)
+            | (UserAction::DeleteTopic, 0)
     )
 }
 
@@ -182,18 +204,23 @@ fn is_possible_on_kafka(world: &World, action: UserAction, resources: &UserResou
     // `key` chooses the partition in a coordinators' topic. A missing topic has to be created.
     let accepts_writes = |name: &str, key: Option<&str>| {
         let Some(topic) = image.topic_by_name(name) else { return true };
-        let state = &topic.partitions[&key.map_or(0, |key| hash_to_partition(key, topic.partitions.len()))];
-        let min_isr = state.effective_min_isr(min_insync_replicas(image, &controller.config().cluster, name));
+        let state =
+            &topic.partitions[&key.map_or(0, |key| hash_to_partition(key, topic.partitions.len()))];
+        let min_isr =
+            state.effective_min_isr(min_insync_replicas(image, &controller.config().cluster, name));
         let available = state.replicas.iter().filter(|id| is_available(world, **id)).count();
         state.leader.is_some() && available >= min_isr
     };
     match action {
-        UserAction::CreateTopic | UserAction::AddPartitions | UserAction::ChangeSetting | UserAction::DeleteTopic => {
-            true
-        }
+        UserAction::CreateTopic
+        | UserAction::AddPartitions
+        | UserAction::ChangeSetting
+        | UserAction::DeleteTopic => true,
         UserAction::WriteToNewTopic => accepts_writes(&resources.auto_created_topic, None),
         UserAction::JoinGroup => accepts_writes(OFFSETS_TOPIC, Some(&resources.joined_group)),
-        UserAction::CommitOffset => accepts_writes(OFFSETS_TOPIC, Some(&resources.committing_group)),
+        UserAction::CommitOffset => {
+            accepts_writes(OFFSETS_TOPIC, Some(&resources.committing_group))
+        }
         UserAction::RunTransaction => {
             accepts_writes(TRANSACTIONS_TOPIC, Some(&resources.transactional_id))
                 && accepts_writes(&resources.topic, None)

@@ -43,11 +43,15 @@ impl IsrElrChecker {
         stepped: Option<BrokerId>,
     ) -> Result<(), InvariantViolation> {
         let image = metadata.image();
-        let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else { return Ok(()) };
+        let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else {
+            return Ok(());
+        };
         let restarted: Vec<BrokerId> = image
             .brokers
             .iter()
-            .filter(|(id, now)| before.brokers.get(id).is_none_or(|old| old.incarnation != now.incarnation))
+            .filter(|(id, now)| {
+                before.brokers.get(id).is_none_or(|old| old.incarnation != now.incarnation)
+            })
             .filter(|(id, now)| self.unclean.get(id) == Some(&now.incarnation))
             .map(|(id, _)| *id)
             .collect();
@@ -62,6 +66,7 @@ impl IsrElrChecker {
 }
 
 fn describe_unclean_member(state: &PartitionState, restarted: &[BrokerId]) -> Option<String> {
-    let member = restarted.iter().find(|broker| state.isr.contains(broker) || state.elr.contains(broker))?;
+    let member =
+        restarted.iter().find(|broker| state.isr.contains(broker) || state.elr.contains(broker))?;
     Some(format!("broker {member} has just come back after an unclean stop"))
 }

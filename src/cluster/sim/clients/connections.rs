@@ -57,7 +57,14 @@ impl SimConnection {
     pub fn new(id: ConnectionId, incarnation: u32) -> SimConnection {
         let queued = Vec::new();
         let in_flight = VecDeque::new();
-        SimConnection { id, incarnation, versions: None, queued, in_flight, last_arrival: Instant::ZERO }
+        SimConnection {
+            id,
+            incarnation,
+            versions: None,
+            queued,
+            in_flight,
+            last_arrival: Instant::ZERO,
+        }
     }
 
     /// When a message arrives: at `earliest`, but not before the previous one.
@@ -95,7 +102,13 @@ impl SimConnectionPool {
         let addresses = BTreeSet::new();
         let connections = BTreeMap::new();
         let deadlines = BTreeMap::new();
-        SimConnectionPool { bootstrap, addresses, connections, deadlines, rotation: AddressRotation::default() }
+        SimConnectionPool {
+            bootstrap,
+            addresses,
+            connections,
+            deadlines,
+            rotation: AddressRotation::default(),
+        }
     }
 
     /// Adds addresses from a client's metadata.
@@ -111,7 +124,9 @@ impl SimConnectionPool {
     ) -> Option<SimConnectionKey> {
         let plain = if is_second { SimConnectionKind::Second } else { SimConnectionKind::Plain };
         let (broker, kind) = match to {
-            DestinationBroker::Any => return self.next_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
+            DestinationBroker::Any => {
+                return self.next_broker().map(|broker| SimConnectionKey { broker, kind: plain });
+            }
             DestinationBroker::Broker(broker) => (broker, plain),
             DestinationBroker::Coordinator(broker) => (broker, SimConnectionKind::Coordinator),
         };
@@ -120,7 +135,9 @@ impl SimConnectionPool {
 
     fn next_broker(&mut self) -> Option<BrokerId> {
         let index = self.rotation.next_index(self.bootstrap.len() + self.addresses.len());
-        let known = index.checked_sub(self.bootstrap.len()).and_then(|index| self.addresses.iter().nth(index));
+        let known = index
+            .checked_sub(self.bootstrap.len())
+            .and_then(|index| self.addresses.iter().nth(index));
         known.or(self.bootstrap.get(index)).copied()
     }
 
@@ -156,7 +173,9 @@ impl SimConnectionPool {
 
     /// Whether a connection to a broker was closed and replaced by a newer one.
     pub(crate) fn has_newer_connection(&self, broker: BrokerId, than: ConnectionId) -> bool {
-        let here = || self.connections().filter(|(key, _)| key.broker == broker).map(|(_, other)| other.id);
+        let here = || {
+            self.connections().filter(|(key, _)| key.broker == broker).map(|(_, other)| other.id)
+        };
         here().all(|other| other != than) && here().any(|other| other > than)
     }
 
@@ -184,7 +203,11 @@ impl SimConnectionPool {
     }
 
     /// Stores the versions. Returns the calls that waited for them.
-    pub(crate) fn on_api_versions(&mut self, key: SimConnectionKey, response: &Response) -> Vec<OutgoingClientRequest> {
+    pub(crate) fn on_api_versions(
+        &mut self,
+        key: SimConnectionKey,
+        response: &Response,
+    ) -> Vec<OutgoingClientRequest> {
         let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
         let Response::ApiVersions(response) = response else { return Vec::new() };
         let range = |api: &kafka_protocol::messages::api_versions_response::ApiVersion| {

@@ -99,18 +99,29 @@ impl SimConsumer {
 
     /// Each partition with the next offset to be read.
     pub fn positions(&self) -> impl Iterator<Item = (i32, i64)> {
-        self.client.positions().filter_map(|(partition, next, _)| Some((partition.partition, next?)))
+        self.client
+            .positions()
+            .filter_map(|(partition, next, _)| Some((partition.partition, next?)))
     }
 
     pub(super) fn next_wake(&self) -> Option<Instant> {
         (!self.is_done).then_some(self.begins_at)
     }
 
-    pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    pub(super) fn collect_results(
+        &mut self,
+        cx: &mut ClientContext,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         let records = self.client.take_records();
         self.records += records.len() as u64;
         if let Some(first) = records.first() {
-            trace(format_args!("reads {} from {} at {}", records.len(), first.partition, first.record.offset));
+            trace(format_args!(
+                "reads {} from {} at {}",
+                records.len(),
+                first.partition,
+                first.record.offset
+            ));
         }
         if let Some(follower) = &mut self.follower {
             follower.on_records(cx.ledger, &records);
@@ -121,9 +132,10 @@ impl SimConsumer {
         if self.committed_topic.is_some() {
             let checked_records = records.iter().filter_map(|read| {
                 let value = read.record.value.as_deref()?;
-                let checked = BankTransferLeg::decode(value)
-                    .map(SimTxnTestRecord::Transfer)
-                    .or_else(|| SimProcessedRecordId::decode(value).map(SimTxnTestRecord::Processed))?;
+                let checked =
+                    BankTransferLeg::decode(value).map(SimTxnTestRecord::Transfer).or_else(
+                        || SimProcessedRecordId::decode(value).map(SimTxnTestRecord::Processed),
+                    )?;
                 Some((read.partition.partition, read.record.offset, checked))
             });
             self.checked_records.extend(checked_records);

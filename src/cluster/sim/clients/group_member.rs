@@ -13,7 +13,9 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::ClientSideAssignor;
-use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, GroupProtocolChoice};
+use kafkarium_client::member::{
+    GroupMemberClientEvent, GroupMemberClientOptions, GroupProtocolChoice,
+};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::TxnProducerOptions;
 use kafkarium_client::{Client, ConsumerErrorKind};
@@ -206,7 +208,8 @@ impl SimGroupMember {
         if self.is_retired {
             return None;
         }
-        let change = (self.worker.is_none() || self.next_change_at < self.config.until).then_some(self.next_change_at);
+        let change = (self.worker.is_none() || self.next_change_at < self.config.until)
+            .then_some(self.next_change_at);
         [change, self.works_until].into_iter().flatten().min()
     }
 
@@ -277,7 +280,9 @@ impl SimGroupMember {
 
     fn leave_group(&mut self, now: Instant) {
         match &mut self.worker {
-            Some(SimConsumerOrProcessor::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(SimConsumerOrProcessor::Consumer(consumer)) => {
+                consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS)
+            }
             Some(SimConsumerOrProcessor::Processor(processor)) => {
                 processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS)
             }
@@ -289,12 +294,15 @@ impl SimGroupMember {
     fn on_member_exit(&mut self, now: Instant) {
         let failure = self.consumer().and_then(|consumer| consumer.member().fatal_error()).cloned();
         if let Some(failure) = failure {
-            if !matches!(failure.kind, ConsumerErrorKind::Broker(code) if EXPECTED_ERRORS.contains(&code)) {
-                self.violation.get_or_insert(format!("a member that does everything right got {failure}"));
+            if !matches!(failure.kind, ConsumerErrorKind::Broker(code) if EXPECTED_ERRORS.contains(&code))
+            {
+                self.violation
+                    .get_or_insert(format!("a member that does everything right got {failure}"));
             }
             self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
         }
-        self.next_change_at = self.next_change_at.min(self.config.until.max(now.plus_millis(REJOIN_DELAY_MS)));
+        self.next_change_at =
+            self.next_change_at.min(self.config.until.max(now.plus_millis(REJOIN_DELAY_MS)));
         self.stop_client();
     }
 
@@ -306,10 +314,9 @@ impl SimGroupMember {
     }
 
     fn join_or_leave(&mut self, now: Instant) {
-        let membership_ms = self
-            .config
-            .membership_ms
-            .map_or(NEVER_MS, |membership_ms| self.rng.next_between(membership_ms / 2, membership_ms * 2));
+        let membership_ms = self.config.membership_ms.map_or(NEVER_MS, |membership_ms| {
+            self.rng.next_between(membership_ms / 2, membership_ms * 2)
+        });
         if self.worker.is_none() {
             self.worker = Some(self.build_client());
             self.next_change_at = now.plus_millis(membership_ms);
@@ -317,7 +324,9 @@ impl SimGroupMember {
             self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
             match &mut self.worker {
                 // A member that has not finished leaving loses its connections.
-                Some(SimConsumerOrProcessor::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
+                Some(SimConsumerOrProcessor::Consumer(consumer))
+                    if !self.is_leaving && self.rng.chance(1, 2) =>
+                {
                     consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS);
                     self.is_leaving = true;
                 }
@@ -332,7 +341,9 @@ impl SimGroupMember {
         self.starts += 1;
         let config = &self.config;
         let protocol = match config.rebalance_protocol {
-            RebalanceProtocol::Eager | RebalanceProtocol::Cooperative => GroupProtocolChoice::Classic,
+            RebalanceProtocol::Eager | RebalanceProtocol::Cooperative => {
+                GroupProtocolChoice::Classic
+            }
             RebalanceProtocol::Consumer => GroupProtocolChoice::Consumer {
                 member_id: format!("{}-{}-{}", config.group, self.client.0, self.starts),
             },
@@ -366,7 +377,8 @@ impl SimGroupMember {
             Some((topic, partitions)) => {
                 let options = TxnProducerOptions {
                     transactional_id: format!("{}-{}", config.group, self.client.0),
-                    transaction_timeout_ms: i32::try_from(config.session_timeout_ms).expect("a few seconds"),
+                    transaction_timeout_ms: i32::try_from(config.session_timeout_ms)
+                        .expect("a few seconds"),
                     request_timeout_ms: REQUEST_TIMEOUT_MS,
                     retry_backoff_ms: 50,
                 };
@@ -380,7 +392,11 @@ impl SimGroupMember {
         }
     }
 
-    pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    pub(super) fn collect_results(
+        &mut self,
+        cx: &mut ClientContext,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         let now = cx.now;
         if self.consumer().is_some_and(|consumer| consumer.member().has_left_or_failed()) {
             return self.on_member_exit(now);
@@ -391,7 +407,8 @@ impl SimGroupMember {
             SimConsumerOrProcessor::Consumer(consumer) => {
                 let events = consumer.take_events();
                 let errors = consumer.take_errors();
-                let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
+                let taken: Vec<ConsumerRecord> =
+                    if can_take { consumer.take_records(100) } else { Vec::new() };
                 if can_take && taken.is_empty() {
                     // A position that was found without a record is committed too.
                     consumer.mark_processed();
@@ -402,7 +419,8 @@ impl SimGroupMember {
                 let (events, has_lost) = processor.take_events();
                 let errors = processor.consumer.take_errors();
                 let must_restart = processor.handle_transaction_outcome(trace) || has_lost;
-                let taken = if can_take && !must_restart { processor.take_input_records() } else { 0 };
+                let taken =
+                    if can_take && !must_restart { processor.take_input_records() } else { 0 };
                 if must_restart {
                     self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
                     self.stop_client();
@@ -443,21 +461,27 @@ impl SimGroupMember {
         for event in events {
             match event {
                 GroupMemberClientEvent::Joined { generation, partitions } => {
-                    trace(format_args!("is in generation {generation} of {} with {partitions}", self.config.group));
+                    trace(format_args!(
+                        "is in generation {generation} of {} with {partitions}",
+                        self.config.group
+                    ));
                 }
                 GroupMemberClientEvent::Assigned(assigned) => {
-                    let generation = self.consumer().map_or(-1, |consumer| consumer.member().generation());
+                    let generation =
+                        self.consumer().map_or(-1, |consumer| consumer.member().generation());
                     for (partition, position) in assigned {
                         let offset = position.map(|position| position.offset);
                         let partition = partition.clone();
-                        trace(format_args!("continues in {partition} at {offset:?} in generation {generation}"));
+                        trace(format_args!(
+                            "continues in {partition} at {offset:?} in generation {generation}"
+                        ));
                         if let Some(offset) = offset {
                             self.known.insert(partition.clone(), offset);
                         }
                         // It can continue at a position that it has not committed, so only the coordinator's response counts.
-                        let fetched = self
-                            .consumer()
-                            .and_then(|consumer| consumer.member().last_fetched_committed_offset(&partition));
+                        let fetched = self.consumer().and_then(|consumer| {
+                            consumer.member().last_fetched_committed_offset(&partition)
+                        });
                         let offset = fetched.filter(|offset| *offset >= 0);
                         self.known_offsets.push(SimMemberCommittedOffset {
                             partition,
@@ -467,7 +491,8 @@ impl SimGroupMember {
                         });
                     }
                 }
-                GroupMemberClientEvent::Revoked(partitions) | GroupMemberClientEvent::Lost(partitions) => {
+                GroupMemberClientEvent::Revoked(partitions)
+                | GroupMemberClientEvent::Lost(partitions) => {
                     trace(format_args!("gives up {} partitions", partitions.len()));
                 }
                 GroupMemberClientEvent::Warning(what) => trace(format_args!("{what}")),
@@ -480,13 +505,16 @@ impl SimGroupMember {
                 .map(|(partition, position)| (partition.clone(), position.offset))
                 .collect(),
             Some(SimConsumerOrProcessor::Processor(processor)) => {
-                let Some((generation, positions)) = processor.take_committed_offsets() else { return };
-                let known_offsets = positions.into_iter().map(|(partition, position)| SimMemberCommittedOffset {
-                    partition,
-                    generation,
-                    offset: Some(position.offset),
-                    is_fetched: false,
-                });
+                let Some((generation, positions)) = processor.take_committed_offsets() else {
+                    return;
+                };
+                let known_offsets =
+                    positions.into_iter().map(|(partition, position)| SimMemberCommittedOffset {
+                        partition,
+                        generation,
+                        offset: Some(position.offset),
+                        is_fetched: false,
+                    });
                 return self.known_offsets.extend(known_offsets);
             }
             None => return,

@@ -120,7 +120,11 @@ impl SimClient {
 
     /// Its client id; clients that a seed draws have none.
     pub fn client_id(&self) -> Option<&str> {
-        if let SimClientRole::Command(commanded) = &self.role { Some(commanded.client_id()) } else { None }
+        if let SimClientRole::Command(commanded) = &self.role {
+            Some(commanded.client_id())
+        } else {
+            None
+        }
     }
 
     /// The client of a command, if it is one.
@@ -209,9 +213,9 @@ impl SimClient {
             | SimClientRole::ShareMember(_)
             | SimClientRole::Command(_)
             | SimClientRole::Operator(_) => true,
-            SimClientRole::Producer(_) | SimClientRole::TransferProducer(_) | SimClientRole::OffsetCommitter(_) => {
-                self.is_done(now)
-            }
+            SimClientRole::Producer(_)
+            | SimClientRole::TransferProducer(_)
+            | SimClientRole::OffsetCommitter(_) => self.is_done(now),
             SimClientRole::GroupMember(member) => {
                 !member.is_processor() || (member.must_leave() && member.is_done(now))
             }
@@ -243,23 +247,32 @@ impl SimClient {
             }
             SimClientRole::Consumer(consumer) => consumer.until = consumer.until.min(now),
             SimClientRole::OffsetCommitter(committer) => committer.until = committer.until.min(now),
-            SimClientRole::Operator(operator) => operator.config.until = operator.config.until.min(now),
-            SimClientRole::GroupMember(member) => member.config.until = member.config.until.min(now),
-            SimClientRole::ShareMember(consumer) => consumer.config.until = consumer.config.until.min(now),
+            SimClientRole::Operator(operator) => {
+                operator.config.until = operator.config.until.min(now)
+            }
+            SimClientRole::GroupMember(member) => {
+                member.config.until = member.config.until.min(now)
+            }
+            SimClientRole::ShareMember(consumer) => {
+                consumer.config.until = consumer.config.until.min(now)
+            }
         }
     }
 
     /// What it still has to do; `None` when it is done.
     pub(crate) fn describe_pending_work(&self, now: Instant) -> Option<String> {
         match &self.role {
-            SimClientRole::TopicCreator(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
-            SimClientRole::Producer(producer) => {
-                (!producer.is_done(now)).then(|| format!("{} unacknowledged records", producer.pending_count()))
+            SimClientRole::TopicCreator(topics) => {
+                (!topics.is_done).then(|| "topics to make".to_owned())
             }
+            SimClientRole::Producer(producer) => (!producer.is_done(now))
+                .then(|| format!("{} unacknowledged records", producer.pending_count())),
             SimClientRole::TransferProducer(transfers) => {
                 (!transfers.is_done(now)).then(|| "a transaction under way".to_owned())
             }
-            SimClientRole::Consumer(consumer) => (!consumer.is_done).then(|| "records to read".to_owned()),
+            SimClientRole::Consumer(consumer) => {
+                (!consumer.is_done).then(|| "records to read".to_owned())
+            }
             // The command that started it ends it.
             SimClientRole::Command(_) => None,
             SimClientRole::GroupMember(member) => member.describe_pending_work(now),
@@ -292,9 +305,8 @@ impl SimClient {
             SimClientRole::TopicCreator(topics) => Some(&mut topics.admin),
             SimClientRole::Producer(producer) => Some(&mut producer.client),
             SimClientRole::TransferProducer(transfers) => Some(&mut transfers.producer),
-            SimClientRole::Consumer(consumer) => {
-                (now >= consumer.begins_at && !consumer.is_done).then_some(&mut consumer.client as &mut dyn Client)
-            }
+            SimClientRole::Consumer(consumer) => (now >= consumer.begins_at && !consumer.is_done)
+                .then_some(&mut consumer.client as &mut dyn Client),
             SimClientRole::Command(commanded) => commanded.client_mut(now),
             SimClientRole::GroupMember(member) => member.state_machine_mut(),
             SimClientRole::ShareMember(consumer) => consumer.state_machine_mut(),
@@ -337,7 +349,11 @@ impl SimClient {
     }
 
     /// Collects the results after its client was polled; `trace` takes lines for the trace.
-    pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    pub(super) fn collect_results(
+        &mut self,
+        cx: &mut ClientContext,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         match &mut self.role {
             SimClientRole::TopicCreator(topics) => topics.collect_results(cx.now),
             SimClientRole::Producer(producer) => producer.collect_results(cx.ledger, trace),

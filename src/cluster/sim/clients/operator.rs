@@ -13,7 +13,8 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::values::{KeyValueArg, PartitionArg};
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, ElectCommand, ReassignCommand, ReassignOptions, Reply, TopicCommand,
+    Command, ConfigCommand, ConfigResourceArg, ElectCommand, ReassignCommand, ReassignOptions,
+    Reply, TopicCommand,
 };
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -146,7 +147,11 @@ impl SimAdminClient {
         self.admin = Some(NonBlockingAdminClient::new(command, self.last_call, give_up_at_ms));
     }
 
-    pub(super) fn collect_results(&mut self, now: Instant, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    pub(super) fn collect_results(
+        &mut self,
+        now: Instant,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         let Some(admin) = self.admin.take_if(|admin| admin.reply.is_some()) else { return };
         self.last_call = admin.next_request_id();
         let Some(reply) = &admin.reply else { return };
@@ -160,7 +165,11 @@ impl SimAdminClient {
             None if now < self.config.until => self.rng.next_between(1, self.config.pause_ms),
             Some(commands) if reply.is_success() && commands.front() == Some(admin.operation()) => {
                 commands.pop_front();
-                if matches!(admin.operation(), Command::Config(_)) { RETENTION_ROUNDS_MS } else { 0 }
+                if matches!(admin.operation(), Command::Config(_)) {
+                    RETENTION_ROUNDS_MS
+                } else {
+                    0
+                }
             }
             _ => RETRY_BACKOFF_MS,
         };
@@ -171,23 +180,35 @@ impl SimAdminClient {
     fn build_final_commands(&mut self) -> VecDeque<Command> {
         let mut commands = VecDeque::from([preferred_election_command(Vec::new())]);
         if let Some((topic, _)) = &self.config.expiring {
-            let set = vec![KeyValueArg { key: "retention.ms".to_owned(), value: RETENTION_MS_MIN.to_string() }];
+            let set = vec![KeyValueArg {
+                key: "retention.ms".to_owned(),
+                value: RETENTION_MS_MIN.to_string(),
+            }];
             let entity = ConfigResourceArg::Topic(topic.clone());
-            commands.push_back(Command::Config(ConfigCommand::Alter { entity, set, delete: Vec::new() }));
+            commands.push_back(Command::Config(ConfigCommand::Alter {
+                entity,
+                set,
+                delete: Vec::new(),
+            }));
         }
         for (topic, partitions) in self.config.expiring.iter().chain(&self.config.trimmed) {
             for partition in 0..*partitions {
                 let partition = PartitionArg { topic: topic.clone(), partition };
                 self.starts.entry(partition.clone()).or_default().1 = i64::MAX;
-                commands.push_back(Command::Topic(TopicCommand::DeleteRecords { partition, before: None }));
+                commands.push_back(Command::Topic(TopicCommand::DeleteRecords {
+                    partition,
+                    before: None,
+                }));
             }
         }
         commands
     }
 
     fn record_reply(&mut self, command: &Command, reply: &Reply) {
-        if let (Command::Topic(TopicCommand::DeleteRecords { partition, .. }), Reply::Done { data, .. }) =
-            (command, reply)
+        if let (
+            Command::Topic(TopicCommand::DeleteRecords { partition, .. }),
+            Reply::Done { data, .. },
+        ) = (command, reply)
         {
             let (known_start, _) = self.starts.entry(partition.clone()).or_default();
             *known_start = data["log_start_offset"].as_i64().unwrap_or(0).max(*known_start);
@@ -199,11 +220,17 @@ impl SimAdminClient {
         let config = &self.config;
         let mut kinds: Vec<fn(&mut SimAdminClient) -> Option<Command>> = Vec::new();
         if !config.moved.is_empty() {
-            kinds.extend([SimAdminClient::random_reassignment as fn(&mut SimAdminClient) -> Option<Command>; 3]);
+            kinds.extend(
+                [SimAdminClient::random_reassignment as fn(&mut SimAdminClient) -> Option<Command>;
+                    3],
+            );
             kinds.push(SimAdminClient::random_election);
         }
         if config.trimmed.is_some() || config.expiring.is_some() {
-            kinds.extend([SimAdminClient::random_delete_records as fn(&mut SimAdminClient) -> Option<Command>; 2]);
+            kinds.extend(
+                [SimAdminClient::random_delete_records
+                    as fn(&mut SimAdminClient) -> Option<Command>; 2],
+            );
         }
         if config.expiring.is_some() {
             kinds.push(SimAdminClient::random_retention_change);
@@ -229,7 +256,9 @@ impl SimAdminClient {
         if self.rng.chance(1, 5)
             && let Some(partition) = self.moving.pop_first()
         {
-            return Some(Command::Reassign(ReassignCommand::Cancel { partitions: vec![partition] }));
+            return Some(Command::Reassign(ReassignCommand::Cancel {
+                partitions: vec![partition],
+            }));
         }
         let partition = self.random_partition()?;
         let mut left = self.config.brokers.clone();
@@ -263,7 +292,10 @@ impl SimAdminClient {
         let (start, requested) = self.starts.entry(partition.clone()).or_default();
         let before = *start + more;
         *requested = if is_all { i64::MAX } else { before.max(*requested) };
-        Some(Command::Topic(TopicCommand::DeleteRecords { partition, before: (!is_all).then_some(before) }))
+        Some(Command::Topic(TopicCommand::DeleteRecords {
+            partition,
+            before: (!is_all).then_some(before),
+        }))
     }
 
     fn random_retention_change(&mut self) -> Option<Command> {
@@ -272,7 +304,11 @@ impl SimAdminClient {
         let by_size = self.rng.chance(1, 2);
         let key = keys[usize::from(by_size)].to_owned();
         if self.rng.chance(1, 4) {
-            return Some(Command::Config(ConfigCommand::Alter { entity, set: Vec::new(), delete: vec![key] }));
+            return Some(Command::Config(ConfigCommand::Alter {
+                entity,
+                set: Vec::new(),
+                delete: vec![key],
+            }));
         }
         let value = match by_size {
             true => self.rng.next_between(RETENTION_BYTES_MIN, RETENTION_BYTES_MAX),

@@ -14,7 +14,8 @@ use kafkarium_client::member::{GroupMemberClientEvent, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
-    TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
+    TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets,
+    TxnProducerOptions,
 };
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use std::collections::BTreeMap;
@@ -38,7 +39,10 @@ impl SimProcessedRecordId {
     /// Reads a result; `None` for anything else.
     pub fn decode(value: &[u8]) -> Option<SimProcessedRecordId> {
         let mut fields = std::str::from_utf8(value).ok()?.strip_prefix("done ")?.split(' ');
-        Some(SimProcessedRecordId { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
+        Some(SimProcessedRecordId {
+            partition: fields.next()?.parse().ok()?,
+            offset: fields.next()?.parse().ok()?,
+        })
     }
 }
 
@@ -85,7 +89,9 @@ impl SimTransactionalProcessor {
     }
 
     /// What has just been committed: the generation, and the next offset of each partition.
-    pub(super) fn take_committed_offsets(&mut self) -> Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)> {
+    pub(super) fn take_committed_offsets(
+        &mut self,
+    ) -> Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)> {
         self.committed.take()
     }
 
@@ -106,13 +112,15 @@ impl SimTransactionalProcessor {
     fn process_group_events(&mut self) {
         let events = self.consumer.take_events();
         for event in &events {
-            let Some((generation, positions)) = self.attempt.as_ref().filter(|_| self.producer.has_transaction())
+            let Some((generation, positions)) =
+                self.attempt.as_ref().filter(|_| self.producer.has_transaction())
             else {
                 self.has_lost_partitions = false;
                 self.batch.retain(|read| !revokes_partition(event, &read.partition));
                 continue;
             };
-            self.has_lost_partitions |= positions.keys().any(|partition| revokes_partition(event, partition));
+            self.has_lost_partitions |=
+                positions.keys().any(|partition| revokes_partition(event, partition));
             let is_back = match event {
                 GroupMemberClientEvent::Joined { generation: joined, .. } => joined == generation,
                 // Not every member gets a join event: a new coordinator may still know it.
@@ -144,17 +152,22 @@ impl SimTransactionalProcessor {
             return;
         }
         let member = self.consumer.member();
-        let Some(generation) =
-            member.owned_partitions_generation().filter(|_| !self.batch.is_empty() && !self.producer.has_transaction())
+        let Some(generation) = member
+            .owned_partitions_generation()
+            .filter(|_| !self.batch.is_empty() && !self.producer.has_transaction())
         else {
             return;
         };
         let mut positions: BTreeMap<TopicPartition, OffsetAndEpoch> = BTreeMap::new();
         let mut records = Vec::new();
         for read in &self.batch {
-            let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
+            let position =
+                OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             positions.insert(read.partition.clone(), position);
-            let done = SimProcessedRecordId { partition: read.partition.partition, offset: read.record.offset };
+            let done = SimProcessedRecordId {
+                partition: read.partition.partition,
+                offset: read.record.offset,
+            };
             let to = (i64::from(done.partition) + done.offset).rem_euclid(i64::from(self.output.1));
             records.push(ProducerRecord {
                 topic: self.output.0.clone(),
@@ -173,11 +186,18 @@ impl SimTransactionalProcessor {
             generation,
             positions,
         };
-        self.producer.begin(TransactionRecordsAndOffsets { records, offsets: Some(offsets), commits: true });
+        self.producer.begin(TransactionRecordsAndOffsets {
+            records,
+            offsets: Some(offsets),
+            commits: true,
+        });
     }
 
     /// Handles a transaction's end. Returns whether the outcome is unknown: then the client restarts.
-    pub(super) fn handle_transaction_outcome(&mut self, trace: &mut dyn FnMut(std::fmt::Arguments)) -> bool {
+    pub(super) fn handle_transaction_outcome(
+        &mut self,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) -> bool {
         match self.producer.take_outcome() {
             None => false,
             Some(TransactionOutcome::Committed(_)) => {

@@ -5,7 +5,9 @@ use bytes::Bytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
+use kafkarium_client::producer::{
+    DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord,
+};
 use kafkarium_command::Acks;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
@@ -99,7 +101,12 @@ pub struct SimProducer {
 
 impl SimProducer {
     /// A client that has written nothing; its load is added to the ledger.
-    pub fn new(client: SimClientId, load: SimProducerConfig, rng: Prng, ledger: &mut Ledger) -> SimProducer {
+    pub fn new(
+        client: SimClientId,
+        load: SimProducerConfig,
+        rng: Prng,
+        ledger: &mut Ledger,
+    ) -> SimProducer {
         let mut producer = SimProducer {
             client: Producer::new(producer_options(&load)),
             id: WorkloadId(u64::from(client.0)),
@@ -186,8 +193,9 @@ impl SimProducer {
                 topic: self.load.topic.clone(),
                 partition,
                 key: Some(Bytes::from(format!("key-{key}"))),
-                value: (!is_tombstone)
-                    .then(|| Bytes::from(format!("{}/{}", self.id.0 & u64::from(u32::MAX), self.number))),
+                value: (!is_tombstone).then(|| {
+                    Bytes::from(format!("{}/{}", self.id.0 & u64::from(u32::MAX), self.number))
+                }),
                 headers: vec![(TAG_HEADER.to_owned(), Some(Bytes::from(tag)))],
                 timestamp_ms: wall.0,
             };
@@ -196,7 +204,11 @@ impl SimProducer {
         }
     }
 
-    pub(super) fn collect_results(&mut self, ledger: &mut Ledger, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    pub(super) fn collect_results(
+        &mut self,
+        ledger: &mut Ledger,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         self.register_in_ledger(ledger);
         for delivery in self.client.take_delivery_reports() {
             let Some(number) = self.in_flight.remove(&delivery.record) else { continue };
@@ -213,7 +225,8 @@ impl SimProducer {
                         self.load.acks == Acks::Leader
                             && self.acked_by_leader.last().is_none_or(|(_, last)| last != crc)
                     };
-                    self.acked_by_leader.extend(delivery.crc.filter(is_new).map(|crc| (*offset, crc)));
+                    self.acked_by_leader
+                        .extend(delivery.crc.filter(is_new).map(|crc| (*offset, crc)));
                 }
                 Err(error) => {
                     trace(format_args!("gives up record {number} for {partition}: {error}"));
@@ -240,18 +253,27 @@ impl SimProducer {
             return;
         }
         trace(format_args!("acked {partition} at {offset}"));
-        self.acked.push(SimAckedBatch { partition: partition.partition, base_offset: offset, count: 1, crc });
+        self.acked.push(SimAckedBatch {
+            partition: partition.partition,
+            base_offset: offset,
+            count: 1,
+            crc,
+        });
     }
 
     fn on_delivery_error(&mut self, delivery: &DeliveryReport, error: &DeliveryError) {
         let is_a_bug = matches!(
             error,
             DeliveryError::Rejected(
-                ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId | ErrorCode::InvalidProducerEpoch
+                ErrorCode::OutOfOrderSequenceNumber
+                    | ErrorCode::UnknownProducerId
+                    | ErrorCode::InvalidProducerEpoch
             )
         );
         if is_a_bug {
-            let what = format!("an idempotent producer that repeats faithfully got {error} ({delivery:?})");
+            let what = format!(
+                "an idempotent producer that repeats faithfully got {error} ({delivery:?})"
+            );
             self.violation.get_or_insert(what);
         }
     }

@@ -4,9 +4,15 @@
 
 use super::RANDOM_COMMITS_GROUP;
 use crate::clients::pair::merge_outputs;
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use kafka_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::offset_delete_request::{
+    OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
+};
+use kafka_protocol::messages::{
+    FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
@@ -51,7 +57,9 @@ impl SimNonTransactionalCommitter {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
         };
-        let Some(pending) = self.pending.as_ref().filter(|_| self.call.is_none()) else { return output };
+        let Some(pending) = self.pending.as_ref().filter(|_| self.call.is_none()) else {
+            return output;
+        };
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
             return output;
@@ -63,19 +71,29 @@ impl SimNonTransactionalCommitter {
                 let keys = vec![StrBytes::from_static_str(RANDOM_COMMITS_GROUP)];
                 (
                     DestinationBroker::Any,
-                    Request::FindCoordinator(FindCoordinatorRequest::default().with_coordinator_keys(keys)),
+                    Request::FindCoordinator(
+                        FindCoordinatorRequest::default().with_coordinator_keys(keys),
+                    ),
                 )
             }
         };
         self.call = Some((self.last_call, self.coordinator.is_none()));
         let id = self.last_call;
         let timeout_ms = REQUEST_TIMEOUT_MS;
-        output.requests.push(OutgoingClientRequest { id, to, request, timeout_ms, expects_response: true });
+        output.requests.push(OutgoingClientRequest {
+            id,
+            to,
+            request,
+            timeout_ms,
+            expects_response: true,
+        });
         output
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
-        let Some((_, finds_coordinator)) = self.call.take_if(|(sent, _)| *sent == call) else { return };
+        let Some((_, finds_coordinator)) = self.call.take_if(|(sent, _)| *sent == call) else {
+            return;
+        };
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         match result {
             ClientRequestResult::Response(response) => match *response {
@@ -83,7 +101,11 @@ impl SimNonTransactionalCommitter {
                     let found = found.coordinators.into_iter().find(|found| found.error_code == 0);
                     if let Some(found) = found {
                         let broker = BrokerId(found.node_id.0);
-                        self.addresses.push((broker, found.host.to_string(), u16::try_from(found.port).unwrap_or(0)));
+                        self.addresses.push((
+                            broker,
+                            found.host.to_string(),
+                            u16::try_from(found.port).unwrap_or(0),
+                        ));
                         self.coordinator = Some(broker);
                         self.not_before_ms = now_ms;
                     }
@@ -122,7 +144,12 @@ pub struct RandomOffsetCommitter {
 
 impl RandomOffsetCommitter {
     /// A client that has committed nothing; the topic has so many partitions.
-    pub fn new(topic: &str, partitions: i32, (from, until): (Instant, Instant), rng: Prng) -> RandomOffsetCommitter {
+    pub fn new(
+        topic: &str,
+        partitions: i32,
+        (from, until): (Instant, Instant),
+        rng: Prng,
+    ) -> RandomOffsetCommitter {
         let options = TxnProducerOptions {
             transactional_id: RANDOM_COMMITS_GROUP.to_owned(),
             transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
@@ -164,15 +191,25 @@ impl RandomOffsetCommitter {
                 member_id: String::new(),
                 instance_id: None,
                 generation: -1,
-                positions: BTreeMap::from([(TopicPartition::new(&self.topic, partition), position)]),
+                positions: BTreeMap::from([(
+                    TopicPartition::new(&self.topic, partition),
+                    position,
+                )]),
             };
             let commits = self.rng.chance(2, 3);
-            self.producer.begin(TransactionRecordsAndOffsets { records: Vec::new(), offsets: Some(offsets), commits });
+            self.producer.begin(TransactionRecordsAndOffsets {
+                records: Vec::new(),
+                offsets: Some(offsets),
+                commits,
+            });
         }
         if self.committer.pending.is_none() && self.rng.chance(1, 2) {
             let deletes = self.rng.chance(1, 6);
-            let request =
-                if deletes { self.build_offset_delete(partition) } else { self.build_offset_commit(partition, offset) };
+            let request = if deletes {
+                self.build_offset_delete(partition)
+            } else {
+                self.build_offset_commit(partition, offset)
+            };
             self.committer.pending = Some(request);
         }
     }
@@ -182,8 +219,9 @@ impl RandomOffsetCommitter {
             .with_partition_index(partition)
             .with_committed_offset(offset)
             .with_committed_metadata(Some(StrBytes::from_static_str("")));
-        let topic =
-            OffsetCommitRequestTopic::default().with_name(to_topic_name(&self.topic)).with_partitions(vec![part]);
+        let topic = OffsetCommitRequestTopic::default()
+            .with_name(to_topic_name(&self.topic))
+            .with_partitions(vec![part]);
         Request::OffsetCommit(
             OffsetCommitRequest::default()
                 .with_group_id(GroupId(StrBytes::from_static_str(RANDOM_COMMITS_GROUP)))
@@ -194,8 +232,9 @@ impl RandomOffsetCommitter {
 
     fn build_offset_delete(&self, partition: i32) -> Request {
         let part = OffsetDeleteRequestPartition::default().with_partition_index(partition);
-        let topic =
-            OffsetDeleteRequestTopic::default().with_name(to_topic_name(&self.topic)).with_partitions(vec![part]);
+        let topic = OffsetDeleteRequestTopic::default()
+            .with_name(to_topic_name(&self.topic))
+            .with_partitions(vec![part]);
         Request::OffsetDelete(
             OffsetDeleteRequest::default()
                 .with_group_id(GroupId(StrBytes::from_static_str(RANDOM_COMMITS_GROUP)))

@@ -11,7 +11,8 @@ use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
 use kafkarium_client::Client;
 use kafkarium_client::share::{
-    AcknowledgeType, AcquiredOffsetRange, CompletedShareAck, ShareAckOutcome, ShareConsumer, ShareConsumerOptions,
+    AcknowledgeType, AcquiredOffsetRange, CompletedShareAck, ShareAckOutcome, ShareConsumer,
+    ShareConsumerOptions,
 };
 
 /// The longest wait of a fetch, in milliseconds.
@@ -118,8 +119,8 @@ impl SimShareMember {
         if self.is_retired {
             return None;
         }
-        let change =
-            (self.consumer.is_none() || self.next_change_at < self.config.until).then_some(self.next_change_at);
+        let change = (self.consumer.is_none() || self.next_change_at < self.config.until)
+            .then_some(self.next_change_at);
         self.planned_acks.iter().map(|(at, ..)| *at).chain(change).min()
     }
 
@@ -143,10 +144,9 @@ impl SimShareMember {
     }
 
     fn join_or_leave(&mut self, now: Instant) {
-        let membership_ms = self
-            .config
-            .membership_ms
-            .map_or(NEVER_MS, |membership_ms| self.rng.next_between(membership_ms / 2, membership_ms * 2));
+        let membership_ms = self.config.membership_ms.map_or(NEVER_MS, |membership_ms| {
+            self.rng.next_between(membership_ms / 2, membership_ms * 2)
+        });
         self.next_change_at = now.plus_millis(membership_ms);
         let is_over = now >= self.config.until;
         match &mut self.consumer {
@@ -189,7 +189,11 @@ impl SimShareMember {
         self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
     }
 
-    pub(super) fn collect_results(&mut self, cx: &ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    pub(super) fn collect_results(
+        &mut self,
+        cx: &ClientContext,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         let now = cx.now;
         let Some(consumer) = &mut self.consumer else { return };
         let delivered = consumer.take_acquired_ranges();
@@ -209,7 +213,9 @@ impl SimShareMember {
             let last = range.last;
             let partition = &range.partition;
             let kind = *ack_type as i8;
-            trace(format_args!("acknowledges {first} to {last} of {partition} with type {kind}: {outcome}"));
+            trace(format_args!(
+                "acknowledges {first} to {last} of {partition} with type {kind}: {outcome}"
+            ));
         }
         self.ack_results.extend(settled);
         for range in &delivered {
@@ -228,14 +234,20 @@ impl SimShareMember {
     /// Plans its acknowledgement of new records.
     fn plan_ack(&mut self, now: Instant, delivery: &AcquiredOffsetRange) {
         if now >= self.config.until {
-            return self.planned_acks.push((now.plus_millis(1), delivery.clone(), AcknowledgeType::Accept));
+            return self.planned_acks.push((
+                now.plus_millis(1),
+                delivery.clone(),
+                AcknowledgeType::Accept,
+            ));
         }
         let at = now.plus_millis(self.rng.next_between(1, self.config.work_ms));
         match self.rng.next_below(20) {
             // No acknowledgement: others get them after the lock.
             0 => {}
             1 => {
-                let late = now.plus_millis(self.rng.next_between(self.config.lock_ms, 2 * self.config.lock_ms));
+                let late = now.plus_millis(
+                    self.rng.next_between(self.config.lock_ms, 2 * self.config.lock_ms),
+                );
                 self.planned_acks.push((late, delivery.clone(), AcknowledgeType::Accept));
             }
             2 => self.planned_acks.push((at, delivery.clone(), AcknowledgeType::Release)),

@@ -51,7 +51,8 @@ impl SimTopicCreator {
                 .with_configs(topic.configs.iter().map(config).collect())
         };
         let topics = topics.iter().map(topic).collect();
-        let request = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(TIMEOUT_MS);
+        let request =
+            CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(TIMEOUT_MS);
         SimTopicCreator::from_request(Request::CreateTopics(request))
     }
 
@@ -81,8 +82,9 @@ impl SimTopicCreator {
             return;
         }
         let Some(outcome) = &self.admin.outcome else { return };
-        let is_there =
-            |code: i16| matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
+        let is_there = |code: i16| {
+            matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::TopicAlreadyExists)
+        };
         self.is_done = matches!(
             outcome,
             Ok(Response::CreateTopics(response)) if response.topics.iter().all(|topic| is_there(topic.error_code))

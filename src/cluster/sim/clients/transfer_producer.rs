@@ -60,7 +60,11 @@ impl BankTransferLeg {
         let mut fields = std::str::from_utf8(value).ok()?.strip_prefix("transfer ")?.split(' ');
         let mut field = || fields.next();
         let client = SimClientId(field()?.parse().ok()?);
-        Some(BankTransferLeg { client, number: field()?.parse().ok()?, amount: field()?.parse().ok()? })
+        Some(BankTransferLeg {
+            client,
+            number: field()?.parse().ok()?,
+            amount: field()?.parse().ok()?,
+        })
     }
 }
 
@@ -99,7 +103,8 @@ impl BankTransferProducer {
     }
 
     pub(super) fn next_wake(&self) -> Option<Instant> {
-        (!self.producer.has_transaction() && self.next_at < self.config.until).then_some(self.next_at)
+        (!self.producer.has_transaction() && self.next_at < self.config.until)
+            .then_some(self.next_at)
     }
 
     pub(super) fn violation(&self) -> Option<String> {
@@ -129,18 +134,26 @@ impl BankTransferProducer {
         self.outcomes.push(None);
     }
 
-    pub(super) fn collect_results(&mut self, now: Instant, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    pub(super) fn collect_results(
+        &mut self,
+        now: Instant,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         let Some(outcome) = self.producer.take_outcome() else { return };
         self.next_at = now.plus_millis(self.config.interval_ms);
         let number = self.outcomes.len() - 1;
         match &outcome {
             TransactionOutcome::Committed(offsets) => {
-                let offsets: Vec<String> =
-                    offsets.iter().map(|(at, offset): &(TopicPartition, i64)| format!("{at} at {offset}")).collect();
+                let offsets: Vec<String> = offsets
+                    .iter()
+                    .map(|(at, offset): &(TopicPartition, i64)| format!("{at} at {offset}"))
+                    .collect();
                 trace(format_args!("transfer {number} committed: {}", offsets.join(", ")));
             }
             TransactionOutcome::Aborted => trace(format_args!("transfer {number} aborted")),
-            TransactionOutcome::Unknown(error) => trace(format_args!("transfer {number} may be committed: {error}")),
+            TransactionOutcome::Unknown(error) => {
+                trace(format_args!("transfer {number} may be committed: {error}"))
+            }
         }
         self.outcomes[number] = Some(outcome);
     }

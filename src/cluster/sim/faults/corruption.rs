@@ -8,7 +8,9 @@
 //!
 //! Not here: the simulated disk (`disk/damage/mod.rs`), and incomplete writes after a power loss (`faults/disks`).
 
-use crate::faults::{FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links};
+use crate::faults::{
+    FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links,
+};
 use crate::world::disk::DiskDamageKind;
 use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_base::prng::Prng;
@@ -27,7 +29,13 @@ const START_DELAY_MS_MAX: u64 = 900;
 const SHORT_RUN_MS_MAX: u64 = 400;
 
 /// Adds damage to a plan.
-pub(crate) fn plan_faults(plan: &mut FaultPlan, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
+pub(crate) fn plan_faults(
+    plan: &mut FaultPlan,
+    mut rng: Prng,
+    brokers: &[BrokerId],
+    from: Instant,
+    until: Instant,
+) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -38,7 +46,8 @@ pub(crate) fn plan_faults(plan: &mut FaultPlan, mut rng: Prng, brokers: &[Broker
         (DiskDamageKind::Everything, on()),
         (DiskDamageKind::Batch, on()),
     ];
-    let kinds: Vec<DiskDamageKind> = kinds.into_iter().filter(|(_, on)| *on).map(|(damage, _)| damage).collect();
+    let kinds: Vec<DiskDamageKind> =
+        kinds.into_iter().filter(|(_, on)| *on).map(|(damage, _)| damage).collect();
     let with_batches = *rng.choose(brokers).expect("a cluster has brokers");
     let mut at = from;
     loop {
@@ -58,20 +67,30 @@ pub(crate) fn plan_faults(plan: &mut FaultPlan, mut rng: Prng, brokers: &[Broker
         let back = at.plus_millis(rng.next_between(DOWN_MS_MIN, DOWN_MS_MAX)).min(until);
         if !kills_all && rng.chance(1, 4) {
             // After a controlled shutdown, if it is complete by then.
-            plan.faults.extend([(at, SimFault::Stop(broker)), (back, loss), (back, SimFault::Start(broker))]);
+            plan.faults.extend([
+                (at, SimFault::Stop(broker)),
+                (back, loss),
+                (back, SimFault::Start(broker)),
+            ]);
             continue;
         }
         let end = if kills_all { SimFault::KillAll } else { SimFault::Kill(broker) };
         plan.faults.extend([(at, end), (at, loss)]);
         let down = brokers.iter().copied().filter(|other| kills_all || *other == broker);
-        let starts: Vec<(Instant, BrokerId)> =
-            down.map(|broker| (back.plus_millis(rng.next_between(0, START_DELAY_MS_MAX)).min(until), broker)).collect();
+        let starts: Vec<(Instant, BrokerId)> = down
+            .map(|broker| {
+                (back.plus_millis(rng.next_between(0, START_DELAY_MS_MAX)).min(until), broker)
+            })
+            .collect();
         plan.faults.extend(starts.iter().map(|(at, broker)| (*at, SimFault::Start(*broker))));
         let started = starts.iter().find(|(_, started)| *started == broker).map(|(at, _)| *at);
         if let Some(started) = started.filter(|_| rng.chance(1, 3)) {
             let end = started.plus_millis(rng.next_between(1, SHORT_RUN_MS_MAX));
             let again = end.plus_millis(rng.next_between(1, 100)).min(until);
-            plan.faults.extend([(end.min(until), SimFault::Kill(broker)), (again, SimFault::Start(broker))]);
+            plan.faults.extend([
+                (end.min(until), SimFault::Kill(broker)),
+                (again, SimFault::Start(broker)),
+            ]);
         }
     }
 }
@@ -85,9 +104,13 @@ pub(crate) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind
     if damage != DiskDamageKind::Batch && !world.nodes.get(&broker).is_some_and(is_down) {
         return false;
     }
-    let died_healthy = |node: &SimBroker| is_down(node) && node.killed_in_sync_at == Some(world.now);
-    let are_healthy =
-        || !links::any_link_broken(world) && is_healthy_except(world, &[broker]) && can_elect_without(world, broker);
+    let died_healthy =
+        |node: &SimBroker| is_down(node) && node.killed_in_sync_at == Some(world.now);
+    let are_healthy = || {
+        !links::any_link_broken(world)
+            && is_healthy_except(world, &[broker])
+            && can_elect_without(world, broker)
+    };
     world.nodes.values().all(died_healthy) || are_healthy()
 }
 
@@ -95,7 +118,8 @@ pub(crate) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind
 fn other_votes_intact(world: &World, broker: BrokerId) -> bool {
     world.nodes.iter().all(|(id, node)| {
         let has_its_disk = |voter: &DirectoryId| *voter == node.config.directory;
-        *id == broker || !node.has_lost_records && node.config.initial_voters.get(id).is_none_or(has_its_disk)
+        *id == broker
+            || !node.has_lost_records && node.config.initial_voters.get(id).is_none_or(has_its_disk)
     })
 }
 
@@ -136,7 +160,8 @@ const NAMES: [(&str, DiskDamageKind); 5] = [
 
 /// A line of a plan: the command language has no command for it.
 pub(crate) fn format_line(broker: BrokerId, damage: DiskDamageKind, position: u32) -> String {
-    let (token, _) = NAMES.iter().find(|(_, named)| *named == damage).expect("every kind has a name");
+    let (token, _) =
+        NAMES.iter().find(|(_, named)| *named == damage).expect("every kind has a name");
     format!("damage {broker} {token} {position}")
 }
 
@@ -147,7 +172,10 @@ pub(crate) fn parse_line(line: &str) -> Option<SimFault> {
     let token = tokens.next()?;
     let (_, damage) = NAMES.iter().find(|(name, _)| *name == token)?;
     let position = tokens.next()?.parse().ok()?;
-    tokens.next().is_none().then_some(SimFault::Disk(broker, SimDiskFault::Damage(*damage, position)))
+    tokens
+        .next()
+        .is_none()
+        .then_some(SimFault::Disk(broker, SimDiskFault::Damage(*damage, position)))
 }
 
 #[cfg(test)]
@@ -168,8 +196,9 @@ mod tests {
     #[test]
     #[ignore = "slow"]
     fn seeds_with_damaged_disks_keep_every_rule() {
-        let seed_count =
-            std::env::var("DAMAGED_SEEDS").ok().map_or(2, |count| count.parse().expect("a number of seeds"));
+        let seed_count = std::env::var("DAMAGED_SEEDS")
+            .ok()
+            .map_or(2, |count| count.parse().expect("a number of seeds"));
         let mut counts = std::collections::BTreeMap::new();
         for seed in (1..).filter(|seed| has_damage(*seed)).take(seed_count) {
             let report = run::run_seed(SimOptions::for_seed(seed));

@@ -7,7 +7,8 @@
 //! Not here: the simulated disk (`disk`), and the broker's reaction (`world`).
 
 use crate::faults::{
-    FaultPlan, SimDiskFault, SimFault, corruption, has_complete_replica_without, is_healthy_except, links,
+    FaultPlan, SimDiskFault, SimFault, corruption, has_complete_replica_without, is_healthy_except,
+    links,
 };
 use crate::world::{SimProcessState, World};
 use kafkarium_base::prng::Prng;
@@ -43,7 +44,13 @@ impl EnabledDiskFaults {
     pub fn random(rng: &mut Prng) -> EnabledDiskFaults {
         let is_there = rng.chance(2, 3);
         let mut on = || is_there && rng.chance(1, 2);
-        EnabledDiskFaults { slow: on(), full: on(), failing: on(), torn_writes: on(), damaged_tails: on() }
+        EnabledDiskFaults {
+            slow: on(),
+            full: on(),
+            failing: on(),
+            torn_writes: on(),
+            damaged_tails: on(),
+        }
     }
 }
 
@@ -62,7 +69,8 @@ pub(crate) fn plan_faults(
         (swarm.failing, SimDiskFault::Fail),
         (swarm.damaged_tails, SimDiskFault::DamageTail),
     ];
-    let possible: Vec<SimDiskFault> = kinds.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault).collect();
+    let possible: Vec<SimDiskFault> =
+        kinds.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault).collect();
     let mut at = from;
     loop {
         at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
@@ -75,11 +83,24 @@ pub(crate) fn plan_faults(
             SimDiskFault::DamageTail => {
                 // After the power loss, so that the damage hits the last write that survived.
                 let damage = SimFault::Disk(broker, fault);
-                plan.faults.extend([(at, SimFault::PowerLoss(broker)), (at, damage), (back, start)]);
+                plan.faults.extend([
+                    (at, SimFault::PowerLoss(broker)),
+                    (at, damage),
+                    (back, start),
+                ]);
             }
-            SimDiskFault::Slow(_) => plan.faults.extend([(at, SimFault::Disk(broker, fault)), (back, heal)]),
-            SimDiskFault::Full | SimDiskFault::Fail | SimDiskFault::Damage(..) | SimDiskFault::Heal => {
-                plan.faults.extend([(at, SimFault::Disk(broker, fault)), (back, heal), (back, start)]);
+            SimDiskFault::Slow(_) => {
+                plan.faults.extend([(at, SimFault::Disk(broker, fault)), (back, heal)])
+            }
+            SimDiskFault::Full
+            | SimDiskFault::Fail
+            | SimDiskFault::Damage(..)
+            | SimDiskFault::Heal => {
+                plan.faults.extend([
+                    (at, SimFault::Disk(broker, fault)),
+                    (back, heal),
+                    (back, start),
+                ]);
             }
         }
     }
@@ -90,7 +111,8 @@ pub(crate) fn is_allowed(world: &mut World, broker: BrokerId, fault: SimDiskFaul
     match fault {
         SimDiskFault::Full | SimDiskFault::Fail => has_complete_replica_without(world, broker),
         SimDiskFault::DamageTail => {
-            let is_down = world.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Off);
+            let is_down =
+                world.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Off);
             is_down && !links::any_link_broken(world) && is_healthy_except(world, &[broker])
         }
         SimDiskFault::Damage(damage, _) => corruption::is_allowed(world, broker, damage),
@@ -127,19 +149,34 @@ mod tests {
 
     fn planned_faults(swarm: EnabledDiskFaults) -> Vec<SimFault> {
         let mut plan = FaultPlan::default();
-        plan_faults(&mut plan, Prng::new(1), &BROKERS, swarm, Instant::ZERO, Instant::from_millis(60_000));
+        plan_faults(
+            &mut plan,
+            Prng::new(1),
+            &BROKERS,
+            swarm,
+            Instant::ZERO,
+            Instant::from_millis(60_000),
+        );
         plan.faults.into_iter().map(|(_, fault)| fault).collect()
     }
 
     #[test]
     fn a_class_that_is_off_is_not_drawn() {
-        assert!(planned_faults(EnabledDiskFaults { torn_writes: true, ..EnabledDiskFaults::default() }).is_empty());
+        assert!(
+            planned_faults(EnabledDiskFaults { torn_writes: true, ..EnabledDiskFaults::default() })
+                .is_empty()
+        );
         let slow = planned_faults(EnabledDiskFaults { slow: true, ..EnabledDiskFaults::default() });
-        let is_slow = |fault: &SimFault| matches!(fault, SimFault::Disk(_, SimDiskFault::Slow(_) | SimDiskFault::Heal));
+        let is_slow = |fault: &SimFault| {
+            matches!(fault, SimFault::Disk(_, SimDiskFault::Slow(_) | SimDiskFault::Heal))
+        };
         assert!(!slow.is_empty() && slow.iter().all(is_slow));
         let full = planned_faults(EnabledDiskFaults { full: true, ..EnabledDiskFaults::default() });
         assert_eq!(
-            full.iter().filter(|fault| matches!(fault, SimFault::Disk(_, SimDiskFault::Full))).count() * 3,
+            full.iter()
+                .filter(|fault| matches!(fault, SimFault::Disk(_, SimDiskFault::Full)))
+                .count()
+                * 3,
             full.len()
         );
     }
@@ -158,9 +195,15 @@ mod tests {
         world.kill_broker(broker);
         assert!(is_allowed(&mut world, broker, SimDiskFault::DamageTail));
         super::super::apply_fault(&mut world, &SimFault::Disk(BrokerId(3), SimDiskFault::Full));
-        assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "another is about to end");
+        assert!(
+            !is_allowed(&mut world, broker, SimDiskFault::DamageTail),
+            "another is about to end"
+        );
         super::super::apply_fault(&mut world, &SimFault::Disk(BrokerId(3), SimDiskFault::Heal));
         world.network.set_cut(BrokerId(1), BrokerId(3), true);
-        assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "the others do not hear each other");
+        assert!(
+            !is_allowed(&mut world, broker, SimDiskFault::DamageTail),
+            "the others do not hear each other"
+        );
     }
 }

@@ -18,12 +18,19 @@ pub(crate) struct FaultInjector<'a> {
 
 impl FaultInjector<'_> {
     /// Schedules `fault` in `at_us` microseconds, and `recovery` in `recover_ms` milliseconds.
-    pub(crate) fn schedule_with_recovery(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
+    pub(crate) fn schedule_with_recovery(
+        &mut self,
+        at_us: u64,
+        fault: SimFault,
+        recover_ms: u64,
+        recovery: SimFault,
+    ) {
         let at = instant_after_micros(self.world.now, at_us);
         if at >= self.until {
             return;
         }
-        let recover_at = instant_after_micros(self.world.now, recover_ms * 1_000).max(at).min(self.until);
+        let recover_at =
+            instant_after_micros(self.world.now, recover_ms * 1_000).max(at).min(self.until);
         self.schedule(at, fault);
         self.schedule(recover_at, recovery);
     }
@@ -42,7 +49,11 @@ impl FaultInjector<'_> {
     }
 
     /// A partition as a broker knows it.
-    pub(crate) fn partition_state(&self, broker: BrokerId, partition: PartitionId) -> Option<PartitionState> {
+    pub(crate) fn partition_state(
+        &self,
+        broker: BrokerId,
+        partition: PartitionId,
+    ) -> Option<PartitionState> {
         self.world.nodes[&broker].broker.as_ref()?.metadata_image().partition(partition).cloned()
     }
 

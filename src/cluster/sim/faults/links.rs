@@ -143,7 +143,8 @@ pub(crate) fn plan_faults(
             }
             PlannableFaultKind::Link(_) => {}
             PlannableFaultKind::Clients(fault) => {
-                let (from, to) = if rng.chance(1, 2) { (CLIENTS, broker) } else { (broker, CLIENTS) };
+                let (from, to) =
+                    if rng.chance(1, 2) { (CLIENTS, broker) } else { (broker, CLIENTS) };
                 plan.faults.push((at, SimFault::Link(from, to, fault)));
                 plan.faults.push((back, SimFault::Link(from, to, SimLinkFault::Heal)));
             }
@@ -154,15 +155,22 @@ pub(crate) fn plan_faults(
             }
             PlannableFaultKind::Clock => {
                 let range = SKEW_MS_MAX.unsigned_abs() * 2;
-                let skew_ms = i64::try_from(rng.next_between(0, range)).expect("a few minutes") - SKEW_MS_MAX;
-                plan.faults.extend([(at, SimFault::Skew(broker, skew_ms)), (back, SimFault::Skew(broker, 0))]);
+                let skew_ms =
+                    i64::try_from(rng.next_between(0, range)).expect("a few minutes") - SKEW_MS_MAX;
+                plan.faults.extend([
+                    (at, SimFault::Skew(broker, skew_ms)),
+                    (back, SimFault::Skew(broker, 0)),
+                ]);
             }
             PlannableFaultKind::ProcessKill => {
                 plan.faults.push((at, SimFault::KillAll));
                 for id in brokers {
                     // Most return soon, each at its own time, some after every session has expired.
-                    let pause_ms =
-                        if rng.chance(2, 3) { rng.next_between(20, 600) } else { rng.next_between(600, 5_000) };
+                    let pause_ms = if rng.chance(2, 3) {
+                        rng.next_between(20, 600)
+                    } else {
+                        rng.next_between(600, 5_000)
+                    };
                     plan.faults.push((at.plus_millis(pause_ms).min(until), SimFault::Start(*id)));
                 }
             }
@@ -173,9 +181,16 @@ pub(crate) fn plan_faults(
 /// The faults that a seed's classes allow.
 fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<PlannableFaultKind> {
     let late = SimLinkFault::Late(rng.next_between(DELAY_US_MIN, DELAY_US_MAX));
-    let lossy = SimLinkFault::Lose(u32::try_from(rng.next_between(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
+    let lossy = SimLinkFault::Lose(
+        u32::try_from(rng.next_between(LOSS_MIN, LOSS_MAX)).expect("less than a million"),
+    );
     let narrow = SimLinkFault::Narrow(rng.next_between(BANDWIDTH_MIN, BANDWIDTH_MAX));
-    let links = [(swarm.late, late), (swarm.lossy, lossy), (swarm.held, SimLinkFault::Hold), (swarm.narrow, narrow)];
+    let links = [
+        (swarm.late, late),
+        (swarm.lossy, lossy),
+        (swarm.held, SimLinkFault::Hold),
+        (swarm.narrow, narrow),
+    ];
     let links = links.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault);
     let mut kinds: Vec<PlannableFaultKind> = links.clone().map(PlannableFaultKind::Link).collect();
     if swarm.clients {
@@ -194,17 +209,22 @@ fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<PlannableFa
 /// Whether Kafka's guarantees survive a link fault now: a broker without a connection can soon leave ISRs.
 pub(crate) fn is_allowed(world: &mut World, (from, to): Link, fault: SimLinkFault) -> bool {
     let is_harmless = fault == SimLinkFault::Heal || from == CLIENTS || to == CLIENTS;
-    is_harmless || has_complete_replica_without(world, from) && has_complete_replica_without(world, to)
+    is_harmless
+        || has_complete_replica_without(world, from) && has_complete_replica_without(world, to)
 }
 
 /// Whether a link between brokers has a fault that can keep messages from arriving.
 pub(crate) fn any_link_broken(world: &World) -> bool {
-    world.network.has_cuts() || world.links.faulty_links().any(|((from, to), _)| from != CLIENTS && to != CLIENTS)
+    world.network.has_cuts()
+        || world.links.faulty_links().any(|((from, to), _)| from != CLIENTS && to != CLIENTS)
 }
 
 /// Heals the links between brokers.
 pub(crate) fn heal_peer_links(world: &mut World) {
-    heal_targets(world, |target| matches!(target, FaultTarget::Link((from, to)) if *from != CLIENTS && *to != CLIENTS));
+    heal_targets(
+        world,
+        |target| matches!(target, FaultTarget::Link((from, to)) if *from != CLIENTS && *to != CLIENTS),
+    );
 }
 
 /// Ends every fault, except that brokers are down or suspended.
@@ -214,7 +234,8 @@ pub(crate) fn heal_all(world: &mut World) {
 
 fn heal_targets(world: &mut World, is_healed: fn(&FaultTarget) -> bool) {
     world.network.heal();
-    let targets: BTreeSet<FaultTarget> = world.faults.injected().map(Fault::target).filter(is_healed).collect();
+    let targets: BTreeSet<FaultTarget> =
+        world.faults.injected().map(Fault::target).filter(is_healed).collect();
     for target in targets {
         world.edit_faults(FaultEdit::Heal(target));
     }

@@ -136,7 +136,13 @@ pub struct FaultPlan {
 
 impl FaultPlan {
     /// Draws faults from one moment to another.
-    pub fn random(mut rng: Prng, brokers: &[BrokerId], swarm: Swarm, from: Instant, until: Instant) -> FaultPlan {
+    pub fn random(
+        mut rng: Prng,
+        brokers: &[BrokerId],
+        swarm: Swarm,
+        from: Instant,
+        until: Instant,
+    ) -> FaultPlan {
         let mut plan = FaultPlan::default();
         let mut at = from;
         loop {
@@ -155,7 +161,13 @@ impl FaultPlan {
     }
 
     /// Adds replaced disks, in a quarter of all seeds.
-    pub(crate) fn plan_wipes(&mut self, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
+    pub(crate) fn plan_wipes(
+        &mut self,
+        mut rng: Prng,
+        brokers: &[BrokerId],
+        from: Instant,
+        until: Instant,
+    ) {
         if !rng.chance(1, 4) {
             return;
         }
@@ -180,7 +192,12 @@ impl FaultPlan {
 }
 
 /// What a seed's classes allow, each fault with what ends it.
-fn candidate_faults(swarm: Swarm, broker: BrokerId, other: BrokerId, slow_us: u64) -> Vec<(SimFault, SimFault)> {
+fn candidate_faults(
+    swarm: Swarm,
+    broker: BrokerId,
+    other: BrokerId,
+    slow_us: u64,
+) -> Vec<(SimFault, SimFault)> {
     let is_pair = broker != other;
     let kinds = [
         (swarm.kills, SimFault::Kill(broker), SimFault::Start(broker)),
@@ -192,7 +209,11 @@ fn candidate_faults(swarm: Swarm, broker: BrokerId, other: BrokerId, slow_us: u6
         (swarm.cuts, SimFault::Isolate(broker), SimFault::HealLinks),
         (swarm.slow_links && is_pair, SimFault::Slow(broker, other, slow_us), SimFault::HealLinks),
     ];
-    kinds.into_iter().filter(|(on, _, _)| *on).map(|(_, fault, recovery)| (fault, recovery)).collect()
+    kinds
+        .into_iter()
+        .filter(|(on, _, _)| *on)
+        .map(|(_, fault, recovery)| (fault, recovery))
+        .collect()
 }
 
 impl world::SimFaultInjector for SimFault {
@@ -205,12 +226,14 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     let is_allowed = match fault {
         SimFault::PowerLoss(broker) => {
             is_cluster_healthy(world)
-                || !has_unsynced_data(world, *broker) && has_complete_replica_without(world, *broker)
+                || !has_unsynced_data(world, *broker)
+                    && has_complete_replica_without(world, *broker)
         }
         SimFault::Wipe(broker) => is_cluster_healthy(world) && can_elect_without(world, *broker),
-        SimFault::Kill(broker) | SimFault::Stop(broker) | SimFault::Suspend(broker) | SimFault::Isolate(broker) => {
-            has_complete_replica_without(world, *broker)
-        }
+        SimFault::Kill(broker)
+        | SimFault::Stop(broker)
+        | SimFault::Suspend(broker)
+        | SimFault::Isolate(broker) => has_complete_replica_without(world, *broker),
         SimFault::Cut(a, b) | SimFault::CutOneWay(a, b) => {
             has_complete_replica_without(world, *a) && has_complete_replica_without(world, *b)
         }
@@ -234,7 +257,8 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     let before = SimFaultStateSnapshot::capture(world);
     let outcome = apply_fault(world, fault);
     // Faults without an effect do not count; a dropped message takes effect only later.
-    if matches!(fault, SimFault::DropNext { .. }) || before != SimFaultStateSnapshot::capture(world) {
+    if matches!(fault, SimFault::DropNext { .. }) || before != SimFaultStateSnapshot::capture(world)
+    {
         *world.counts.entry(summary_label(fault)).or_default() += 1;
     }
     outcome
@@ -274,7 +298,11 @@ impl SimFaultStateSnapshot {
         };
         SimFaultStateSnapshot {
             brokers: world.nodes.values().map(broker).collect(),
-            network: world.network.faulty_links().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
+            network: world
+                .network
+                .faulty_links()
+                .map(|(ends, link)| (ends, link.is_cut, link.delay_us_max))
+                .collect(),
             links: world.links.faulty_links().collect(),
         }
     }
@@ -292,7 +320,8 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         SimFault::CutOneWay(from, to) => world.network.link_mut(from, to).is_cut = true,
         SimFault::Cut(a, b) => world.network.set_cut(a, b, true),
         SimFault::Isolate(broker) => {
-            let others: Vec<BrokerId> = world.nodes.keys().copied().filter(|other| *other != broker).collect();
+            let others: Vec<BrokerId> =
+                world.nodes.keys().copied().filter(|other| *other != broker).collect();
             for other in others {
                 world.network.set_cut(broker, other, true);
             }
@@ -311,13 +340,17 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
             corruption::inject(world, broker, damage, position)
         }
         // These have the effect of their commands.
-        SimFault::Disk(..) | SimFault::Link(..) | SimFault::DropNext { .. } | SimFault::Skew(..) => {
+        SimFault::Disk(..)
+        | SimFault::Link(..)
+        | SimFault::DropNext { .. }
+        | SimFault::Skew(..) => {
             let edits = fault_edits(&commands::to_command(*fault, world.node_counts()));
             edits.into_iter().flatten().for_each(|edit| world.edit_faults(edit));
         }
         SimFault::KillAll => {
             let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
-            let died_healthy_at = (has_all_voters && is_cluster_healthy(world)).then_some(world.now);
+            let died_healthy_at =
+                (has_all_voters && is_cluster_healthy(world)).then_some(world.now);
             world.nodes.values_mut().for_each(|node| node.killed_in_sync_at = died_healthy_at);
             let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
             ids.into_iter().for_each(|id| world.kill_broker(id));
@@ -339,7 +372,9 @@ pub(crate) fn has_complete_replica_without(world: &mut World, broker: BrokerId) 
     without.retain(|id| *id != broker);
     // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
     without.is_empty()
-        || !links::any_link_broken(world) && is_healthy_except(world, &without) && !has_unapplied_metadata(world)
+        || !links::any_link_broken(world)
+            && is_healthy_except(world, &without)
+            && !has_unapplied_metadata(world)
 }
 
 /// Whether the metadata log has records that no broker has applied: they may fence a broker that still counts as in sync.
@@ -352,7 +387,8 @@ fn has_unapplied_metadata(world: &World) -> bool {
 /// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
 pub(crate) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
     let lost = refresh_brokers_missing_records(world);
-    let stays = |node: &SimBroker| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
+    let stays =
+        |node: &SimBroker| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
     lost.iter().all(|id| *id == broker)
         && can_elect_without(world, broker)
         && world.nodes.iter().all(|(id, node)| *id == broker || stays(node))
@@ -361,10 +397,12 @@ pub(crate) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
 /// Whether a majority of the voters has its disk without a broker: a voter with a replaced disk votes again only after
 /// the others have added it (KIP-853).
 pub(crate) fn can_elect_without(world: &World, broker: BrokerId) -> bool {
-    let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
+    let images =
+        world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
     let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
     let has_its_disk = |(id, directory): &(&BrokerId, &DirectoryId)| {
-        **id != broker && world.nodes.get(*id).is_some_and(|node| node.config.directory == **directory)
+        **id != broker
+            && world.nodes.get(*id).is_some_and(|node| node.config.directory == **directory)
     };
     image.voters.iter().filter(has_its_disk).count() > image.voters.len() / 2
 }
@@ -375,7 +413,9 @@ pub(crate) fn lacks_majority_for_recovery(world: &World, down: BrokerId) -> bool
     let running = || world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
     let images = running().map(|(_, broker)| broker.metadata_image());
     let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
-    let is_recovering = |id: BrokerId| running().any(|(other, broker)| other == id && broker.quorum().is_recovering());
+    let is_recovering = |id: BrokerId| {
+        running().any(|(other, broker)| other == id && broker.quorum().is_recovering())
+    };
     let recovering = image.voters.iter().filter(|(id, _)| is_recovering(**id)).count();
     let available = image.voters.iter().filter(|(id, _)| **id != down).count() - recovering;
     recovering > 0 && available <= image.voters.len() / 2
@@ -414,9 +454,13 @@ pub(crate) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
             && node.broker.as_ref().is_some_and(|broker| {
                 // A broker in controlled shutdown counts as stopped.
                 let stays = !broker.is_shutting_down();
-                let mut partitions =
-                    broker.metadata_image().topics.values().flat_map(|topic| topic.partitions.values());
-                let is_in = |id: &BrokerId, isr: &[BrokerId]| isr.contains(id) || without.contains(id);
+                let mut partitions = broker
+                    .metadata_image()
+                    .topics
+                    .values()
+                    .flat_map(|topic| topic.partitions.values());
+                let is_in =
+                    |id: &BrokerId, isr: &[BrokerId]| isr.contains(id) || without.contains(id);
                 stays
                     && broker.has_joined()
                     && partitions.all(|state| state.replicas.iter().all(|id| is_in(id, &state.isr)))

@@ -76,11 +76,25 @@ impl Nemesis {
         };
         let cooldown_until = Instant::ZERO;
         let vote_loss = vote_loss.chance(1, 8).then_some(vote_loss);
-        Nemesis { rng, until, kinds, votes: Vec::new(), voting_epoch: 0, scenario: None, cooldown_until, vote_loss }
+        Nemesis {
+            rng,
+            until,
+            kinds,
+            votes: Vec::new(),
+            voting_epoch: 0,
+            scenario: None,
+            cooldown_until,
+            vote_loss,
+        }
     }
 
     /// After a step. New faults are added to the plan too.
-    pub(crate) fn on_step(&mut self, world: &mut World, plan: &mut FaultPlan, outcome: &SimStepOutcome) {
+    pub(crate) fn on_step(
+        &mut self,
+        world: &mut World,
+        plan: &mut FaultPlan,
+        outcome: &SimStepOutcome,
+    ) {
         let Some(broker) = outcome.stepped.filter(|_| world.now < self.until) else { return };
         for event in &outcome.events {
             let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
@@ -102,20 +116,31 @@ impl Nemesis {
                         inject_voter_restart(&mut injector, &mut self.votes);
                     }
                 }
-                EventKind::Registered { .. } if self.kinds.new_brokers => isolate_new_broker(&mut injector, broker),
+                EventKind::Registered { .. } if self.kinds.new_brokers => {
+                    isolate_new_broker(&mut injector, broker)
+                }
                 EventKind::BecameLeader { partition, leader_epoch, .. }
                     if self.kinds.new_leaders && leader_epoch > 0 && self.scenario.is_none() =>
                 {
                     maybe_kill_new_leader(&mut injector, broker, partition);
                 }
-                EventKind::LeaderElected { .. } | EventKind::IsrChanged { .. } | EventKind::TopicCreated { .. }
+                EventKind::LeaderElected { .. }
+                | EventKind::IsrChanged { .. }
+                | EventKind::TopicCreated { .. }
                     if self.kinds.controllers && injector.rng.chance(1, 12) =>
                 {
                     let recover_ms = injector.rng.next_between(50, 3_000);
                     let at_us = injector.rng.next_between(0, 1_500);
-                    injector.schedule_with_recovery(at_us, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
+                    injector.schedule_with_recovery(
+                        at_us,
+                        SimFault::Kill(broker),
+                        recover_ms,
+                        SimFault::Start(broker),
+                    );
                 }
-                EventKind::Appended { partition, .. } => self.on_append(world, plan, broker, partition),
+                EventKind::Appended { partition, .. } => {
+                    self.on_append(world, plan, broker, partition)
+                }
                 EventKind::MetadataCommitted { offset, .. } => {
                     let Some(rng) = &mut self.vote_loss else { continue };
                     let mut injector = FaultInjector { rng, world, plan, until: self.until };
@@ -129,8 +154,21 @@ impl Nemesis {
     }
 
     /// A leader has appended records.
-    fn on_append(&mut self, world: &mut World, plan: &mut FaultPlan, leader: BrokerId, partition: PartitionId) {
-        let NemesisFaultKinds { writers, power_losses, catching_up, one_way_leaders, scenarios, .. } = self.kinds;
+    fn on_append(
+        &mut self,
+        world: &mut World,
+        plan: &mut FaultPlan,
+        leader: BrokerId,
+        partition: PartitionId,
+    ) {
+        let NemesisFaultKinds {
+            writers,
+            power_losses,
+            catching_up,
+            one_way_leaders,
+            scenarios,
+            ..
+        } = self.kinds;
         let is_cooled_down = world.now >= self.cooldown_until;
         let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
         let Some(state) = injector.partition_state(leader, partition) else { return };
@@ -140,7 +178,8 @@ impl Nemesis {
             }
             return;
         }
-        let followers: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| *id != leader).collect();
+        let followers: Vec<BrokerId> =
+            state.replicas.iter().copied().filter(|id| *id != leader).collect();
         let Some(follower) = injector.rng.choose(&followers).copied() else { return };
         if power_losses && injector.rng.chance(1, 100) {
             let at_us = injector.rng.next_between(500, 30_000);
@@ -154,11 +193,20 @@ impl Nemesis {
         } else if writers && injector.rng.chance(1, 400) {
             let at_us = injector.rng.next_between(60, 900);
             let recover_ms = injector.rng.next_between(20, 1_500);
-            injector.schedule_with_recovery(at_us, SimFault::Kill(follower), recover_ms, SimFault::Start(follower));
+            injector.schedule_with_recovery(
+                at_us,
+                SimFault::Kill(follower),
+                recover_ms,
+                SimFault::Start(follower),
+            );
         } else if one_way_leaders && is_cooled_down && injector.rng.chance(1, 60) {
             cut_leader_from_controller(&mut injector, leader);
             self.cooldown_until = world.now.plus_millis(4_000);
-        } else if scenarios && is_cooled_down && self.scenario.is_none() && injector.rng.chance(1, 20) {
+        } else if scenarios
+            && is_cooled_down
+            && self.scenario.is_none()
+            && injector.rng.chance(1, 20)
+        {
             self.scenario = FaultScenario::begin(&mut injector, leader, partition, &state);
             self.cooldown_until = world.now.plus_millis(6_000);
         } else if self.scenario.as_ref().is_some_and(|_| is_cooled_down) {
@@ -171,10 +219,15 @@ impl Nemesis {
 /// Two candidates have the same epoch, and a voter has its vote for one of them on disk. The elected candidate is cut
 /// off, and the voter restarts before the other candidate asks it again.
 fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId, BrokerId)>) {
-    let candidates: Vec<BrokerId> =
-        votes.iter().filter(|(voter, candidate)| voter == candidate).map(|(voter, _)| *voter).collect();
-    let Some((voter, elected)) =
-        votes.iter().copied().find(|(voter, candidate)| voter != candidate && !candidates.contains(voter))
+    let candidates: Vec<BrokerId> = votes
+        .iter()
+        .filter(|(voter, candidate)| voter == candidate)
+        .map(|(voter, _)| *voter)
+        .collect();
+    let Some((voter, elected)) = votes
+        .iter()
+        .copied()
+        .find(|(voter, candidate)| voter != candidate && !candidates.contains(voter))
     else {
         return;
     };
@@ -182,7 +235,12 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
     votes.clear();
     let end_ms = injector.rng.next_between(200, 500);
     injector.schedule_with_recovery(0, SimFault::Cut(elected, rival), end_ms, SimFault::HealLinks);
-    injector.schedule_with_recovery(0, SimFault::CutOneWay(elected, voter), end_ms, SimFault::HealLinks);
+    injector.schedule_with_recovery(
+        0,
+        SimFault::CutOneWay(elected, voter),
+        end_ms,
+        SimFault::HealLinks,
+    );
     let paused_ms = injector.rng.next_between(5, 9);
     injector.schedule_with_recovery(
         0,
@@ -190,7 +248,8 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
         paused_ms + 1,
         SimFault::HealOneWay(rival, voter),
     );
-    let end = if injector.rng.chance(1, 2) { SimFault::Kill(voter) } else { SimFault::PowerLoss(voter) };
+    let end =
+        if injector.rng.chance(1, 2) { SimFault::Kill(voter) } else { SimFault::PowerLoss(voter) };
     injector.schedule_with_recovery(4_000, end, paused_ms, SimFault::Start(voter));
 }
 
@@ -199,16 +258,23 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
 /// reaches only the voter that forgot, which cannot answer. Returns whether this was done.
 fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i64) -> bool {
     let world = &*injector.world;
-    let Some(image) = world.nodes[&leader].broker.as_ref().map(|broker| broker.metadata_image()) else { return false };
-    let has_all =
-        |id: &BrokerId| world.nodes[id].disk.log(LogId::METADATA).is_some_and(|log| log.end_offset >= committed);
+    let Some(image) = world.nodes[&leader].broker.as_ref().map(|broker| broker.metadata_image())
+    else {
+        return false;
+    };
+    let has_all = |id: &BrokerId| {
+        world.nodes[id].disk.log(LogId::METADATA).is_some_and(|log| log.end_offset >= committed)
+    };
     let (with_record, without_record): (Vec<BrokerId>, Vec<BrokerId>) =
         image.voters.keys().copied().filter(|id| *id != leader).partition(has_all);
     let is_majority = without_record.len() + 1 > image.voters.len() / 2;
-    let Some(damaged_voter) = with_record.first().copied().filter(|_| is_majority && injector.rng.chance(1, 8)) else {
+    let Some(damaged_voter) =
+        with_record.first().copied().filter(|_| is_majority && injector.rng.chance(1, 8))
+    else {
         return false;
     };
-    let position = u32::try_from(injector.rng.next_between(0, u64::from(u32::MAX))).expect("32 bits");
+    let position =
+        u32::try_from(injector.rng.next_between(0, u64::from(u32::MAX))).expect("32 bits");
     let soon_ms = injector.random_ms(20, 300);
     let late_ms = injector.random_ms(1_000, 2_500);
     let is_cut_off = injector.rng.chance(1, 2);
@@ -225,10 +291,21 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
         });
     }
     injector.schedule_with_recovery(0, SimFault::KillAll, soon_ms, SimFault::Start(damaged_voter));
-    let damage = SimFault::Disk(damaged_voter, SimDiskFault::Damage(DiskDamageKind::Quorum, position));
-    injector.schedule_with_recovery(0, damage, if is_cut_off { soon_ms } else { late_ms }, SimFault::Start(leader));
-    let others: Vec<BrokerId> =
-        injector.world.nodes.keys().copied().filter(|id| *id != leader && *id != damaged_voter).collect();
+    let damage =
+        SimFault::Disk(damaged_voter, SimDiskFault::Damage(DiskDamageKind::Quorum, position));
+    injector.schedule_with_recovery(
+        0,
+        damage,
+        if is_cut_off { soon_ms } else { late_ms },
+        SimFault::Start(leader),
+    );
+    let others: Vec<BrokerId> = injector
+        .world
+        .nodes
+        .keys()
+        .copied()
+        .filter(|id| *id != leader && *id != damaged_voter)
+        .collect();
     for id in others {
         let recover_ms = if with_record.contains(&id) { late_ms } else { soon_ms };
         let back = instant_after_micros(injector.world.now, recover_ms * 1_000).min(injector.until);
@@ -239,14 +316,24 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
 
 fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
     let Some(controller) = injector.controller() else { return };
-    let others: Vec<BrokerId> =
-        injector.world.nodes.keys().copied().filter(|id| *id != broker && *id != controller).collect();
+    let others: Vec<BrokerId> = injector
+        .world
+        .nodes
+        .keys()
+        .copied()
+        .filter(|id| *id != broker && *id != controller)
+        .collect();
     if !injector.rng.chance(1, 2) {
         return;
     }
     let recover_ms = injector.rng.next_between(100, 1_500);
     for other in others {
-        injector.schedule_with_recovery(0, SimFault::CutOneWay(broker, other), recover_ms, SimFault::HealLinks);
+        injector.schedule_with_recovery(
+            0,
+            SimFault::CutOneWay(broker, other),
+            recover_ms,
+            SimFault::HealLinks,
+        );
     }
 }
 
@@ -258,11 +345,21 @@ fn maybe_kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partiti
     let Some(state) = injector.partition_state(broker, partition) else { return };
     for follower in state.replicas.into_iter().filter(|id| *id != broker) {
         if injector.rng.chance(2, 3) {
-            injector.schedule_with_recovery(0, SimFault::CutOneWay(broker, follower), end_ms, SimFault::HealLinks);
+            injector.schedule_with_recovery(
+                0,
+                SimFault::CutOneWay(broker, follower),
+                end_ms,
+                SimFault::HealLinks,
+            );
         }
     }
     let recover_ms = end_ms + injector.rng.next_between(500, 3_000);
-    injector.schedule_with_recovery(end_ms * 1_000, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
+    injector.schedule_with_recovery(
+        end_ms * 1_000,
+        SimFault::Kill(broker),
+        recover_ms,
+        SimFault::Start(broker),
+    );
 }
 
 /// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and kills it. Returns whether it did.
@@ -274,7 +371,9 @@ fn kill_leader_during_follower_catch_up(
 ) -> bool {
     let world = &*injector.world;
     let is_up = |id: &BrokerId| world.nodes[id].power == SimProcessState::On;
-    let end = |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map_or(0, |log| log.end_offset);
+    let end = |id: &BrokerId| {
+        world.nodes[id].disk.partition_log(partition).map_or(0, |log| log.end_offset)
+    };
     let successor = state.isr.iter().copied().find(|id| *id != leader && is_up(id));
     let lagging = state.replicas.iter().copied().find(|id| !state.isr.contains(id) && is_up(id));
     let (Some(successor), Some(lagging)) = (successor, lagging) else { return false };
@@ -285,14 +384,26 @@ fn kill_leader_during_follower_catch_up(
     }
     let at_us = injector.rng.next_between(300, 4_000);
     let recover_ms = injector.rng.next_between(1_500, 4_000);
-    injector.schedule_with_recovery(0, SimFault::CutOneWay(leader, successor), recover_ms, SimFault::HealLinks);
-    injector.schedule_with_recovery(at_us, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
+    injector.schedule_with_recovery(
+        0,
+        SimFault::CutOneWay(leader, successor),
+        recover_ms,
+        SimFault::HealLinks,
+    );
+    injector.schedule_with_recovery(
+        at_us,
+        SimFault::Kill(leader),
+        recover_ms,
+        SimFault::Start(leader),
+    );
     true
 }
 
 /// A leader and the controller are cut off until the leader is replaced. Then the leader reaches the controller, but still gets nothing.
 fn cut_leader_from_controller(injector: &mut FaultInjector, leader: BrokerId) {
-    let Some(controller) = injector.controller().filter(|controller| *controller != leader) else { return };
+    let Some(controller) = injector.controller().filter(|controller| *controller != leader) else {
+        return;
+    };
     let reconnect_ms = injector.rng.next_between(650, 1_000);
     let end_ms = reconnect_ms + injector.rng.next_between(500, 1_800);
     injector.schedule_with_recovery(
@@ -311,7 +422,9 @@ fn cut_leader_from_controller(injector: &mut FaultInjector, leader: BrokerId) {
 
 fn high_watermark(world: &World, broker: BrokerId, partition: PartitionId) -> i64 {
     let node = &world.nodes[&broker];
-    let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
-    let snapshot = node.broker.as_ref().and_then(|broker| broker.replica_manager().snapshot(&scope).pop());
+    let scope =
+        BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
+    let snapshot =
+        node.broker.as_ref().and_then(|broker| broker.replica_manager().snapshot(&scope).pop());
     snapshot.map_or(i64::MAX, |replica| replica.high_watermark)
 }

@@ -21,7 +21,13 @@ const DURATION_MS_MIN: u64 = 100;
 const DURATION_MS_MAX: u64 = 6_000;
 
 /// Adds such partitions of the cluster to a plan, in a third of all seeds.
-pub(crate) fn plan_faults(plan: &mut FaultPlan, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
+pub(crate) fn plan_faults(
+    plan: &mut FaultPlan,
+    mut rng: Prng,
+    brokers: &[BrokerId],
+    from: Instant,
+    until: Instant,
+) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -42,20 +48,28 @@ pub(crate) fn plan_faults(plan: &mut FaultPlan, mut rng: Prng, brokers: &[Broker
 fn random_links_to_cut(rng: &mut Prng, brokers: &[BrokerId]) -> Vec<(BrokerId, BrokerId)> {
     let mut order = brokers.to_vec();
     rng.shuffle(&mut order);
-    let pairs = |sides: &[(usize, usize)]| sides.iter().map(|(one, other)| (order[*one], order[*other])).collect();
-    let all = || (0..order.len()).flat_map(|one| (one + 1..order.len()).map(move |other| (one, other)));
+    let pairs = |sides: &[(usize, usize)]| {
+        sides.iter().map(|(one, other)| (order[*one], order[*other])).collect()
+    };
+    let all =
+        || (0..order.len()).flat_map(|one| (one + 1..order.len()).map(move |other| (one, other)));
     let half = order.len() / 2;
     match rng.next_between(0, 2) {
-        0 => pairs(&all().filter(|(one, other)| (*one < half) != (*other < half)).collect::<Vec<_>>()),
+        0 => pairs(
+            &all().filter(|(one, other)| (*one < half) != (*other < half)).collect::<Vec<_>>(),
+        ),
         1 => {
             // The last one is the bridge.
             let bridge = order.len() - 1;
             let side = bridge / 2;
-            let is_across = |(one, other): &(usize, usize)| *other != bridge && (*one < side) != (*other < side);
+            let is_across = |(one, other): &(usize, usize)| {
+                *other != bridge && (*one < side) != (*other < side)
+            };
             pairs(&all().filter(is_across).collect::<Vec<_>>())
         }
         _ => {
-            let is_apart = |(one, other): &(usize, usize)| other - one > 1 && other - one < order.len() - 1;
+            let is_apart =
+                |(one, other): &(usize, usize)| other - one > 1 && other - one < order.len() - 1;
             pairs(&all().filter(is_apart).collect::<Vec<_>>())
         }
     }
@@ -64,10 +78,12 @@ fn random_links_to_cut(rng: &mut Prng, brokers: &[BrokerId]) -> Vec<(BrokerId, B
 /// The present shape of a cluster, by the cuts between its brokers; `None` if all are connected.
 pub(crate) fn topology_label(world: &World) -> Option<&'static str> {
     let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
-    let are_connected =
-        |one: BrokerId, other: BrokerId| !world.network.is_cut(one, other) && !world.network.is_cut(other, one);
-    let neighbours =
-        |one: BrokerId| ids.iter().copied().filter(move |other| *other != one && are_connected(one, *other));
+    let are_connected = |one: BrokerId, other: BrokerId| {
+        !world.network.is_cut(one, other) && !world.network.is_cut(other, one)
+    };
+    let neighbours = |one: BrokerId| {
+        ids.iter().copied().filter(move |other| *other != one && are_connected(one, *other))
+    };
     if ids.iter().all(|id| neighbours(*id).count() == ids.len() - 1) {
         return None;
     }
@@ -98,7 +114,8 @@ mod tests {
         let mut seen = BTreeSet::new();
         for seed in 0..200 {
             let mut rng = Prng::new(seed);
-            let mut world = World::new(seed, 3 + i32::try_from(seed % 3).expect("small"), Timing::Lab);
+            let mut world =
+                World::new(seed, 3 + i32::try_from(seed % 3).expect("small"), Timing::Lab);
             let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
             assert_eq!(topology_label(&world), None);
             for (one, other) in random_links_to_cut(&mut rng, &ids) {

@@ -61,7 +61,10 @@ pub(crate) fn plan_faults(
     until: Instant,
 ) {
     let kinds = [
-        (repeated.reordering, plan_reordering as fn(&mut FaultPlan, &mut Prng, &[BrokerId], Instant, Instant)),
+        (
+            repeated.reordering,
+            plan_reordering as fn(&mut FaultPlan, &mut Prng, &[BrokerId], Instant, Instant),
+        ),
         (repeated.crash_loops, plan_crash_loop),
         (repeated.retry_storms, plan_cluster_outage),
     ];
@@ -78,26 +81,47 @@ pub(crate) fn plan_faults(
 }
 
 /// A link reorders for a while.
-fn plan_reordering(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
+fn plan_reordering(
+    plan: &mut FaultPlan,
+    rng: &mut Prng,
+    brokers: &[BrokerId],
+    at: Instant,
+    until: Instant,
+) {
     let (from, to) = random_link(rng, brokers);
-    let share = u32::try_from(rng.next_between(REORDERED_MIN, REORDERED_MAX)).expect("less than a million");
-    let recover_at = at.plus_millis(rng.next_between(REORDERING_MS_MIN, REORDERING_MS_MAX)).min(until);
+    let share =
+        u32::try_from(rng.next_between(REORDERED_MIN, REORDERED_MAX)).expect("less than a million");
+    let recover_at =
+        at.plus_millis(rng.next_between(REORDERING_MS_MIN, REORDERING_MS_MAX)).min(until);
     let is_clients = from == CLIENTS || to == CLIENTS;
-    let recovery =
-        if is_clients { SimFault::Link(from, to, SimLinkFault::Heal) } else { SimFault::HealOneWay(from, to) };
-    plan.faults.extend([(at, SimFault::Link(from, to, SimLinkFault::Reorder(share))), (recover_at, recovery)]);
+    let recovery = if is_clients {
+        SimFault::Link(from, to, SimLinkFault::Heal)
+    } else {
+        SimFault::HealOneWay(from, to)
+    };
+    plan.faults.extend([
+        (at, SimFault::Link(from, to, SimLinkFault::Reorder(share))),
+        (recover_at, recovery),
+    ]);
 }
 
 /// Two brokers, or a broker and its clients.
 fn random_link(rng: &mut Prng, brokers: &[BrokerId]) -> Link {
     let broker = *rng.choose(brokers).expect("a cluster has brokers");
-    let others: Vec<BrokerId> = brokers.iter().copied().filter(|other| *other != broker).chain([CLIENTS]).collect();
+    let others: Vec<BrokerId> =
+        brokers.iter().copied().filter(|other| *other != broker).chain([CLIENTS]).collect();
     let other = *rng.choose(&others).expect("clients at least");
     if rng.chance(1, 2) { (broker, other) } else { (other, broker) }
 }
 
 /// Restarts a broker several times, and kills it each time.
-fn plan_crash_loop(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
+fn plan_crash_loop(
+    plan: &mut FaultPlan,
+    rng: &mut Prng,
+    brokers: &[BrokerId],
+    at: Instant,
+    until: Instant,
+) {
     let broker = *rng.choose(brokers).expect("a cluster has brokers");
     let mut at = at;
     for _ in 0..rng.next_between(RESTARTS_MIN, RESTARTS_MAX) {
@@ -111,7 +135,13 @@ fn plan_crash_loop(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], a
 }
 
 /// Clients get no responses for a while: all brokers are down, or all their links to clients are stopped.
-fn plan_cluster_outage(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
+fn plan_cluster_outage(
+    plan: &mut FaultPlan,
+    rng: &mut Prng,
+    brokers: &[BrokerId],
+    at: Instant,
+    until: Instant,
+) {
     let recover_at = at.plus_millis(rng.next_between(OUTAGE_MS_MIN, OUTAGE_MS_MAX)).min(until);
     if rng.chance(1, 2) {
         plan.faults.push((at, SimFault::KillAll));

@@ -20,7 +20,12 @@ pub(crate) enum FaultScenario {
     /// killed when it has become the leader.
     DivergentTails { partition: PartitionId, first: BrokerId },
     /// A follower is cut off with records that its leader then loses. The leader leads again when it reconnects (KIP-320).
-    StaleFollower { partition: PartitionId, leader: BrokerId, follower: BrokerId, phase: StaleFollowerPhase },
+    StaleFollower {
+        partition: PartitionId,
+        leader: BrokerId,
+        follower: BrokerId,
+        phase: StaleFollowerPhase,
+    },
 }
 
 /// The phases of [`FaultScenario::StaleFollower`].
@@ -51,16 +56,25 @@ impl FaultScenario {
             return Some(begin_divergent_tails(injector, partition, leader, next));
         }
         // If possible, the follower that is cut off is not a voter.
-        let is_voter = |id: &BrokerId| injector.world.nodes[id].config.initial_voters.contains_key(id);
-        let (follower, other) = if is_voter(&last) && !is_voter(&next) { (next, last) } else { (last, next) };
+        let is_voter =
+            |id: &BrokerId| injector.world.nodes[id].config.initial_voters.contains_key(id);
+        let (follower, other) =
+            if is_voter(&last) && !is_voter(&next) { (next, last) } else { (last, next) };
         Some(begin_stale_follower(injector, partition, leader, follower, other))
     }
 
     /// Handles an event. Returns whether the scenario is over.
-    pub(crate) fn on_event(&mut self, injector: &mut FaultInjector, broker: BrokerId, event: &EventKind) -> bool {
+    pub(crate) fn on_event(
+        &mut self,
+        injector: &mut FaultInjector,
+        broker: BrokerId,
+        event: &EventKind,
+    ) -> bool {
         match self {
             FaultScenario::DivergentTails { partition, first } => match *event {
-                EventKind::BecameLeader { partition: now, .. } if now == *partition && broker != *first => {
+                EventKind::BecameLeader { partition: now, .. }
+                    if now == *partition && broker != *first =>
+                {
                     let end_ms = injector.random_ms(60, 700);
                     for id in other_brokers(injector, broker) {
                         injector.schedule_with_recovery(
@@ -86,22 +100,25 @@ impl FaultScenario {
                 let leader = *leader;
                 let follower = *follower;
                 match (*phase, event) {
-                    (StaleFollowerPhase::NewLeader, EventKind::BecameLeader { partition: now, .. })
-                        if *now == partition && broker != leader =>
-                    {
+                    (
+                        StaleFollowerPhase::NewLeader,
+                        EventKind::BecameLeader { partition: now, .. },
+                    ) if *now == partition && broker != leader => {
                         *phase = StaleFollowerPhase::Isr;
                         false
                     }
-                    (StaleFollowerPhase::Isr, EventKind::IsrChanged { partition: now, isr, .. })
-                        if *now == partition && isr.contains(&leader) && isr.len() > 1 =>
-                    {
+                    (
+                        StaleFollowerPhase::Isr,
+                        EventKind::IsrChanged { partition: now, isr, .. },
+                    ) if *now == partition && isr.contains(&leader) && isr.len() > 1 => {
                         *phase = StaleFollowerPhase::OldLeader;
                         stop_current_leader(injector, partition, leader, broker);
                         false
                     }
-                    (StaleFollowerPhase::OldLeader, EventKind::BecameLeader { partition: now, .. })
-                        if *now == partition && broker == leader =>
-                    {
+                    (
+                        StaleFollowerPhase::OldLeader,
+                        EventKind::BecameLeader { partition: now, .. },
+                    ) if *now == partition && broker == leader => {
                         reconnect_follower(injector, leader, follower);
                         true
                     }
@@ -127,7 +144,12 @@ fn begin_divergent_tails(
         SimFault::HealOneWay(leader, next),
     );
     let recover_ms = at_ms + injector.random_ms(1_500, PHASE_MS);
-    injector.schedule_with_recovery(at_ms * 1_000, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
+    injector.schedule_with_recovery(
+        at_ms * 1_000,
+        SimFault::Kill(leader),
+        recover_ms,
+        SimFault::Start(leader),
+    );
     FaultScenario::DivergentTails { partition, first: leader }
 }
 
@@ -161,12 +183,27 @@ fn begin_stale_follower(
         );
     }
     let recover_ms = at_ms + injector.random_ms(50, 400);
-    injector.schedule_with_recovery(at_ms * 1_000 + 500, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
-    FaultScenario::StaleFollower { partition, leader, follower, phase: StaleFollowerPhase::NewLeader }
+    injector.schedule_with_recovery(
+        at_ms * 1_000 + 500,
+        SimFault::Kill(leader),
+        recover_ms,
+        SimFault::Start(leader),
+    );
+    FaultScenario::StaleFollower {
+        partition,
+        leader,
+        follower,
+        phase: StaleFollowerPhase::NewLeader,
+    }
 }
 
 /// Stops or kills the present leader.
-fn stop_current_leader(injector: &mut FaultInjector, partition: PartitionId, successor: BrokerId, source: BrokerId) {
+fn stop_current_leader(
+    injector: &mut FaultInjector,
+    partition: PartitionId,
+    successor: BrokerId,
+    source: BrokerId,
+) {
     let Some(state) = injector.partition_state(source, partition) else { return };
     let Some(leader) = state.leader.filter(|leader| *leader != successor) else { return };
     let at_ms = injector.random_ms(20, 300);
@@ -180,8 +217,18 @@ fn stop_current_leader(injector: &mut FaultInjector, partition: PartitionId, suc
 fn reconnect_follower(injector: &mut FaultInjector, leader: BrokerId, follower: BrokerId) {
     let at_ms = injector.random_ms(2, 60);
     let all_ms = at_ms + injector.random_ms(80, 400);
-    injector.schedule_with_recovery(at_ms * 1_000, SimFault::HealOneWay(leader, follower), all_ms, SimFault::HealLinks);
-    injector.schedule_with_recovery(at_ms * 1_000, SimFault::HealOneWay(follower, leader), all_ms, SimFault::HealLinks);
+    injector.schedule_with_recovery(
+        at_ms * 1_000,
+        SimFault::HealOneWay(leader, follower),
+        all_ms,
+        SimFault::HealLinks,
+    );
+    injector.schedule_with_recovery(
+        at_ms * 1_000,
+        SimFault::HealOneWay(follower, leader),
+        all_ms,
+        SimFault::HealLinks,
+    );
 }
 
 fn other_brokers(injector: &FaultInjector, broker: BrokerId) -> Vec<BrokerId> {

@@ -43,10 +43,14 @@ impl IncidentInput {
     /// Whether it can change the incident or its cluster.
     fn has_effect(&self) -> bool {
         match self {
-            IncidentInput::Action(LessonReaderAction::Choose(_) | LessonReaderAction::PointAt(_)) => true,
+            IncidentInput::Action(
+                LessonReaderAction::Choose(_) | LessonReaderAction::PointAt(_),
+            ) => true,
             IncidentInput::Action(action) => ACTIONS.iter().any(|(_, named)| named == action),
             IncidentInput::Command(command) => {
-                !(command.is_query() || command.is_for_sim_viewer() || matches!(**command, Command::Console(_)))
+                !(command.is_query()
+                    || command.is_for_sim_viewer()
+                    || matches!(**command, Command::Console(_)))
             }
             IncidentInput::Timer => true,
         }
@@ -58,9 +62,9 @@ impl fmt::Display for IncidentInput {
         match self {
             IncidentInput::Action(LessonReaderAction::Choose(index)) => write!(f, "choose {index}"),
             IncidentInput::Action(LessonReaderAction::PointAt(index)) => write!(f, "point {index}"),
-            IncidentInput::Action(action) => {
-                f.write_str(ACTIONS.iter().find(|(_, named)| named == action).map_or("", |(name, _)| name))
-            }
+            IncidentInput::Action(action) => f.write_str(
+                ACTIONS.iter().find(|(_, named)| named == action).map_or("", |(name, _)| name),
+            ),
             IncidentInput::Command(command) => write!(f, ":{command}"),
             IncidentInput::Timer => f.write_str("timer"),
         }
@@ -87,7 +91,9 @@ impl InteractiveSim {
     pub(super) fn record_incident_input(&mut self, input: impl FnOnce() -> IncidentInput) {
         if self.conceals_cause() && self.incident_inputs.len() < INPUTS_MAX {
             let moment = self.timeline.moment();
-            self.incident_inputs.extend(Some(input()).filter(IncidentInput::has_effect).map(|input| (moment, input)));
+            self.incident_inputs.extend(
+                Some(input()).filter(IncidentInput::has_effect).map(|input| (moment, input)),
+            );
         }
     }
 }

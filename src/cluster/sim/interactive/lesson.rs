@@ -55,8 +55,7 @@ pub trait SimLessonDriver: Send {
 }
 
 /// The reply to a change that is not allowed now.
-const LESSON_LOCKED_ERROR: &str =
-    "this cluster belongs to the lesson: `t` on its screen (9) lets you change it, until the lesson continues";
+const LESSON_LOCKED_ERROR: &str = "this cluster belongs to the lesson: `t` on its screen (9) lets you change it, until the lesson continues";
 
 impl InteractiveSim {
     /// A run in which a lesson is read, from its beginning.
@@ -102,7 +101,8 @@ impl InteractiveSim {
         if self.lesson.as_ref().and_then(|lesson| lesson.timer()).is_some_and(|left| left <= real) {
             self.record_incident_input(|| IncidentInput::Timer);
         }
-        if self.lesson.as_mut().is_some_and(|lesson| lesson.on_real_time(real, &mut self.timeline)) {
+        if self.lesson.as_mut().is_some_and(|lesson| lesson.on_real_time(real, &mut self.timeline))
+        {
             self.follow_lesson();
         }
     }
@@ -142,7 +142,8 @@ impl InteractiveSim {
     pub(super) fn effective_speed_permille(&self) -> u32 {
         match self.lesson.as_ref().filter(|lesson| !lesson.is_suspended()) {
             Some(lesson) => {
-                let permille = u64::from(lesson.speed_permille(self.timeline.now())) * u64::from(self.speed_permille);
+                let permille = u64::from(lesson.speed_permille(self.timeline.now()))
+                    * u64::from(self.speed_permille);
                 u32::try_from((permille / u64::from(NORMAL_SPEED)).max(1)).unwrap_or(u32::MAX)
             }
             None => self.speed_permille,
@@ -152,7 +153,9 @@ impl InteractiveSim {
     /// Advances time as far as the lesson allows; false without a lesson.
     pub(super) fn advance_lesson(&mut self, real: Duration) -> bool {
         let permille = self.effective_speed_permille();
-        let Some(lesson) = self.lesson.as_mut().filter(|lesson| !lesson.is_suspended()) else { return false };
+        let Some(lesson) = self.lesson.as_mut().filter(|lesson| !lesson.is_suspended()) else {
+            return false;
+        };
         let nanoseconds = real.as_nanos() * u128::from(permille) / u128::from(NORMAL_SPEED);
         let passed = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
         self.target_time = self.target_time.max(self.timeline.now()) + passed;
@@ -170,14 +173,18 @@ impl InteractiveSim {
         if lesson.conceals_cause() {
             return lesson.refusal(command).map_or(Ok(()), |reason| Err(Reply::failed(reason)));
         }
-        let is_clock =
-            matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. } | Command::Url { .. });
+        let is_clock = matches!(
+            command,
+            Command::Pause | Command::Speed { .. } | Command::Break { .. } | Command::Url { .. }
+        );
         let resumes = matches!(command, Command::Run { far: RunCommandDuration::Unlimited });
         if is_clock || command.is_query() || (resumes && !lesson.should_pause()) {
             return Ok(());
         }
-        let is_time_travel =
-            matches!(command, Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch);
+        let is_time_travel = matches!(
+            command,
+            Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch
+        );
         if !is_time_travel && !lesson.allows_changes() {
             return Err(Reply::failed(LESSON_LOCKED_ERROR));
         }

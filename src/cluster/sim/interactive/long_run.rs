@@ -20,14 +20,25 @@ pub(super) struct LongRun {
 
 impl InteractiveSim {
     /// Begins the command if it is a long `run` that nothing else can stop. Returns whether it is.
-    pub(super) fn begin_long_run(&mut self, id: SubmittedCommandId, line: &str, command: &Command) -> bool {
+    pub(super) fn begin_long_run(
+        &mut self,
+        id: SubmittedCommandId,
+        line: &str,
+        command: &Command,
+    ) -> bool {
         let Command::Run { far: RunCommandDuration::For(time) } = command else { return false };
-        let is_plain = self.lesson.is_none() && self.breakpoints.is_empty() && self.long_run.is_none();
-        if !self.shows_long_runs || !is_plain || *time < LONG_RUN_MIN || command.check_simulated_time().is_err() {
+        let is_plain =
+            self.lesson.is_none() && self.breakpoints.is_empty() && self.long_run.is_none();
+        if !self.shows_long_runs
+            || !is_plain
+            || *time < LONG_RUN_MIN
+            || command.check_simulated_time().is_err()
+        {
             return false;
         }
 
-        self.long_run = Some(LongRun { id, line: line.to_owned(), end: self.timeline.now() + *time });
+        self.long_run =
+            Some(LongRun { id, line: line.to_owned(), end: self.timeline.now() + *time });
         self.is_paused = false;
         true
     }
@@ -70,7 +81,10 @@ mod tests {
         sim.submit_command("run 1m");
         assert!(sim.advance(Duration::ZERO) && sim.take_replies().is_empty());
         while sim.advance(Duration::ZERO) {}
-        assert_eq!((sim.timeline().now(), sim.take_replies().len(), sim.is_paused()), (end, 1, true));
+        assert_eq!(
+            (sim.timeline().now(), sim.take_replies().len(), sim.is_paused()),
+            (end, 1, true)
+        );
 
         sim.submit_command("run 10h");
         sim.advance(Duration::ZERO);

@@ -22,20 +22,38 @@ fn sim_after(lines: &[&str]) -> InteractiveSim {
 
 /// How many committed batches the rules keep.
 fn history_len(sim: &mut InteractiveSim) -> usize {
-    sim.timeline.run_mut().checkers.committed_history().partitions().map(|(_, batches)| batches.len()).sum()
+    sim.timeline
+        .run_mut()
+        .checkers
+        .committed_history()
+        .partitions()
+        .map(|(_, batches)| batches.len())
+        .sum()
 }
 
-const SHORT_TOPIC: &str = "topic create orders --replicas 3 --config retention.ms=2000 --config segment.ms=500";
+const SHORT_TOPIC: &str =
+    "topic create orders --replicas 3 --config retention.ms=2000 --config segment.ms=500";
 
 #[test]
 #[ignore = "slow"]
 fn the_rules_forget_deleted_records_also_while_a_broker_is_down() {
-    let mut sim = sim_after(&[SHORT_TOPIC, "produce orders --rate 20/s", "run 3s", "kill 3", "run 30s"]);
+    let mut sim =
+        sim_after(&[SHORT_TOPIC, "produce orders --rate 20/s", "run 3s", "kill 3", "run 30s"]);
     let kept = history_len(&mut sim);
     assert!((20..200).contains(&kept), "{kept} of more than 600 batches");
     execute_all(
         &mut sim,
-        &["run", "start 3", "run 3s", "kill 1", "run 3s", "run", "start 1", "topic delete orders", "run 11s"],
+        &[
+            "run",
+            "start 3",
+            "run 3s",
+            "kill 1",
+            "run 3s",
+            "run",
+            "start 1",
+            "topic delete orders",
+            "run 11s",
+        ],
     );
     assert_eq!((history_len(&mut sim), sim.timeline().first_violation()), (0, None));
 }
@@ -43,8 +61,10 @@ fn the_rules_forget_deleted_records_also_while_a_broker_is_down() {
 #[test]
 #[ignore = "slow"]
 fn the_rules_forget_compacted_records() {
-    let topic = "topic create prices --replicas 3 --config cleanup.policy=compact --config segment.ms=500";
-    let mut sim = sim_after(&[topic, "produce prices --key a --rate 20/s", "run 20s", "kill 3", "run 8s"]);
+    let topic =
+        "topic create prices --replicas 3 --config cleanup.policy=compact --config segment.ms=500";
+    let mut sim =
+        sim_after(&[topic, "produce prices --key a --rate 20/s", "run 20s", "kill 3", "run 8s"]);
     execute_all(&mut sim, &["run", "start 3", "run 5s"]);
     let kept = history_len(&mut sim);
     assert!(kept < 200, "{kept} of more than 600 batches");
@@ -61,7 +81,9 @@ fn after_many_deletions_rewind_is_refused_with_the_earliest_time() {
     assert!((60..70).contains(&now.duration_since(limit).as_secs()), "{limit} at {now}");
     let earliest = format!("rewind --to {}s", limit.as_millis() / 1_000 + 1);
     for line in ["rewind 70s", "rewind --to 1s", "step --back 9999999"] {
-        let Reply::Failed { reason, .. } = execute_line(&mut sim, line) else { panic!("{line} is not refused") };
+        let Reply::Failed { reason, .. } = execute_line(&mut sim, line) else {
+            panic!("{line} is not refused")
+        };
         assert_eq!(sim.timeline().now(), now);
         assert!(reason.ends_with(&format!("`{earliest}`")), "{reason}");
     }
@@ -74,7 +96,9 @@ fn after_many_deletions_rewind_is_refused_with_the_earliest_time() {
 fn the_topics_of_the_demo_and_of_its_offsets_stay_short() {
     let sim = sim_after(&["demo", "run 3s"]);
     let image = sim.timeline().world().newest_image().expect("metadata");
-    let config = |topic: &str, key: &str| image.configs[&ConfigResource::Topic(topic.to_owned())][key].clone();
+    let config = |topic: &str, key: &str| {
+        image.configs[&ConfigResource::Topic(topic.to_owned())][key].clone()
+    };
     assert_eq!(config("clicks", "retention.ms"), "90000");
     assert_eq!(config("__consumer_offsets", "segment.bytes"), "262144");
 }

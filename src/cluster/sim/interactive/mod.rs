@@ -31,17 +31,17 @@ use kafkarium_command::limits::{SIMULATED_BYTES, SIMULATED_TIME};
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
     ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput,
-    ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, RunCommandDuration, command_docs, parse_line,
-    resolve_selector,
+    ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, RunCommandDuration, command_docs,
+    parse_line, resolve_selector,
 };
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, NetworkMessageRow, NetworkMessagesRequest,
-    PredictedCommandEffect, SimulationInfo, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, NetworkMessageRow,
+    NetworkMessagesRequest, PredictedCommandEffect, SimulationInfo, SubmittedCommandId, TailId,
+    TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -119,9 +119,13 @@ impl BreakpointWatcher {
 
     /// Whether a message with a breakpoint was sent since the last call.
     fn poll_hit(&mut self, world: &World) -> bool {
-        let Some(ring) = world.wire.as_ref().filter(|_| !self.breakpoints.is_empty()) else { return false };
+        let Some(ring) = world.wire.as_ref().filter(|_| !self.breakpoints.is_empty()) else {
+            return false;
+        };
         let new = std::mem::replace(&mut self.next, ring.next_id())..ring.next_id();
-        self.hit = new.filter_map(|id| ring.api_and_route(id)).find(|(api, _)| self.breakpoints.contains(api));
+        self.hit = new
+            .filter_map(|id| ring.api_and_route(id))
+            .find(|(api, _)| self.breakpoints.contains(api));
         self.hit.is_some()
     }
 }
@@ -194,7 +198,9 @@ impl InteractiveSim {
             }
             self.timeline = ahead;
         }
-        let Some(step) = self.timeline.first_violation().map(|violation| violation.step) else { return false };
+        let Some(step) = self.timeline.first_violation().map(|violation| violation.step) else {
+            return false;
+        };
         self.timeline.go_to_step(step);
         self.is_paused = true;
         self.target_time = self.timeline.now();
@@ -236,8 +242,10 @@ impl InteractiveSim {
         if self.is_paused || self.advance_lesson(real) {
             return false;
         }
-        let nanoseconds = real.as_nanos() * u128::from(self.speed_permille) / u128::from(NORMAL_SPEED);
-        self.target_time = self.target_time + Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
+        let nanoseconds =
+            real.as_nanos() * u128::from(self.speed_permille) / u128::from(NORMAL_SPEED);
+        self.target_time = self.target_time
+            + Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
         let mut events = 0;
         let due = self.target_time;
         let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
@@ -247,9 +255,15 @@ impl InteractiveSim {
         });
         if let Some((api, route)) = breakpoints.hit {
             self.pause_at_current_time();
-            let outcome =
-                ConsoleCommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
-            self.replies.push(ConsoleCommandReply { id: SubmittedCommandId(0), line: format!("break {api}"), outcome });
+            let outcome = ConsoleCommandOutcome::Done {
+                summary: format!("Stopped at {api}: {route}"),
+                output: Vec::new(),
+            };
+            self.replies.push(ConsoleCommandReply {
+                id: SubmittedCommandId(0),
+                line: format!("break {api}"),
+                outcome,
+            });
             return false;
         }
         if is_behind {
@@ -268,7 +282,8 @@ impl InteractiveSim {
             return None;
         }
         let left = self.timeline.next_event_at()?.duration_since(self.target_time);
-        let nanoseconds = left.as_nanos() * u128::from(NORMAL_SPEED) / u128::from(self.effective_speed_permille());
+        let nanoseconds = left.as_nanos() * u128::from(NORMAL_SPEED)
+            / u128::from(self.effective_speed_permille());
         Some(Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX)))
     }
 
@@ -283,15 +298,21 @@ impl InteractiveSim {
             self.record_incident_input(|| IncidentInput::Command(Box::new(command.clone())));
         }
         match command {
-            Command::Url { page } => match self.run_link().and_then(|link| link.to_checked_string()) {
-                Ok(link) => Reply::success(format!("{page}#{link}")),
-                Err(error) => Reply::failed(error.to_string()),
-            },
+            Command::Url { page } => {
+                match self.run_link().and_then(|link| link.to_checked_string()) {
+                    Ok(link) => Reply::success(format!("{page}#{link}")),
+                    Err(error) => Reply::failed(error.to_string()),
+                }
+            }
             Command::Pause => self.set_paused(true),
             Command::Run { far: RunCommandDuration::Unlimited } => self.set_paused(false),
             Command::Run { far: RunCommandDuration::For(time) } => self.run_for(time),
-            Command::Run { far: RunCommandDuration::Until(predicate) } => self.run_until(&predicate),
-            Command::Step { count, message: Some(filter), .. } => self.step_messages(count, &filter),
+            Command::Run { far: RunCommandDuration::Until(predicate) } => {
+                self.run_until(&predicate)
+            }
+            Command::Step { count, message: Some(filter), .. } => {
+                self.step_messages(count, &filter)
+            }
             Command::Step { count, back, .. } => self.step(count, back),
             Command::Break { api, off } => self.set_or_clear_breakpoint(api, off),
             Command::Rewind { by, to, violation, end } => self.rewind(by, to, violation, end),
@@ -300,10 +321,16 @@ impl InteractiveSim {
                 self.speed_permille = speed.permille;
                 Reply::success(format!("Time runs ×{speed}."))
             }
-            Command::Speed { .. } => Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time"),
-            Command::Status { .. } => with_http_url(self.execute_query(command), self.http_url.as_deref()),
+            Command::Speed { .. } => {
+                Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time")
+            }
+            Command::Status { .. } => {
+                with_http_url(self.execute_query(command), self.http_url.as_deref())
+            }
             command if command.is_query() => self.execute_query(command),
-            command if command.needs_running_clock() && self.is_paused => Reply::failed("paused: `run` continues"),
+            command if command.needs_running_clock() && self.is_paused => {
+                Reply::failed("paused: `run` continues")
+            }
             command => {
                 let reply = self.timeline.execute(command);
                 self.sync_target_time();
@@ -337,14 +364,18 @@ impl InteractiveSim {
         let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
         self.timeline.run_until(end, |world, _| breakpoints.poll_hit(world));
         if let Some((api, route)) = breakpoints.hit {
-            return Reply::success(format!("Stopped at {api}: {route}. {}.", self.pause_at_current_time()));
+            return Reply::success(format!(
+                "Stopped at {api}: {route}. {}.",
+                self.pause_at_current_time()
+            ));
         }
         self.timeline.run_to_time(end);
         Reply::success(format!("{}.", self.pause_at_current_time()))
     }
 
     fn run_until(&mut self, predicate: &ClusterPredicate) -> Reply {
-        if let Some(reason) = predicate.never_holds_reason(|selector| resolve_brokers(self.timeline.world(), selector))
+        if let Some(reason) = predicate
+            .never_holds_reason(|selector| resolve_brokers(self.timeline.world(), selector))
         {
             return Reply::failed(reason);
         }
@@ -364,7 +395,9 @@ impl InteractiveSim {
         let before = self.timeline.step_count();
         if back {
             let step = before.saturating_sub(count);
-            if let Some(limit) = self.timeline.rewind_limit().filter(|limit| Some(step) < limit.step) {
+            if let Some(limit) =
+                self.timeline.rewind_limit().filter(|limit| Some(step) < limit.step)
+            {
                 return Reply::failed(describe_rewind_limit(limit));
             }
             self.timeline.go_to_step(step);
@@ -377,7 +410,11 @@ impl InteractiveSim {
         }
         let now = self.pause_at_current_time();
         if self.timeline.step_count() == before {
-            return Reply::failed(if back { "this is the beginning" } else { "this is the end of the run" });
+            return Reply::failed(if back {
+                "this is the beginning"
+            } else {
+                "this is the end of the run"
+            });
         }
         Reply::success(format!("{now}."))
     }
@@ -386,16 +423,17 @@ impl InteractiveSim {
     fn step_messages(&mut self, count: u64, filter: &str) -> Reply {
         let end = self.timeline.now() + RUN_UNTIL_MAX;
         for _ in 0..count {
-            let arrivals = |world: &World| world.wire.as_ref().map(MessageCaptureRing::arrival_count_and_last_id);
+            let arrivals = |world: &World| {
+                world.wire.as_ref().map(MessageCaptureRing::arrival_count_and_last_id)
+            };
             let mut last = arrivals(self.timeline.world());
             let is_reached = self.timeline.run_until(end, |world, _| {
                 let arrived = arrivals(world);
                 let is_new = std::mem::replace(&mut last, arrived) != arrived;
                 is_new
-                    && world
-                        .wire
-                        .as_ref()
-                        .is_some_and(|ring| ring.matches_filter(ring.arrival_count_and_last_id().1, filter))
+                    && world.wire.as_ref().is_some_and(|ring| {
+                        ring.matches_filter(ring.arrival_count_and_last_id().1, filter)
+                    })
             });
             if !is_reached {
                 let now = self.pause_at_current_time();
@@ -411,7 +449,9 @@ impl InteractiveSim {
                 self.breakpoints.insert(api);
                 Reply::success(format!("Time pauses at each {api}."))
             }
-            (Some(ApiNameArg(api)), true) if self.breakpoints.remove(api) => Reply::success(format!("{api} passes.")),
+            (Some(ApiNameArg(api)), true) if self.breakpoints.remove(api) => {
+                Reply::success(format!("{api} passes."))
+            }
             (Some(ApiNameArg(api)), true) => Reply::failed(format!("time does not pause at {api}")),
             (None, _) => {
                 self.breakpoints.clear();
@@ -420,37 +460,52 @@ impl InteractiveSim {
         }
     }
 
-    fn rewind(&mut self, by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> Reply {
+    fn rewind(
+        &mut self,
+        by: Option<Duration>,
+        to: Option<Duration>,
+        violation: bool,
+        end: bool,
+    ) -> Reply {
         if violation {
-            if self.timeline.phase() == SimPhase::Interactive && self.timeline.first_violation().is_none() {
-                return Reply::failed("every rule holds so far, and this world has no end to run to");
+            if self.timeline.phase() == SimPhase::Interactive
+                && self.timeline.first_violation().is_none()
+            {
+                return Reply::failed(
+                    "every rule holds so far, and this world has no end to run to",
+                );
             }
             if let Some(broken) = self.timeline.first_violation()
-                && let Some(limit) = self.timeline.rewind_limit().filter(|limit| Some(broken.step) < limit.step)
+                && let Some(limit) =
+                    self.timeline.rewind_limit().filter(|limit| Some(broken.step) < limit.step)
             {
                 return Reply::failed(format!("{broken}; {}", describe_rewind_limit(limit)));
             }
             if !self.go_to_violation() {
                 return Reply::failed("every rule holds to the end of the run");
             }
-            let broken = self.timeline.first_violation().expect("it was found").violation.to_string();
+            let broken =
+                self.timeline.first_violation().expect("it was found").violation.to_string();
             return Reply::success(format!("{broken}. {}.", self.pause_at_current_time()));
         }
         let now = self.timeline.now();
         let moment = match (by, to) {
-            (Some(by), _) => Instant(now.0.saturating_sub(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX))),
+            (Some(by), _) => {
+                Instant(now.0.saturating_sub(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX)))
+            }
             (None, Some(to)) => Instant::ZERO + to,
             (None, None) => self.timeline.latest_time(),
         };
-        if let Err(refusal) =
-            SIMULATED_TIME.check_duration(moment.duration_since(moment.min(self.timeline.latest_time())))
+        if let Err(refusal) = SIMULATED_TIME
+            .check_duration(moment.duration_since(moment.min(self.timeline.latest_time())))
         {
             return Reply::failed(refusal);
         }
         if end && !self.timeline.is_in_the_past() {
             return Reply::failed("this is the latest moment already");
         }
-        if let Some(limit) = self.timeline.rewind_limit().filter(|limit| !end && moment < limit.at) {
+        if let Some(limit) = self.timeline.rewind_limit().filter(|limit| !end && moment < limit.at)
+        {
             return Reply::failed(describe_rewind_limit(limit));
         }
         if end {
@@ -463,7 +518,9 @@ impl InteractiveSim {
 
     fn start_branch(&mut self) -> Reply {
         if !self.timeline.start_branch() {
-            return Reply::failed("nothing has come after this moment: a branch begins in the past (`rewind 5s`)");
+            return Reply::failed(
+                "nothing has come after this moment: a branch begins in the past (`rewind 5s`)",
+            );
         }
         Reply::success(format!(
             "Branch {} begins here. {}.",
@@ -484,7 +541,11 @@ impl InteractiveSim {
         if std::mem::replace(&mut self.reported_stopped_loads, stopped) < stopped {
             let reason = format!("a load has stopped: {}", SIMULATED_BYTES.refusal());
             let hint = "delete a topic, or lower its retention".to_owned();
-            self.push_reply(SubmittedCommandId(0), "produce", ConsoleCommandOutcome::Failed { reason, hint });
+            self.push_reply(
+                SubmittedCommandId(0),
+                "produce",
+                ConsoleCommandOutcome::Failed { reason, hint },
+            );
         }
     }
 
@@ -495,7 +556,9 @@ impl InteractiveSim {
             self.is_paused = true;
             let summary = match self.timeline.first_violation() {
                 None => "The run is over: every rule held.".to_owned(),
-                Some(violation) => format!("The run is over. {} was broken.", violation.violation.rule),
+                Some(violation) => {
+                    format!("The run is over. {} was broken.", violation.violation.rule)
+                }
             };
             let outcome = ConsoleCommandOutcome::Done { summary, output: Vec::new() };
             self.replies.push(ConsoleCommandReply {
@@ -511,7 +574,9 @@ impl InteractiveSim {
             (false, _) => ViewTimeMode::Live { speed_permille: self.effective_speed_permille() },
             (true, true) => {
                 let behind = self.timeline.latest_time().duration_since(self.timeline.now());
-                ViewTimeMode::Rewound { behind_ms: u64::try_from(behind.as_millis()).unwrap_or(u64::MAX) }
+                ViewTimeMode::Rewound {
+                    behind_ms: u64::try_from(behind.as_millis()).unwrap_or(u64::MAX),
+                }
             }
             (true, false) => ViewTimeMode::Paused { stale_ms: None },
         }
@@ -520,12 +585,18 @@ impl InteractiveSim {
     /// The next messages, computed once for each moment and filter.
     fn predict_messages(&mut self, request: &NetworkMessagesRequest) -> Vec<NetworkMessageRow> {
         let timeline = &self.timeline;
-        let moment = (timeline.step_count(), timeline.now(), timeline.branch_count(), timeline.commands().len());
+        let moment = (
+            timeline.step_count(),
+            timeline.now(),
+            timeline.branch_count(),
+            timeline.commands().len(),
+        );
         let key = (moment, request.routine, request.filter.clone());
         match &self.prediction {
             Some((known, messages)) if *known == key => messages.clone(),
             _ => {
-                let messages = timeline.predict_messages(request, PREDICTED_MESSAGES, PREDICTED_STEPS);
+                let messages =
+                    timeline.predict_messages(request, PREDICTED_MESSAGES, PREDICTED_STEPS);
                 self.prediction = Some((key, messages.clone()));
                 messages
             }
@@ -543,7 +614,11 @@ impl InteractiveSim {
 
     pub fn reject_command(&mut self, line: &str, reason: &str) -> SubmittedCommandId {
         let id = self.next_command_id();
-        self.push_reply(id, line, ConsoleCommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() });
+        self.push_reply(
+            id,
+            line,
+            ConsoleCommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() },
+        );
         id
     }
 
@@ -567,7 +642,8 @@ impl InteractiveSim {
     /// # Errors
     /// The reason, as sentences.
     pub fn check_ready(&self) -> Result<(), String> {
-        let findings = self.timeline.diagnosis_report().map(|report| report.findings).unwrap_or_default();
+        let findings =
+            self.timeline.diagnosis_report().map(|report| report.findings).unwrap_or_default();
         kafkarium_view::assessment::check_readiness(&findings)
     }
 
@@ -581,16 +657,28 @@ impl InteractiveSim {
 fn describe_rewind_limit(limit: SimMoment) -> String {
     // Rounded up, so that the command is not refused too.
     let seconds = limit.at.0.div_ceil(1_000_000_000);
-    format!("this run goes back only to T {seconds} s, to limit its memory: `rewind --to {seconds}s`")
+    format!(
+        "this run goes back only to T {seconds} s, to limit its memory: `rewind --to {seconds}s`"
+    )
 }
 
 impl ConsoleBackend for InteractiveSim {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let clock = self.clock_mode();
-        self.last_view = Some((self.timeline.step_count(), self.timeline.now(), clock, self.timeline.branch_count()));
+        self.last_view = Some((
+            self.timeline.step_count(),
+            self.timeline.now(),
+            clock,
+            self.timeline.branch_count(),
+        ));
         let mut view = self.timeline.refresh_observer(clock, request).view(request);
         if let Some(request) = &request.wire {
-            view.wire = self.timeline.world().wire.as_ref().map(|ring| ring.messages_view(request, self.is_paused));
+            view.wire = self
+                .timeline
+                .world()
+                .wire
+                .as_ref()
+                .map(|ring| ring.messages_view(request, self.is_paused));
             if let Some(wire) = view.wire.as_mut().filter(|_| self.is_paused) {
                 wire.following = self.predict_messages(request);
             }
@@ -621,7 +709,9 @@ impl ConsoleBackend for InteractiveSim {
 
     fn command_history(&self) -> Result<ClusterCommandHistory, String> {
         if self.conceals_cause() {
-            return Err("the commands so far include the cause: solve the incident first".to_owned());
+            return Err(
+                "the commands so far include the cause: solve the incident first".to_owned()
+            );
         }
         if self.timeline.has_seeded_plan() {
             let seed = self.seed;
@@ -633,13 +723,20 @@ impl ConsoleBackend for InteractiveSim {
     }
 
     fn poll_change(&mut self) -> ViewChangeLevel {
-        let Some((steps, at, clock, branch)) = self.last_view else { return ViewChangeLevel::State };
-        let is_same_mode = std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock_mode());
+        let Some((steps, at, clock, branch)) = self.last_view else {
+            return ViewChangeLevel::State;
+        };
+        let is_same_mode =
+            std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock_mode());
         if !is_same_mode || branch != self.timeline.branch_count() || self.timeline.now() < at {
             return ViewChangeLevel::State;
         }
         if self.is_paused {
-            return if steps == self.timeline.step_count() { ViewChangeLevel::Nothing } else { ViewChangeLevel::State };
+            return if steps == self.timeline.step_count() {
+                ViewChangeLevel::Nothing
+            } else {
+                ViewChangeLevel::State
+            };
         }
         match self.observer().change_since_last_view() {
             ViewChangeLevel::Progress if self.timeline.now() < at.plus_millis(VIEW_REFRESH_MS) => {
@@ -654,7 +751,9 @@ impl ConsoleBackend for InteractiveSim {
         let outcome = match parse_line(line) {
             Ok(command) if self.begin_long_run(id, line, &command) => return id,
             Ok(command) => self.execute(command).into_console_outcome(),
-            Err(error) => ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
+            Err(error) => {
+                ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() }
+            }
         };
         self.push_reply(id, line, outcome);
         id
@@ -666,14 +765,18 @@ impl ConsoleBackend for InteractiveSim {
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         let command = parse_line(line).ok()?;
-        let reveals_faults = matches!(command, Command::Start { .. } | Command::Restart { .. } | Command::Heal);
-        self.observer().predict_effect(&command).filter(|_| !(reveals_faults && self.conceals_cause()))
+        let reveals_faults =
+            matches!(command, Command::Start { .. } | Command::Restart { .. } | Command::Heal);
+        self.observer()
+            .predict_effect(&command)
+            .filter(|_| !(reveals_faults && self.conceals_cause()))
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
-        let pinned =
-            resolve_selector(parse_line(line).ok()?, |selector| resolve_brokers(self.timeline.world(), selector))
-                .ok()?;
+        let pinned = resolve_selector(parse_line(line).ok()?, |selector| {
+            resolve_brokers(self.timeline.world(), selector)
+        })
+        .ok()?;
         pinned.undo_command().map(|undo| undo.to_string())
     }
 
@@ -709,7 +812,9 @@ impl ConsoleBackend for InteractiveSim {
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         let id = self.next_command_id();
-        let command = Command::Produce(ProduceOrStopCommand::Records(ProduceRecordsCommandArgs::from_form(draft)));
+        let command = Command::Produce(ProduceOrStopCommand::Records(
+            ProduceRecordsCommandArgs::from_form(draft),
+        ));
         let line = command.to_string();
         let outcome = self.execute(command).into_console_outcome();
         self.push_reply(id, &line, outcome);

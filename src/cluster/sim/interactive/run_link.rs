@@ -94,7 +94,9 @@ pub enum RunLinkError {
     UnexpectedField(String),
     #[error("`{field}={value}` in the link: {reason}")]
     InvalidField { field: String, value: String, reason: String },
-    #[error("this run has no link: a link holds no plan, no incident from a file, and no options of `replay`")]
+    #[error(
+        "this run has no link: a link holds no plan, no incident from a file, and no options of `replay`"
+    )]
     NoOrigin,
     #[error("the lesson cannot be in a link: {0}")]
     InvalidLesson(String),
@@ -115,8 +117,13 @@ impl RunLink {
 
     /// A cluster of three brokers with the demo workload.
     pub fn demo(seed: u64) -> RunLink {
-        let origin =
-            SimOrigin::Cluster { seed, brokers: 3, dedicated_controllers: 0, racks: Racks::default(), log_dirs: 1 };
+        let origin = SimOrigin::Cluster {
+            seed,
+            brokers: 3,
+            dedicated_controllers: 0,
+            racks: Racks::default(),
+            log_dirs: 1,
+        };
         RunLink {
             commands: vec![(SimMoment { at: Instant::ZERO, step: Some(0) }, Command::Demo)],
             ..RunLink::new(origin)
@@ -129,7 +136,10 @@ impl RunLink {
         if link.origin.is_lesson() {
             return link;
         }
-        let commands = timeline.executed_commands().map(|(moment, command)| (moment, command.clone())).collect();
+        let commands = timeline
+            .executed_commands()
+            .map(|(moment, command)| (moment, command.clone()))
+            .collect();
         RunLink { commands, until: Some(timeline.moment()), ..link }
     }
 
@@ -143,8 +153,11 @@ impl RunLink {
     }
 
     fn check_limits(&self) -> Result<(), RunLinkError> {
-        let moments =
-            self.commands.iter().map(|(moment, _)| moment).chain(self.inputs.iter().map(|(moment, _)| moment));
+        let moments = self
+            .commands
+            .iter()
+            .map(|(moment, _)| moment)
+            .chain(self.inputs.iter().map(|(moment, _)| moment));
         let end = moments.chain(&self.until).map(|moment| moment.at).max().unwrap_or(Instant::ZERO);
         if end > Instant::ZERO + TIME_MAX {
             return Err(RunLinkError::TooLate);
@@ -153,13 +166,18 @@ impl RunLink {
             IncidentInput::Command(command) => Some((moment, &**command)),
             IncidentInput::Action(_) | IncidentInput::Timer => None,
         });
-        let commands = self.commands.iter().map(|(moment, command)| (moment, command)).chain(of_inputs);
+        let commands =
+            self.commands.iter().map(|(moment, command)| (moment, command)).chain(of_inputs);
         let produced = commands.map(|(moment, command)| {
-            let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else { return 0 };
+            let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else {
+                return 0;
+            };
             let options = &produce.records;
             let time = end.duration_since(moment.at) + Duration::from_secs(60);
-            let at_rate = options.rate.map_or(1, |rate| time.as_nanos() / rate.interval().as_nanos().max(1));
-            let size = u128::from(options.size.map_or(0, |size| size.0)) + command.to_string().len() as u128;
+            let at_rate =
+                options.rate.map_or(1, |rate| time.as_nanos() / rate.interval().as_nanos().max(1));
+            let size = u128::from(options.size.map_or(0, |size| size.0))
+                + command.to_string().len() as u128;
             options.count.map_or(at_rate, u128::from).saturating_mul(size + RECORD_OVERHEAD_BYTES)
         });
         if produced.fold(0, u128::saturating_add) > PRODUCED_BYTES_MAX {
@@ -172,14 +190,17 @@ impl RunLink {
     /// A sentence for a link of another version.
     pub fn version_warning(&self) -> Option<String> {
         let other = self.version.as_ref().filter(|version| *version != VERSION)?;
-        Some(format!("The link is from kafkarium {other}, and this is {VERSION}: the run may differ."))
+        Some(format!(
+            "The link is from kafkarium {other}, and this is {VERSION}: the run may differ."
+        ))
     }
 }
 
 impl fmt::Display for RunLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = form_urlencoded::Serializer::new(String::new());
-        let mut add = |field: &str, value: &dyn fmt::Display| _ = text.append_pair(field, &value.to_string());
+        let mut add =
+            |field: &str, value: &dyn fmt::Display| _ = text.append_pair(field, &value.to_string());
         self.version.iter().for_each(|version| add("v", version));
         match &self.origin {
             SimOrigin::Cluster { seed, brokers, dedicated_controllers, racks, log_dirs } => {
@@ -245,7 +266,9 @@ impl FromStr for RunLink {
         link.check_limits()?;
         match fields.0.into_iter().next() {
             // A later version may have more fields.
-            Some((field, _)) if link.version_warning().is_none() => Err(RunLinkError::UnexpectedField(field)),
+            Some((field, _)) if link.version_warning().is_none() => {
+                Err(RunLinkError::UnexpectedField(field))
+            }
             _ => Ok(link),
         }
     }
@@ -256,10 +279,20 @@ struct LinkFields(Vec<(String, String)>);
 
 impl LinkFields {
     /// Removes and parses the first field with a name.
-    fn take<T>(&mut self, name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<Option<T>, RunLinkError> {
-        let Some(index) = self.0.iter().position(|(field, _)| field == name) else { return Ok(None) };
+    fn take<T>(
+        &mut self,
+        name: &str,
+        parse: impl Fn(&str) -> Result<T, String>,
+    ) -> Result<Option<T>, RunLinkError> {
+        let Some(index) = self.0.iter().position(|(field, _)| field == name) else {
+            return Ok(None);
+        };
         let (field, value) = self.0.remove(index);
-        parse(&value).map(Some).map_err(|reason| RunLinkError::InvalidField { field, value, reason })
+        parse(&value).map(Some).map_err(|reason| RunLinkError::InvalidField {
+            field,
+            value,
+            reason,
+        })
     }
 
     fn take_number<T: TryFrom<u64>>(
@@ -277,7 +310,9 @@ impl LinkFields {
 
     fn take_origin(&mut self) -> Result<SimOrigin, RunLinkError> {
         if let Some(text) = self.take("text", |text| Ok(text.to_owned()))? {
-            let name = self.take("lesson", |name| Ok(name.to_owned()))?.unwrap_or_else(|| "lesson".to_owned());
+            let name = self
+                .take("lesson", |name| Ok(name.to_owned()))?
+                .unwrap_or_else(|| "lesson".to_owned());
             check_lesson(&name, &text)?;
             return Ok(SimOrigin::Lesson {
                 name,
@@ -286,7 +321,11 @@ impl LinkFields {
             });
         }
         if let Some(name) = self.take("lesson", |name| parse_lesson_name(name, false))? {
-            return Ok(SimOrigin::Lesson { name, text: None, page: self.take_number("page", PAGES)?.unwrap_or(1) });
+            return Ok(SimOrigin::Lesson {
+                name,
+                text: None,
+                page: self.take_number("page", PAGES)?.unwrap_or(1),
+            });
         }
         if let Some(seed) = self.take_number("faults", 0..=u64::MAX)? {
             return Ok(SimOrigin::RandomFaults { seed });
@@ -309,8 +348,8 @@ impl LinkFields {
 
 /// Applies the limits of a link to a user's lesson, as if each wait took its whole timeout.
 fn check_lesson(name: &str, text: &str) -> Result<(), RunLinkError> {
-    let lesson =
-        kafkarium_lessons::parse_lesson(name, text).map_err(|error| RunLinkError::InvalidLesson(error.to_string()))?;
+    let lesson = kafkarium_lessons::parse_lesson(name, text)
+        .map_err(|error| RunLinkError::InvalidLesson(error.to_string()))?;
     if lesson.incident.is_some() {
         return Err(RunLinkError::InvalidLesson("it is an incident".to_owned()));
     }
@@ -341,7 +380,8 @@ fn check_lesson(name: &str, text: &str) -> Result<(), RunLinkError> {
 
 /// The warning shows the version, so it cannot be any text.
 fn parse_version(text: &str) -> Result<String, String> {
-    let is_version = text.len() <= 32 && text.chars().all(|one| one.is_ascii_alphanumeric() || ".-+".contains(one));
+    let is_version = text.len() <= 32
+        && text.chars().all(|one| one.is_ascii_alphanumeric() || ".-+".contains(one));
     is_version.then(|| text.to_owned()).ok_or_else(|| format!("write a version, such as {VERSION}"))
 }
 
@@ -357,7 +397,8 @@ fn parse_lesson_name(name: &str, is_incident: bool) -> Result<String, String> {
 }
 
 fn parse_timed_command(text: &str) -> Result<(SimMoment, Command), String> {
-    let (moment, line) = text.split_once(' ').ok_or("write a time and a command, such as 5+kill+2")?;
+    let (moment, line) =
+        text.split_once(' ').ok_or("write a time and a command, such as 5+kill+2")?;
     Ok((parse_moment(moment)?, parse_command(line)?))
 }
 
@@ -374,7 +415,9 @@ fn parse_timed_input(text: &str) -> Result<(SimMoment, IncidentInput), String> {
 fn parse_command(line: &str) -> Result<Command, String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
     match &command {
-        Command::Wait { within: time, .. } | Command::Chaos { lasts: time, .. } if *time > TIME_MAX => {
+        Command::Wait { within: time, .. } | Command::Chaos { lasts: time, .. }
+            if *time > TIME_MAX =>
+        {
             Err(RunLinkError::TooLate.to_string())
         }
         command if matches!(command, Command::Console(_)) || command.is_for_sim_viewer() => {
@@ -393,9 +436,12 @@ fn format_moment(moment: SimMoment) -> String {
 fn parse_moment(text: &str) -> Result<SimMoment, String> {
     let (time, step) = text.split_once('_').map_or((text, None), |(time, step)| (time, Some(step)));
     let (seconds, fraction) = time.split_once('.').unwrap_or((time, ""));
-    let nanoseconds = format!("{seconds}{fraction:0<9}").parse().ok().filter(|_| fraction.len() <= 9);
+    let nanoseconds =
+        format!("{seconds}{fraction:0<9}").parse().ok().filter(|_| fraction.len() <= 9);
     match (nanoseconds, step.map(str::parse).transpose()) {
-        (Some(nanoseconds), Ok(step)) if !seconds.is_empty() => Ok(SimMoment { at: Instant(nanoseconds), step }),
+        (Some(nanoseconds), Ok(step)) if !seconds.is_empty() => {
+            Ok(SimMoment { at: Instant(nanoseconds), step })
+        }
         _ => Err("write a time in seconds, such as 5.25".to_owned()),
     }
 }
@@ -416,7 +462,8 @@ mod tests {
             "incident=checkout-times-out&seed=7&input=5_9+choose+1&input=6_9+%3Astart+2&input=7+next&input=8+timer",
             "seed=7&brokers=5&racks=a%2Cb&log-dirs=2&do=0_0+demo&do=5.25_9114+produce+t+--value+a%26&at=8.000000001_14302",
         ] {
-            let link: RunLink = format!("https://example.org/kafkarium.html#{text}").parse().expect(text);
+            let link: RunLink =
+                format!("https://example.org/kafkarium.html#{text}").parse().expect(text);
             assert_eq!(link.to_string().replace("%22", "").replace("%27", ""), text);
         }
     }
@@ -442,7 +489,10 @@ mod tests {
             ("seed=1&input=1+hint", "`input` does not belong"),
             ("incident=checkout-times-out&input=1+leave", "write a time and an input"),
             ("incident=checkout-times-out&input=3601+hint", "one hour"),
-            ("incident=checkout-times-out&input=1+:produce+t+--size+50MB+--count+3", "at most 128 MiB"),
+            (
+                "incident=checkout-times-out&input=1+:produce+t+--size+50MB+--count+3",
+                "at most 128 MiB",
+            ),
             ("seed=1&do=heal", "write a time and a command"),
             ("seed=1&at=-1", "write a time"),
             ("seed=1&at=1.0000000001", "write a time"),
@@ -456,6 +506,9 @@ mod tests {
         ] {
             assert!(error_of(text).contains(expected), "{text}: {}", error_of(text));
         }
-        assert!(error_of(&format!("seed=1{}", "&do=1+heal".repeat(2_000))).contains("the limit is 16384"));
+        assert!(
+            error_of(&format!("seed=1{}", "&do=1+heal".repeat(2_000)))
+                .contains("the limit is 16384")
+        );
     }
 }

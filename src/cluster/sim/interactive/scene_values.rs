@@ -13,14 +13,20 @@ pub(super) fn add_scene_values(topic: &mut SceneTopicView, world: &World) {
     for (partition, _) in &topic.partitions {
         let id = PartitionId::new(topic.id, partition.name.partition);
         let replicas = partition.replicas.iter();
-        for replica in replicas.filter(|one| one.log_end.is_some_and(|end| end - one.log_start <= SCENE_VALUES_MAX)) {
+        for replica in replicas
+            .filter(|one| one.log_end.is_some_and(|end| end - one.log_start <= SCENE_VALUES_MAX))
+        {
             let log = world.nodes.get(&replica.broker).and_then(|node| node.disk.partition_log(id));
             let batches = log.iter().flat_map(|log| log.batches_from(replica.log_start));
-            let data = batches.take(SCENE_VALUES_MAX as usize).filter(|batch| !batch.header.is_control());
+            let data =
+                batches.take(SCENE_VALUES_MAX as usize).filter(|batch| !batch.header.is_control());
             for record in data.flat_map(|batch| records::decode(batch).unwrap_or_default()) {
                 let value = record.value.as_deref().filter(|value| value.len() <= VALUE_BYTES_MAX);
                 if let Some(Ok(text)) = value.map(str::from_utf8) {
-                    topic.values.insert((partition.name.partition, replica.broker, record.offset), text.to_owned());
+                    topic.values.insert(
+                        (partition.name.partition, replica.broker, record.offset),
+                        text.to_owned(),
+                    );
                 }
             }
         }

@@ -67,7 +67,8 @@ fn a_killed_broker_is_shown_dead_and_the_ledger_loses_nothing() {
     let mut sim = loaded_sim(3);
     advance(&mut sim, 2);
     let id =
-        resolve_brokers(sim.timeline().world(), &"leader of orders-0".parse().expect("a broker")).expect("a leader")[0];
+        resolve_brokers(sim.timeline().world(), &"leader of orders-0".parse().expect("a broker"))
+            .expect("a leader")[0];
     assert!(execute_line(&mut sim, "kill leader of orders-0").is_success());
     advance(&mut sim, 3);
     let view = sim.view(&ViewRequest::default());
@@ -86,7 +87,11 @@ fn a_killed_broker_is_shown_dead_and_the_ledger_loses_nothing() {
 }
 
 fn position(sim: &InteractiveSim) -> (u64, u64, u64) {
-    (sim.timeline().now().as_millis(), sim.timeline().step_count(), sim.timeline().world().trace.hash())
+    (
+        sim.timeline().now().as_millis(),
+        sim.timeline().step_count(),
+        sim.timeline().world().trace.hash(),
+    )
 }
 
 #[test]
@@ -102,10 +107,16 @@ fn stepping_and_rewinding_return_to_the_same_state() {
     assert_eq!(position(&sim), there);
     assert!(execute_line(&mut sim, "rewind 2s").is_success());
     assert!(position(&sim).0 < there.0 - 1_900);
-    assert!(matches!(sim.view(&ViewRequest::default()).clock, ViewTimeMode::Rewound { behind_ms: 1_900.. }));
+    assert!(matches!(
+        sim.view(&ViewRequest::default()).clock,
+        ViewTimeMode::Rewound { behind_ms: 1_900.. }
+    ));
     assert!(execute_line(&mut sim, "rewind --end").is_success());
     assert_eq!(position(&sim), there);
-    assert!(!execute_line(&mut sim, "rewind --end").is_success(), "this is the latest moment already");
+    assert!(
+        !execute_line(&mut sim, "rewind --end").is_success(),
+        "this is the latest moment already"
+    );
     assert!(!execute_line(&mut sim, "branch").is_success(), "nothing comes after it");
     assert!(!execute_line(&mut sim, "rewind --violation").is_success(), "every rule holds");
 }
@@ -123,7 +134,13 @@ fn a_command_in_the_past_and_branch_forget_what_came_after() {
     assert_eq!((sim.timeline().branch_count(), sim.timeline().commands().len()), (1, 1));
     assert!(execute_line(&mut sim, "run 2s").is_success());
     assert_eq!(position(&sim).0, 3_500);
-    assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::world::SimProcessState::On));
+    assert!(
+        sim.timeline()
+            .world()
+            .nodes
+            .values()
+            .all(|node| node.power == crate::world::SimProcessState::On)
+    );
     assert!(execute_line(&mut sim, "run until log-end orders-0 > 100").is_success());
     let mut quiet = InteractiveSim::new(SimRun::interactive(5, 3), 5);
     assert!(!execute_line(&mut quiet, "run until alive = 1").is_success(), "nobody dies");
@@ -134,20 +151,36 @@ fn a_command_in_the_past_and_branch_forget_what_came_after() {
 fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
     let mut sim = loaded_sim(6);
     advance(&mut sim, 2);
-    let request = |topic: &str, from| TopicTailRequest { topic: topic.to_owned(), from, ..TopicTailRequest::default() };
+    let request = |topic: &str, from| TopicTailRequest {
+        topic: topic.to_owned(),
+        from,
+        ..TopicTailRequest::default()
+    };
     let tail = sim.open_tail_reader(&request("orders", TailStart::Last(3)));
     let before = position(&sim);
     let read = sim.poll_tail(tail, 100).records;
-    assert!((3..=18).contains(&read.len()), "three of each of six partitions at most: {}", read.len());
+    assert!(
+        (3..=18).contains(&read.len()),
+        "three of each of six partitions at most: {}",
+        read.len()
+    );
     assert_eq!((position(&sim), sim.poll_tail(tail, 100).records.len()), (before, 0));
-    let draft =
-        ProduceFormInput { topic: "orders".into(), partition: Some(1), count: 2, ..ProduceFormInput::default() };
+    let draft = ProduceFormInput {
+        topic: "orders".into(),
+        partition: Some(1),
+        count: 2,
+        ..ProduceFormInput::default()
+    };
     sim.produce(&draft);
-    let done = |reply: &ConsoleCommandReply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. });
+    let done =
+        |reply: &ConsoleCommandReply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. });
     assert!(sim.take_replies().iter().all(done));
     advance(&mut sim, 1);
     let read = sim.poll_tail(tail, 10_000).records;
-    assert_eq!(read.iter().filter(|record| record.value.is_none() && record.partition == 1).count(), 2);
+    assert_eq!(
+        read.iter().filter(|record| record.value.is_none() && record.partition == 1).count(),
+        2
+    );
     assert!(execute_line(&mut sim, "rewind 2500ms").is_success());
     assert!(sim.poll_tail(tail, 10_000).records.is_empty(), "nothing is newer than what was read");
     sim.close_tail(tail);

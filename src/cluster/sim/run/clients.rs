@@ -4,10 +4,10 @@
 //! Not here: the behaviour of each client (`clients`), and clients that commands start (`execute/clients.rs`).
 
 use crate::clients::{
-    BankTransferConfig, BankTransferProducer, NewTopic, READERS_GROUP, RandomOffsetCommitter, RebalanceProtocol,
-    SimAdminClient, SimAdminConfig, SimClient, SimClientId, SimClientRole, SimConsumer, SimConsumerConfig,
-    SimGroupMember, SimMemberConfig, SimProducer, SimProducerConfig, SimShareMember, SimShareMemberConfig,
-    SimTopicCreator,
+    BankTransferConfig, BankTransferProducer, NewTopic, READERS_GROUP, RandomOffsetCommitter,
+    RebalanceProtocol, SimAdminClient, SimAdminConfig, SimClient, SimClientId, SimClientRole,
+    SimConsumer, SimConsumerConfig, SimGroupMember, SimMemberConfig, SimProducer,
+    SimProducerConfig, SimShareMember, SimShareMemberConfig, SimTopicCreator,
 };
 use crate::world::{ScheduledSimEvent, World};
 use kafkarium_base::prng::Prng;
@@ -115,7 +115,12 @@ pub(crate) fn configure_cluster(world: &mut World, mut rng: Prng) {
 }
 
 /// Adds clients that transfer amounts in transactions and a consumer with read_committed, in a third of all seeds or on request.
-pub(crate) fn add_transfer_clients(world: &mut World, mut rng: Prng, until: Instant, is_forced: bool) {
+pub(crate) fn add_transfer_clients(
+    world: &mut World,
+    mut rng: Prng,
+    until: Instant,
+    is_forced: bool,
+) {
     if !rng.chance(1, 3) && !is_forced {
         return;
     }
@@ -132,7 +137,8 @@ pub(crate) fn add_transfer_clients(world: &mut World, mut rng: Prng, until: Inst
             from: world.now.plus_millis(rng.next_between(0, 5_000)),
             until,
         };
-        let transferring = BankTransferProducer::new(world.next_client_id(), transfers, rng.fork("transfers"));
+        let transferring =
+            BankTransferProducer::new(world.next_client_id(), transfers, rng.fork("transfers"));
         add_client(world, SimClientRole::TransferProducer(Box::new(transferring)));
     }
     if rng.chance(1, 2) {
@@ -142,7 +148,10 @@ pub(crate) fn add_transfer_clients(world: &mut World, mut rng: Prng, until: Inst
     let begins_at = world.now;
     add_consumer(
         world,
-        SimConsumerConfig { read_committed: true, ..untracked_consumer_config(topics, begins_at, until) },
+        SimConsumerConfig {
+            read_committed: true,
+            ..untracked_consumer_config(topics, begins_at, until)
+        },
     );
 }
 
@@ -174,14 +183,16 @@ pub(crate) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: In
 pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if rng.chance(1, 6) {
         let span = (world.now.plus_millis(500), until);
-        let committer = RandomOffsetCommitter::new("topic-0", PARTITIONS, span, rng.fork("staging"));
+        let committer =
+            RandomOffsetCommitter::new("topic-0", PARTITIONS, span, rng.fork("staging"));
         add_client(world, SimClientRole::OffsetCommitter(Box::new(committer)));
     }
     if !rng.chance(2, 5) {
         return;
     }
     let processes = rng.chance(1, 2);
-    let protocols = [RebalanceProtocol::Eager, RebalanceProtocol::Cooperative, RebalanceProtocol::Consumer];
+    let protocols =
+        [RebalanceProtocol::Eager, RebalanceProtocol::Cooperative, RebalanceProtocol::Consumer];
     let sharing = *rng.choose(&protocols).expect("a choice");
     let is_mixed = sharing != RebalanceProtocol::Cooperative && rng.chance(1, 5);
     let has_churn = rng.chance(2, 3);
@@ -191,9 +202,13 @@ pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant
     }
     for number in 0..rng.next_between(2, 4) {
         let is_other = is_mixed && rng.chance(1, 2);
-        let other =
-            if sharing == RebalanceProtocol::Eager { RebalanceProtocol::Consumer } else { RebalanceProtocol::Eager };
-        let timeout_ms = u32::try_from(rng.next_between(SESSION_MS_MIN, SESSION_MS_MAX)).expect("a few seconds");
+        let other = if sharing == RebalanceProtocol::Eager {
+            RebalanceProtocol::Consumer
+        } else {
+            RebalanceProtocol::Eager
+        };
+        let timeout_ms =
+            u32::try_from(rng.next_between(SESSION_MS_MIN, SESSION_MS_MAX)).expect("a few seconds");
         let config = SimMemberConfig {
             group: READERS_GROUP.to_owned(),
             topics: vec!["topic-0".to_owned()],
@@ -202,7 +217,11 @@ pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant
             instance: rng.chance(1, 4).then(|| format!("instance-{number}")),
             session_timeout_ms: timeout_ms,
             rebalance_timeout_ms: timeout_ms,
-            work_ms: if rng.chance(1, 5) { rng.next_between(200, 2_000) } else { rng.next_between(1, 50) },
+            work_ms: if rng.chance(1, 5) {
+                rng.next_between(200, 2_000)
+            } else {
+                rng.next_between(1, 50)
+            },
             membership_ms: has_churn.then(|| rng.next_between(800, 8_000)),
             stalls_one_in,
             output: processes.then(|| (OUTPUT_TOPIC.to_owned(), OUTPUT_PARTITIONS)),
@@ -217,7 +236,10 @@ pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant
         let begins_at = world.now;
         add_consumer(
             world,
-            SimConsumerConfig { read_committed: true, ..untracked_consumer_config(topics, begins_at, until) },
+            SimConsumerConfig {
+                read_committed: true,
+                ..untracked_consumer_config(topics, begins_at, until)
+            },
         );
     }
 }
@@ -250,10 +272,16 @@ pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
         return;
     }
     let written = world.clients.values().filter_map(|client| Some(client.as_producer()?.config()));
-    let written: BTreeSet<(String, i32)> = written.map(|load| (load.topic.clone(), load.partitions)).collect();
-    let coordinators = [(OFFSETS_TOPIC, GROUP_PARTITIONS), (TRANSACTIONS_TOPIC, TRANSACTION_PARTITIONS)];
+    let written: BTreeSet<(String, i32)> =
+        written.map(|load| (load.topic.clone(), load.partitions)).collect();
+    let coordinators =
+        [(OFFSETS_TOPIC, GROUP_PARTITIONS), (TRANSACTIONS_TOPIC, TRANSACTION_PARTITIONS)];
     let coordinators = coordinators.map(|(name, partitions)| (name.to_owned(), partitions));
-    let moved = if rng.chance(3, 4) { written.into_iter().chain(coordinators).collect() } else { Vec::new() };
+    let moved = if rng.chance(3, 4) {
+        written.into_iter().chain(coordinators).collect()
+    } else {
+        Vec::new()
+    };
     let mut maybe_create = |name: &str, configs: Vec<(&'static str, String)>| {
         let is_chosen = rng.chance(1, 2);
         let topic = NewTopic { configs, ..new_topic(name, PARTITIONS, REPLICAS) };
@@ -270,7 +298,11 @@ pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
             ..SimProducerConfig::new(name, PARTITIONS, rng.next_between(20, 200))
         };
         let delivery_timeout_ms = rng.next_between(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
-        add_producer(world, SimProducerConfig { delivery_timeout_ms, ..load }, rng.fork("producer"));
+        add_producer(
+            world,
+            SimProducerConfig { delivery_timeout_ms, ..load },
+            rng.fork("producer"),
+        );
     }
     let config = SimAdminConfig {
         brokers: world.broker_ids(),
@@ -283,12 +315,18 @@ pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
         from: world.now.plus_millis(rng.next_between(1_000, 5_000)),
         until,
     };
-    add_client(world, SimClientRole::Operator(Box::new(SimAdminClient::new(config, rng.fork("operator")))));
+    add_client(
+        world,
+        SimClientRole::Operator(Box::new(SimAdminClient::new(config, rng.fork("operator")))),
+    );
 }
 
 /// Adds clients that read from the replicas in their rack, some of them with read_committed.
 pub(crate) fn add_rack_consumers(world: &mut World, mut rng: Prng, until: Instant) {
-    let transfers = world.clients.values().any(|client| matches!(client.role, SimClientRole::TransferProducer(_)));
+    let transfers = world
+        .clients
+        .values()
+        .any(|client| matches!(client.role, SimClientRole::TransferProducer(_)));
     for rack in RACKS.split(',').filter(|_| rng.chance(2, 3)).collect::<Vec<_>>() {
         let read_committed = transfers && rng.chance(1, 2);
         let topics = vec![if read_committed { ACCOUNTS_TOPIC } else { "topic-0" }.to_owned()];
@@ -296,7 +334,11 @@ pub(crate) fn add_rack_consumers(world: &mut World, mut rng: Prng, until: Instan
         let rack = Some(rack.to_owned());
         add_consumer(
             world,
-            SimConsumerConfig { read_committed, rack, ..untracked_consumer_config(topics, begins_at, until) },
+            SimConsumerConfig {
+                read_committed,
+                rack,
+                ..untracked_consumer_config(topics, begins_at, until)
+            },
         );
     }
 }
@@ -306,8 +348,11 @@ pub(crate) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, until: I
     for _ in 0..rng.next_between(STORM_CLIENTS_MIN, STORM_CLIENTS_MAX) {
         let interval_ms = rng.next_between(STORM_INTERVAL_MS_MIN, STORM_INTERVAL_MS_MAX);
         let retry_backoff_ms = rng.next_between(STORM_BACKOFF_MS_MIN, STORM_BACKOFF_MS_MAX);
-        let load =
-            SimProducerConfig { until, retry_backoff_ms, ..SimProducerConfig::new("topic-0", PARTITIONS, interval_ms) };
+        let load = SimProducerConfig {
+            until,
+            retry_backoff_ms,
+            ..SimProducerConfig::new("topic-0", PARTITIONS, interval_ms)
+        };
         add_producer(world, load, rng.fork("producer"));
     }
 }
@@ -326,33 +371,48 @@ pub(crate) fn plan_client_pauses(world: &mut World, mut rng: Prng, until: Instan
             return;
         }
         let client = *rng.choose(&clients).expect("a seed has clients");
-        let pause_ms = if rng.chance(1, 3) { rng.next_between(2_000, 15_000) } else { rng.next_between(10, 2_000) };
+        let pause_ms = if rng.chance(1, 3) {
+            rng.next_between(2_000, 15_000)
+        } else {
+            rng.next_between(10, 2_000)
+        };
         world.schedule(at, ScheduledSimEvent::ClientPause { client });
-        world.schedule(at.plus_millis(pause_ms).min(until), ScheduledSimEvent::ClientResume { client });
+        world.schedule(
+            at.plus_millis(pause_ms).min(until),
+            ScheduledSimEvent::ClientResume { client },
+        );
     }
 }
 
 /// Adds the clients that a seed draws; they write until a moment.
 pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Instant) {
     let producers = choices.next_between(1, 3);
-    let names: Vec<String> = (0..producers.min(2)).map(|number| format!("topic-{number}")).collect();
-    let topics: Vec<NewTopic> = names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();
+    let names: Vec<String> =
+        (0..producers.min(2)).map(|number| format!("topic-{number}")).collect();
+    let topics: Vec<NewTopic> =
+        names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();
     add_topic_creator(world, &topics);
     for number in 0..producers {
-        let interval_ms =
-            if choices.chance(1, 4) { choices.next_between(300, 2_000) } else { choices.next_between(10, 60) };
+        let interval_ms = if choices.chance(1, 4) {
+            choices.next_between(300, 2_000)
+        } else {
+            choices.next_between(10, 60)
+        };
         let topic = if number == 0 { &names[0] } else { choices.choose(&names).expect("a topic") };
-        let mut load = SimProducerConfig { until, ..SimProducerConfig::new(topic, PARTITIONS, interval_ms) };
+        let mut load =
+            SimProducerConfig { until, ..SimProducerConfig::new(topic, PARTITIONS, interval_ms) };
         if number > 0 {
             // The first producer starts at once, with `acks=all`.
             if choices.chance(1, 2) {
                 load.from = world.now.plus_millis(choices.next_between(1_000, 15_000));
             }
-            load.acks =
-                *choices.choose(&[Acks::All, Acks::All, Acks::All, Acks::Leader, Acks::None]).expect("a choice");
+            load.acks = *choices
+                .choose(&[Acks::All, Acks::All, Acks::All, Acks::Leader, Acks::None])
+                .expect("a choice");
         }
         if choices.chance(1, 4) {
-            load.delivery_timeout_ms = choices.next_between(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
+            load.delivery_timeout_ms =
+                choices.next_between(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
         }
         if choices.chance(1, 3) {
             load.renewed_every_ms = Some(choices.next_between(RESTART_MS_MIN, RESTART_MS_MAX));
@@ -362,14 +422,20 @@ pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Ins
     }
     add_consumer(
         world,
-        SimConsumerConfig { is_tracked: true, ..untracked_consumer_config(names.clone(), world.now, until) },
+        SimConsumerConfig {
+            is_tracked: true,
+            ..untracked_consumer_config(names.clone(), world.now, until)
+        },
     );
     if choices.chance(1, 3) {
         let begins_at = world.now.plus_millis(choices.next_between(1_000, 15_000));
         let start = *choices
             .choose(&[StartOffset::Earliest, StartOffset::Latest, StartOffset::BeforeEnd(50)])
             .expect("a choice");
-        add_consumer(world, SimConsumerConfig { start, ..untracked_consumer_config(names, begins_at, until) });
+        add_consumer(
+            world,
+            SimConsumerConfig { start, ..untracked_consumer_config(names, begins_at, until) },
+        );
     }
 }
 
@@ -382,9 +448,21 @@ fn add_topic_creator(world: &mut World, topics: &[NewTopic]) {
 }
 
 /// A reader of all records from the leaders, which does not report to the ledger.
-fn untracked_consumer_config(topics: Vec<String>, begins_at: Instant, until: Instant) -> SimConsumerConfig {
+fn untracked_consumer_config(
+    topics: Vec<String>,
+    begins_at: Instant,
+    until: Instant,
+) -> SimConsumerConfig {
     let start = StartOffset::Earliest;
-    SimConsumerConfig { topics, start, begins_at, until, is_tracked: false, read_committed: false, rack: None }
+    SimConsumerConfig {
+        topics,
+        start,
+        begins_at,
+        until,
+        is_tracked: false,
+        read_committed: false,
+        rack: None,
+    }
 }
 
 fn add_producer(world: &mut World, load: SimProducerConfig, rng: Prng) {

@@ -4,7 +4,9 @@
 
 use crate::run::SimOptions;
 use crate::world::{ScheduledSimEvent, SimFaultInjector, SimStepOutcome, World};
-use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+use kafka_protocol::messages::alter_replica_log_dirs_request::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic,
+};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::mutant::Mutant;
@@ -43,7 +45,10 @@ pub(super) struct LogDirMovePlanner {
 
 impl LogDirMovePlanner {
     /// Gives brokers several log directories in some seeds or on request, before any of them has started.
-    pub(crate) fn set_up_for_seed(world: &mut World, options: SimOptions) -> Option<LogDirMovePlanner> {
+    pub(crate) fn set_up_for_seed(
+        world: &mut World,
+        options: SimOptions,
+    ) -> Option<LogDirMovePlanner> {
         let is_forced = options.has_log_dirs || options.mutant == Some(Mutant::MovedTooEarly);
         if options.seed % DIRS_ONE_IN != DIRS_REMAINDER && !is_forced {
             return None;
@@ -70,8 +75,12 @@ impl LogDirMovePlanner {
             }
             let broker = *rng.choose(&brokers).expect("a cluster has brokers");
             let index = usize::try_from(rng.next_below(1 << 16)).expect("a small number");
-            let dir = LogDirNumber(u8::try_from(rng.next_between(1, dirs)).expect("a few directories"));
-            world.schedule(at, ScheduledSimEvent::Fault(Arc::new(SimLogDirMove { broker, index, dir })));
+            let dir =
+                LogDirNumber(u8::try_from(rng.next_between(1, dirs)).expect("a few directories"));
+            world.schedule(
+                at,
+                ScheduledSimEvent::Fault(Arc::new(SimLogDirMove { broker, index, dir })),
+            );
         }
     }
 }
@@ -80,10 +89,15 @@ impl SimFaultInjector for SimLogDirMove {
     fn inject(&self, world: &mut World) -> SimStepOutcome {
         let broker = world.nodes.get(&self.broker).and_then(|node| node.broker.as_ref());
         let image = broker.map(|broker| Arc::clone(broker.metadata_image())).unwrap_or_default();
-        let own: Vec<_> = image.partitions().filter(|(_, _, state)| state.replicas.contains(&self.broker)).collect();
+        let own: Vec<_> = image
+            .partitions()
+            .filter(|(_, _, state)| state.replicas.contains(&self.broker))
+            .collect();
         if let Some((partition, topic, _)) = own.get(self.index % own.len().max(1)) {
             let name = TopicName(StrBytes::from_string(topic.name.clone()));
-            let topic = AlterReplicaLogDirTopic::default().with_name(name).with_partitions(vec![partition.partition]);
+            let topic = AlterReplicaLogDirTopic::default()
+                .with_name(name)
+                .with_partitions(vec![partition.partition]);
             let path = StrBytes::from_string(log_dir_path(self.broker, self.dir));
             let dir = AlterReplicaLogDir::default().with_path(path).with_topics(vec![topic]);
             let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);

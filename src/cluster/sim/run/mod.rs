@@ -11,7 +11,9 @@ pub mod shrink;
 pub mod timeline;
 
 use crate::check::user_actions_succeed::{self, UserActionChecker};
-use crate::check::{InvariantViolation, SimInvariantCheckers, liveness, no_hanging_transaction, share_groups};
+use crate::check::{
+    InvariantViolation, SimInvariantCheckers, liveness, no_hanging_transaction, share_groups,
+};
 use crate::faults;
 use crate::faults::disks::EnabledDiskFaults;
 use crate::faults::links::EnabledLinkFaults;
@@ -233,7 +235,8 @@ fn randomize_size_limits(world: &mut World, choices: &mut Prng, seed: u64) {
     let mut portions = Prng::new(seed).fork("portions");
     if portions.chance(1, 2) {
         let portion =
-            usize::try_from(portions.next_between(STEP_PARTITIONS_MIN, STEP_PARTITIONS_MAX)).expect("a small number");
+            usize::try_from(portions.next_between(STEP_PARTITIONS_MIN, STEP_PARTITIONS_MAX))
+                .expect("a small number");
         world.configure_brokers(|cluster| cluster.partitions_per_step = portion);
     }
 }
@@ -278,7 +281,11 @@ impl SimRun {
         let mut repeated_rng = stream("relapses");
         let repeated = RepeatedFaults::random(&mut repeated_rng);
         if repeated.retry_storms {
-            clients::add_retry_storm_clients(&mut run.world, repeated_rng.fork("crowd"), run.end_of_faults);
+            clients::add_retry_storm_clients(
+                &mut run.world,
+                repeated_rng.fork("crowd"),
+                run.end_of_faults,
+            );
         }
         moves.into_iter().for_each(|moves| moves.schedule_moves(&mut run.world, run.end_of_faults));
         if has_racks {
@@ -286,8 +293,9 @@ impl SimRun {
         }
         let operations = stream("operations");
         clients::add_operator(&mut run.world, operations, run.end_of_faults);
-        let breaks_shares =
-            |mutant: Mutant| mutant.info().checkers.iter().any(|rule| share_groups::RULES.contains(rule));
+        let breaks_shares = |mutant: Mutant| {
+            mutant.info().checkers.iter().any(|rule| share_groups::RULES.contains(rule))
+        };
         let has_shares = options.has_shares || options.mutant.is_some_and(breaks_shares);
         clients::add_share_clients(&mut run.world, stream("shares"), run.end_of_faults, has_shares);
         let mut disks = stream("disks");
@@ -297,27 +305,54 @@ impl SimRun {
             links: EnabledLinkFaults::random(&mut links),
             ..Swarm::random(&mut choices)
         };
-        run.world.nodes.values_mut().for_each(|node| node.disk.has_torn_writes = swarm.disks.torn_writes);
+        run.world
+            .nodes
+            .values_mut()
+            .for_each(|node| node.disk.has_torn_writes = swarm.disks.torn_writes);
         let first_fault = run.world.now.plus_millis(choices.next_between(0, 2_000));
         let ids: Vec<BrokerId> = run.world.nodes.keys().copied().collect();
         let rng = run.world.rng().fork("plan");
-        run.fetch_probe = Some(ReadConsistencyProbe::new(choices.fork("reader"), choices.next_between(10, 100)));
+        run.fetch_probe =
+            Some(ReadConsistencyProbe::new(choices.fork("reader"), choices.next_between(10, 100)));
         // Another planted bug may break this rule first, which would hide it from its own.
-        if options.mutant.is_none_or(|mutant| mutant.info().checkers.contains(&user_actions_succeed::RULE)) {
+        if options
+            .mutant
+            .is_none_or(|mutant| mutant.info().checkers.contains(&user_actions_succeed::RULE))
+        {
             run.user_actions = Some(UserActionChecker::new(stream("user actions")));
         }
         if plan.is_none() {
             let forgetting = stream("forgetting");
-            run.nemesis = Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
+            run.nemesis =
+                Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
         }
         run.plan = plan.unwrap_or_else(|| {
             let mut plan = FaultPlan::random(rng, &ids, swarm, first_fault, run.end_of_faults);
             disks::plan_faults(&mut plan, disks, &ids, swarm.disks, first_fault, run.end_of_faults);
             links::plan_faults(&mut plan, links, &ids, swarm.links, first_fault, run.end_of_faults);
             let shapes = stream("shapes");
-            network_partitions::plan_faults(&mut plan, shapes, &ids, first_fault, run.end_of_faults);
-            repeated::plan_faults(&mut plan, repeated_rng, &ids, repeated, first_fault, run.end_of_faults);
-            corruption::plan_faults(&mut plan, stream("damages"), &ids, first_fault, run.end_of_faults);
+            network_partitions::plan_faults(
+                &mut plan,
+                shapes,
+                &ids,
+                first_fault,
+                run.end_of_faults,
+            );
+            repeated::plan_faults(
+                &mut plan,
+                repeated_rng,
+                &ids,
+                repeated,
+                first_fault,
+                run.end_of_faults,
+            );
+            corruption::plan_faults(
+                &mut plan,
+                stream("damages"),
+                &ids,
+                first_fault,
+                run.end_of_faults,
+            );
             plan.plan_wipes(stream("wipes"), &ids, first_fault, run.end_of_faults);
             plan
         });
@@ -331,7 +366,12 @@ impl SimRun {
     }
 
     /// The same with brokers in racks, each with so many log directories.
-    pub fn interactive_in_racks(seed: u64, counts: impl Into<NodeCounts>, racks: &Racks, log_dirs: u8) -> SimRun {
+    pub fn interactive_in_racks(
+        seed: u64,
+        counts: impl Into<NodeCounts>,
+        racks: &Racks,
+        log_dirs: u8,
+    ) -> SimRun {
         let mut world = new_interactive_world(seed, counts, Timing::Lab);
         world.set_log_dir_count(log_dirs);
         world.set_racks(racks);
@@ -413,7 +453,10 @@ impl SimRun {
                 self.world.advance_to(next_check);
                 self.check_recovery(deadline)
             }
-            SimPhase::Safety | SimPhase::OneBrokerDown { .. } | SimPhase::Liveness { .. } | SimPhase::Interactive => {
+            SimPhase::Safety
+            | SimPhase::OneBrokerDown { .. }
+            | SimPhase::Liveness { .. }
+            | SimPhase::Interactive => {
                 self.clean_up_if_due();
                 let Some(outcome) = self.world.step() else { return Ok(None) };
                 if let Some(nemesis) = &mut self.nemesis {
@@ -425,7 +468,9 @@ impl SimRun {
                 if let Some(reader) = self.fetch_probe.as_mut().filter(|_| !has_lost) {
                     reader.poll(&mut self.world, self.checkers.committed_history())?;
                 }
-                if let Some(checker) = self.user_actions.as_mut().filter(|_| !self.checkers.is_interactive) {
+                if let Some(checker) =
+                    self.user_actions.as_mut().filter(|_| !self.checkers.is_interactive)
+                {
                     checker.poll(&mut self.world)?;
                 }
                 Ok(Some(outcome))
@@ -459,7 +504,11 @@ impl SimRun {
             hash: world.trace.hash(),
             trace_lines: world.trace.line_count(),
             virtual_ms: world.now.as_millis(),
-            acked: world.clients.values().filter_map(|client| Some(client.as_producer()?.acked.len())).sum(),
+            acked: world
+                .clients
+                .values()
+                .filter_map(|client| Some(client.as_producer()?.acked.len()))
+                .sum(),
             ledger: world.ledger_report(),
             counts: world.counts,
             plan: self.plan,
@@ -503,7 +552,8 @@ impl SimRun {
         down: BrokerId,
         deadline: Instant,
     ) -> Result<Option<SimStepOutcome>, InvariantViolation> {
-        let is_excused = self.world.now >= deadline && faults::lacks_majority_for_recovery(&self.world, down);
+        let is_excused =
+            self.world.now >= deadline && faults::lacks_majority_for_recovery(&self.world, down);
         match liveness::find_blocker_with_broker_down(&self.world, down).filter(|_| !is_excused) {
             None => {
                 self.start_brokers_except(None);
@@ -523,7 +573,10 @@ impl SimRun {
         Ok(Some(SimStepOutcome::default()))
     }
 
-    fn check_recovery(&mut self, deadline: Instant) -> Result<Option<SimStepOutcome>, InvariantViolation> {
+    fn check_recovery(
+        &mut self,
+        deadline: Instant,
+    ) -> Result<Option<SimStepOutcome>, InvariantViolation> {
         match liveness::find_recovery_blocker(&mut self.world) {
             None => {
                 self.phase = SimPhase::Done;

@@ -32,12 +32,19 @@ pub struct MutantSearchResult {
 ///
 /// # Panics
 /// If none is planted.
-pub fn find_detecting_seed(template: SimOptions, seeds: impl IntoIterator<Item = u64>) -> MutantSearchResult {
+pub fn find_detecting_seed(
+    template: SimOptions,
+    seeds: impl IntoIterator<Item = u64>,
+) -> MutantSearchResult {
     let mutant = template.mutant.expect("a mutant is planted");
-    let mut result = MutantSearchResult { mutant, found: None, seeds: 0, other_violations: BTreeMap::new() };
+    let mut result =
+        MutantSearchResult { mutant, found: None, seeds: 0, other_violations: BTreeMap::new() };
     for seed in seeds {
         result.seeds += 1;
-        match run::run_seed(SimOptions { seed, ..template }).failure.map(|failure| failure.violation.rule) {
+        match run::run_seed(SimOptions { seed, ..template })
+            .failure
+            .map(|failure| failure.violation.rule)
+        {
             Some(rule) if mutant.info().checkers.contains(&rule) => {
                 result.found = Some((seed, rule));
                 return result;
@@ -53,7 +60,9 @@ pub fn find_detecting_seed(template: SimOptions, seeds: impl IntoIterator<Item =
 pub fn render_table(results: &[MutantSearchResult]) -> String {
     let mut text = String::from(TABLE_HEADER);
     for info in MUTANTS {
-        let Some(result) = results.iter().find(|result| result.mutant == info.mutant) else { continue };
+        let Some(result) = results.iter().find(|result| result.mutant == info.mutant) else {
+            continue;
+        };
         let (seed, checker) = match result.found {
             Some((seed, checker)) => (seed.to_string(), checker),
             None => (NOT_FOUND.to_owned(), ""),
@@ -114,7 +123,12 @@ mod tests {
                 seeds: 17,
                 other_violations: BTreeMap::new(),
             },
-            MutantSearchResult { mutant: missed, found: None, seeds: 2_000, other_violations: BTreeMap::new() },
+            MutantSearchResult {
+                mutant: missed,
+                found: None,
+                seeds: 2_000,
+                other_violations: BTreeMap::new(),
+            },
         ];
         let expected = [
             (found, MutantTableRow { seed: Some(17), seeds: 17 }),

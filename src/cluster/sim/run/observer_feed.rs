@@ -33,7 +33,11 @@ struct SimBrokerProcessState {
 
 impl SimBrokerProcessState {
     fn of(node: &SimBroker) -> SimBrokerProcessState {
-        SimBrokerProcessState { incarnation: node.incarnation, power: node.power, directory: node.config.directory }
+        SimBrokerProcessState {
+            incarnation: node.incarnation,
+            power: node.power,
+            directory: node.config.directory,
+        }
     }
 }
 
@@ -54,7 +58,8 @@ impl SimObserver {
         world.observed_events = Some(Vec::new());
         world.enable_ack_audit();
         world.wire = Some(MessageCaptureRing::default());
-        let cluster = world.nodes.values().next().expect("a cluster has brokers").config.cluster.clone();
+        let cluster =
+            world.nodes.values().next().expect("a cluster has brokers").config.cluster.clone();
         let setup = ObservedClusterInfo {
             name: "simulated".to_owned(),
             bootstrap_servers: String::new(),
@@ -96,7 +101,10 @@ impl SimObserver {
         }
         self.report_process_changes(world, &events);
         // Retention alone shows nothing. The observer would keep the cause of each such event, in every checkpoint.
-        if !events.iter().all(|event| matches!(event.kind, observe::EventKind::LogStartMoved { .. })) {
+        if !events
+            .iter()
+            .all(|event| matches!(event.kind, observe::EventKind::LogStartMoved { .. }))
+        {
             events.iter().for_each(|event| self.observer.apply_event(event));
         }
         if is_due {
@@ -119,7 +127,11 @@ impl SimObserver {
     }
 
     fn cluster_time(&self, world: &World) -> ClusterTime {
-        ClusterTime { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: self.observer.time().clock }
+        ClusterTime {
+            at_ms: world.now.as_millis(),
+            wall_ms: wall_time(world.now).0,
+            clock: self.observer.time().clock,
+        }
     }
 
     fn update_time(&mut self, world: &World) {
@@ -129,7 +141,9 @@ impl SimObserver {
     fn has_process_changed(&self, world: &World) -> bool {
         self.processes.len() != world.nodes.len()
             || world.nodes.iter().any(|(id, node)| {
-                self.processes.get(id).is_none_or(|observed| *observed != SimBrokerProcessState::of(node))
+                self.processes
+                    .get(id)
+                    .is_none_or(|observed| *observed != SimBrokerProcessState::of(node))
             })
     }
 
@@ -154,12 +168,16 @@ impl SimObserver {
                 };
                 self.processes.insert(*id, observed);
             }
-            let stops = |event: &BrokerEvent| event.id.broker == *id && event.kind == observe::EventKind::ShutdownBegan;
+            let stops = |event: &BrokerEvent| {
+                event.id.broker == *id && event.kind == observe::EventKind::ShutdownBegan
+            };
             if events.iter().any(stops) {
                 self.observer.set_broker_state(*id, BrokerState::Stopping, None);
             }
             let disk_error = events.iter().find_map(|event| match &event.kind {
-                observe::EventKind::StorageFailed { reason } if event.id.broker == *id => Some(reason),
+                observe::EventKind::StorageFailed { reason } if event.id.broker == *id => {
+                    Some(reason)
+                }
                 _ => None,
             });
             self.report_process_change(*id, node, disk_error);
@@ -167,7 +185,12 @@ impl SimObserver {
     }
 
     /// Reports how a broker's process has changed since the last time.
-    fn report_process_change(&mut self, id: BrokerId, node: &SimBroker, disk_error: Option<&String>) {
+    fn report_process_change(
+        &mut self,
+        id: BrokerId,
+        node: &SimBroker,
+        disk_error: Option<&String>,
+    ) {
         let observed = self.processes.get_mut(&id).expect("every broker was seen");
         if *observed == SimBrokerProcessState::of(node) {
             return;
@@ -177,7 +200,9 @@ impl SimObserver {
             && (node.power == SimProcessState::Off || node.incarnation != before.incarnation);
         if has_ended {
             let exit = match node.last_exit {
-                BrokerExit::Crashed => BrokerState::Crashed { message: disk_error.cloned().unwrap_or_default() },
+                BrokerExit::Crashed => {
+                    BrokerState::Crashed { message: disk_error.cloned().unwrap_or_default() }
+                }
                 BrokerExit::Stopped => BrokerState::Stopped,
                 BrokerExit::PowerLost => BrokerState::PowerLost,
                 BrokerExit::Killed => BrokerState::Killed,
@@ -241,7 +266,12 @@ impl SimObserver {
                 && !fault.ids.iter().all(|id| self.observer.has_fault_event(*id))
             {
                 let brokers: Vec<BrokerId> = fault.badges.iter().map(|(id, _)| *id).collect();
-                self.observer.record_fault_event(category, fault.text.clone(), &brokers, fault.ids.clone());
+                self.observer.record_fault_event(
+                    category,
+                    fault.text.clone(),
+                    &brokers,
+                    fault.ids.clone(),
+                );
             }
         }
         self.observer.set_faults(faults);
@@ -250,6 +280,11 @@ impl SimObserver {
     /// Records the event of `disk corrupt`.
     pub(crate) fn on_data_corrupted(&mut self, world: &World, id: BrokerId) {
         self.update_time(world);
-        self.observer.record_fault_event(FaultCategory::DiskFault, format!("disk corrupt {id}"), &[id], Vec::new());
+        self.observer.record_fault_event(
+            FaultCategory::DiskFault,
+            format!("disk corrupt {id}"),
+            &[id],
+            Vec::new(),
+        );
     }
 }

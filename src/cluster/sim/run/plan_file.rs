@@ -15,8 +15,8 @@ use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerSelector, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection,
-    LinkFaultCommand, parse_line,
+    BrokerSelector, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand,
+    DroppedMessageDirection, LinkFaultCommand, parse_line,
 };
 use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
@@ -63,8 +63,16 @@ impl FaultPlanFile {
 
     /// As text.
     pub fn to_text(&self) -> String {
-        let SimOptions { seed, seconds, has_transfers, has_shares, has_log_dirs, mutant, may_lose_records, .. } =
-            self.options;
+        let SimOptions {
+            seed,
+            seconds,
+            has_transfers,
+            has_shares,
+            has_log_dirs,
+            mutant,
+            may_lose_records,
+            ..
+        } = self.options;
         let counts = NodeCounts {
             brokers: self.broker_count(),
             dedicated_controllers: self.options.dedicated_controllers.unwrap_or(0),
@@ -72,7 +80,9 @@ impl FaultPlanFile {
         let header = [
             Some(format!("seed {seed}")),
             Some(format!("brokers {}", self.broker_count())),
-            self.options.dedicated_controllers.map(|count| format!("dedicated-controllers {count}")),
+            self.options
+                .dedicated_controllers
+                .map(|count| format!("dedicated-controllers {count}")),
             seconds.map(|seconds| format!("seconds {seconds}")),
             has_transfers.then(|| "transfers".to_owned()),
             has_shares.then(|| "shares".to_owned()),
@@ -80,12 +90,15 @@ impl FaultPlanFile {
             mutant.map(|mutant| format!("mutant {}", mutant.name())),
             may_lose_records.then(|| "may-lose-records".to_owned()),
         ];
-        let mut text = "# What goes wrong in a simulated world: `kafkarium sim --plan FILE` runs it.\n".to_owned();
+        let mut text =
+            "# What goes wrong in a simulated world: `kafkarium sim --plan FILE` runs it.\n"
+                .to_owned();
         for line in header.into_iter().flatten() {
             writeln!(text, "{line}").expect("a string takes everything");
         }
         for (at, fault) in &self.plan.faults {
-            writeln!(text, "{at} {}", format_fault(*fault, counts)).expect("a string takes everything");
+            writeln!(text, "{at} {}", format_fault(*fault, counts))
+                .expect("a string takes everything");
         }
         text
     }
@@ -117,9 +130,14 @@ impl FaultPlanFile {
             read.map_err(|reason| format!("line {number}: {reason}"))?;
         }
         let brokers = options.brokers.ok_or("how many brokers is missing: `brokers 3`")?;
-        let counts = NodeCounts { brokers, dedicated_controllers: options.dedicated_controllers.unwrap_or(0) };
+        let counts = NodeCounts {
+            brokers,
+            dedicated_controllers: options.dedicated_controllers.unwrap_or(0),
+        };
         let known = |id: &BrokerId| *id == CLIENTS || counts.ids().any(|node| node == *id);
-        if let Some(id) = plan.faults.iter().flat_map(|(_, fault)| brokers_in_fault(*fault)).find(|id| !known(id)) {
+        if let Some(id) =
+            plan.faults.iter().flat_map(|(_, fault)| brokers_in_fault(*fault)).find(|id| !known(id))
+        {
             return Err(format!("there is no broker {id}"));
         }
         for ((number, line), (_, fault)) in commands.into_iter().zip(&plan.faults) {
@@ -128,7 +146,11 @@ impl FaultPlanFile {
                 return Err(format!("line {number}: `{line}` cannot be planned; `{nearest}` can"));
             }
         }
-        if has_seed { Ok(FaultPlanFile { options, plan }) } else { Err("the seed is missing: `seed 7`".to_owned()) }
+        if has_seed {
+            Ok(FaultPlanFile { options, plan })
+        } else {
+            Err("the seed is missing: `seed 7`".to_owned())
+        }
     }
 
     /// The plan as a lesson, which repeats the run with its clients and faults, and checks every rule.
@@ -139,7 +161,9 @@ impl FaultPlanFile {
             Some(rule) => (
                 format!("Seed {seed} breaks {rule}"),
                 rule.to_owned(),
-                format!("What the simulator found with seed {seed}: with these clients and faults {rule} is broken."),
+                format!(
+                    "What the simulator found with seed {seed}: with these clients and faults {rule} is broken."
+                ),
             ),
             None => (
                 format!("Seed {seed}"),
@@ -148,7 +172,9 @@ impl FaultPlanFile {
             ),
         };
         let plan = self.to_text();
-        let mut text = format!("---\ntitle: {title}\nteaches: {teaches}\n---\n{description}\n\n```plan\n{plan}```\n");
+        let mut text = format!(
+            "---\ntitle: {title}\nteaches: {teaches}\n---\n{description}\n\n```plan\n{plan}```\n"
+        );
         let mut first = "focus cluster\n";
         let mut add_step = |description: &str, milliseconds: u64| {
             let first = std::mem::take(&mut first);
@@ -159,7 +185,10 @@ impl FaultPlanFile {
         if let Some(rule) = rule {
             let before_ms = report.virtual_ms.saturating_sub(PAUSE_BEFORE_MS).max(1);
             add_step("Up to here every rule holds:", before_ms);
-            add_step(&format!("Now {rule} is broken, unless that has been mended:"), 2 * PAUSE_BEFORE_MS);
+            add_step(
+                &format!("Now {rule} is broken, unless that has been mended:"),
+                2 * PAUSE_BEFORE_MS,
+            );
         }
         add_step(
             "To the end of the run, when everything is healed and the cluster is whole:",
@@ -173,13 +202,18 @@ impl FaultPlanFile {
 fn parse_and_set_option(options: &mut SimOptions, name: &str, value: &str) -> Result<(), String> {
     let number = |range: RangeInclusive<u64>| {
         let number = value.parse().ok().filter(|number| range.contains(number));
-        number.ok_or_else(|| format!("`{value}` is not a number of {name} from {} to {}", range.start(), range.end()))
+        number.ok_or_else(|| {
+            format!("`{value}` is not a number of {name} from {} to {}", range.start(), range.end())
+        })
     };
     match (name, value) {
-        ("seed", _) => options.seed = value.parse().map_err(|_| format!("`{value}` is not a seed"))?,
+        ("seed", _) => {
+            options.seed = value.parse().map_err(|_| format!("`{value}` is not a seed"))?
+        }
         ("brokers", _) => options.brokers = i32::try_from(number(BROKER_COUNTS)?).ok(),
         ("dedicated-controllers", _) => {
-            options.dedicated_controllers = u8::try_from(number(0..=DEDICATED_CONTROLLERS_MAX.into())?).ok()
+            options.dedicated_controllers =
+                u8::try_from(number(0..=DEDICATED_CONTROLLERS_MAX.into())?).ok()
         }
         ("seconds", _) => options.seconds = Some(number(FAULT_SECONDS)?),
         ("transfers", "") => options.has_transfers = true,
@@ -187,21 +221,29 @@ fn parse_and_set_option(options: &mut SimOptions, name: &str, value: &str) -> Re
         ("jbod", "") => options.has_log_dirs = true,
         ("may-lose-records", "") => options.may_lose_records = true,
         ("mutant", _) => {
-            options.mutant = Some(Mutant::by_name(value).ok_or_else(|| format!("there is no mutant `{value}`"))?);
+            options.mutant = Some(
+                Mutant::by_name(value).ok_or_else(|| format!("there is no mutant `{value}`"))?,
+            );
         }
-        _ => return Err(format!("`{name} {value}` is neither `MOMENT COMMAND` nor a fact of the world")),
+        _ => {
+            return Err(format!(
+                "`{name} {value}` is neither `MOMENT COMMAND` nor a fact of the world"
+            ));
+        }
     }
     Ok(())
 }
 
 /// A fault, its time, and its text.
 fn parse_fault_line(moment: &str, line: &str) -> Result<(Instant, String, SimFault), String> {
-    let at = parse_time(moment).ok_or_else(|| format!("`{moment}` is not a time: write 1.250000"))?;
+    let at =
+        parse_time(moment).ok_or_else(|| format!("`{moment}` is not a time: write 1.250000"))?;
     if let Some(fault) = corruption::parse_line(line) {
         return Ok((at, line.to_owned(), fault));
     }
     let command = parse_line(line).map_err(|error| error.to_string())?;
-    let fault = command_to_fault(&command).ok_or_else(|| format!("`{command}` cannot be planned"))?;
+    let fault =
+        command_to_fault(&command).ok_or_else(|| format!("`{command}` cannot be planned"))?;
     Ok((at, command.to_string(), fault))
 }
 
@@ -228,7 +270,10 @@ fn brokers_in_fault(fault: SimFault) -> Vec<BrokerId> {
         | SimFault::Disk(id, _)
         | SimFault::Skew(id, _)
         | SimFault::DropNext { broker: id, .. } => vec![id],
-        SimFault::CutOneWay(a, b) | SimFault::HealOneWay(a, b) | SimFault::Cut(a, b) | SimFault::Slow(a, b, _) => {
+        SimFault::CutOneWay(a, b)
+        | SimFault::HealOneWay(a, b)
+        | SimFault::Cut(a, b)
+        | SimFault::Slow(a, b, _) => {
             vec![a, b]
         }
         SimFault::Link(a, b, _) => vec![a, b],
@@ -251,12 +296,14 @@ fn link_command_to_fault(command: &LinkFaultCommand) -> Option<SimFault> {
             None => SimFault::HealLinks,
         }),
         LinkFaultCommand::Cut { .. } if is_clients => plain(SimLinkFault::Stop),
-        LinkFaultCommand::Cut { link } => match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
-            ([from], [to], true) => Some(SimFault::CutOneWay(*from, *to)),
-            ([a], [b], false) => Some(SimFault::Cut(*a, *b)),
-            ([id], [_, ..], false) => Some(SimFault::Isolate(*id)),
-            _ => None,
-        },
+        LinkFaultCommand::Cut { link } => {
+            match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
+                ([from], [to], true) => Some(SimFault::CutOneWay(*from, *to)),
+                ([a], [b], false) => Some(SimFault::Cut(*a, *b)),
+                ([id], [_, ..], false) => Some(SimFault::Isolate(*id)),
+                _ => None,
+            }
+        }
         LinkFaultCommand::Delay { by, jitter: Some(jitter), .. } => {
             let us = u64::try_from(jitter.as_micros()).ok()?;
             let slow = |(from, to)| SimFault::Slow(from, to, us);
@@ -372,7 +419,8 @@ mod tests {
             SimFault::Disk(a, SimDiskFault::Damage(DiskDamageKind::Batch, 7)),
             SimFault::Disk(b, SimDiskFault::Damage(DiskDamageKind::Everything, 8)),
         ];
-        let faults = (1..).zip(faults).map(|(n, fault)| (Instant::from_millis(n * 1_337), fault)).collect();
+        let faults =
+            (1..).zip(faults).map(|(n, fault)| (Instant::from_millis(n * 1_337), fault)).collect();
         let usual = FaultPlanFile {
             options: SimOptions { brokers: Some(3), ..SimOptions::for_seed(77) },
             plan: FaultPlan { faults },
@@ -394,13 +442,21 @@ mod tests {
 
     #[test]
     fn a_line_that_makes_no_sense_is_named() {
-        let wrong = |line: &str| FaultPlanFile::parse(&format!("seed 1\nbrokers 3\n{line}\n")).expect_err(line);
+        let wrong = |line: &str| {
+            FaultPlanFile::parse(&format!("seed 1\nbrokers 3\n{line}\n")).expect_err(line)
+        };
         assert!(wrong("1.000000 explode 2").starts_with("line 3:"));
         assert!(wrong("1.0 kill 2").starts_with("line 3:"));
         assert!(wrong("1.000000 topic list").starts_with("line 3:"));
         assert_eq!(wrong("1.000000 kill 4"), "there is no broker 4");
-        assert_eq!(wrong("1.000000 kill 1,2"), "line 3: `kill 1,2` cannot be planned; `kill 1,2,3` can");
-        assert!(wrong("1.000000 link heal 1 2").starts_with("line 3: `link heal 1 2` cannot be planned; "));
+        assert_eq!(
+            wrong("1.000000 kill 1,2"),
+            "line 3: `kill 1,2` cannot be planned; `kill 1,2,3` can"
+        );
+        assert!(
+            wrong("1.000000 link heal 1 2")
+                .starts_with("line 3: `link heal 1 2` cannot be planned; ")
+        );
         assert_eq!(wrong("brokers 2"), "line 3: `2` is not a number of brokers from 3 to 9");
         assert_eq!(wrong("mutant none"), "line 3: there is no mutant `none`");
     }

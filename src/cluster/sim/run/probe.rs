@@ -75,12 +75,15 @@ impl ReadConsistencyProbe {
         let holders: Vec<BrokerId> = world
             .nodes
             .iter()
-            .filter(|(_, node)| node.power == SimProcessState::On && node.disk.partition_log(partition).is_some())
+            .filter(|(_, node)| {
+                node.power == SimProcessState::On && node.disk.partition_log(partition).is_some()
+            })
             .map(|(id, _)| *id)
             .collect();
         let Some(broker) = self.rng.choose(&holders).copied() else { return };
         let log = world.nodes[&broker].disk.partition_log(partition).expect("a holder has a log");
-        let back = i64::try_from(self.rng.next_between(0, LOOKBACK_RECORDS)).expect("a few records");
+        let back =
+            i64::try_from(self.rng.next_between(0, LOOKBACK_RECORDS)).expect("a few records");
         let offset = (log.end_offset - back).max(log.start_offset);
         let fetch_partition = FetchPartition::default()
             .with_partition(partition.partition)

@@ -5,7 +5,9 @@
 //! Not here: the audit itself (`cluster/common/ack_audit.rs`).
 
 use super::{SimProcessState, World};
-use kafkarium_cluster::ack_audit::{AckAudit, AckAuditPass, AckAuditPendingBatches, is_leader_change};
+use kafkarium_cluster::ack_audit::{
+    AckAudit, AckAuditPass, AckAuditPendingBatches, is_leader_change,
+};
 use kafkarium_command::Acks;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::codec::Response;
@@ -30,7 +32,12 @@ impl World {
     /// Compares acknowledgements with the logs from now on. A seed that no one observes has its rules instead.
     pub(crate) fn enable_ack_audit(&mut self) {
         let audit = AckAudit::new(TRACKED_MAX);
-        self.ack_audit.get_or_insert(SimAckAudit { audit, pending: BTreeMap::new(), is_due: false, losses: None });
+        self.ack_audit.get_or_insert(SimAckAudit {
+            audit,
+            pending: BTreeMap::new(),
+            is_due: false,
+            losses: None,
+        });
     }
 
     /// The losses of all producers; `None` if they are not known.
@@ -51,22 +58,33 @@ impl World {
         let newest_offset = self.newest_image().map_or(0, |image| image.end_offset);
         let node = &self.nodes[&id];
         let (Some(state), Some(broker)) = (&mut self.ack_audit, &node.broker) else { return };
-        state.pending.entry(id).or_default().acknowledge(&mut state.audit, (broker, &node.disk), response, acks);
+        state.pending.entry(id).or_default().acknowledge(
+            &mut state.audit,
+            (broker, &node.disk),
+            response,
+            acks,
+        );
         // A broker with old metadata may no longer be the leader.
-        state.is_due |= state.losses.is_none() || broker.metadata_image().end_offset < newest_offset;
+        state.is_due |=
+            state.losses.is_none() || broker.metadata_image().end_offset < newest_offset;
     }
 
     pub(super) fn run_ack_audit_if_due(&mut self) {
         if self.ack_audit.as_ref().is_none_or(|state| !state.is_due) {
             return;
         }
-        let (Some(image), Some(state)) = (self.newest_image().cloned(), &mut self.ack_audit) else { return };
+        let (Some(image), Some(state)) = (self.newest_image().cloned(), &mut self.ack_audit) else {
+            return;
+        };
         let mut pass = AckAuditPass::default();
         while state.is_due {
-            let responses = state.audit.next_requests(&mut pass, &image).into_iter().filter_map(|(leader, request)| {
-                let node = self.nodes.get(&leader).filter(|node| node.power == SimProcessState::On)?;
-                Some(request.check(node.broker.as_ref()?, &node.disk))
-            });
+            let responses = state.audit.next_requests(&mut pass, &image).into_iter().filter_map(
+                |(leader, request)| {
+                    let node =
+                        self.nodes.get(&leader).filter(|node| node.power == SimProcessState::On)?;
+                    Some(request.check(node.broker.as_ref()?, &node.disk))
+                },
+            );
             state.is_due = state.audit.apply_responses(&mut pass, responses.collect());
         }
         state.losses = state.audit.losses(&pass, &image);

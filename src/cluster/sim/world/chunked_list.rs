@@ -22,7 +22,9 @@ pub struct ChunkedList<T> {
 impl<T> ChunkedList<T> {
     /// How many items there are.
     pub fn len(&self) -> usize {
-        self.chunks.last().map_or(0, |last| (self.chunks.len() - 1) * CHUNK_LEN + last.len() - self.skipped)
+        self.chunks
+            .last()
+            .map_or(0, |last| (self.chunks.len() - 1) * CHUNK_LEN + last.len() - self.skipped)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -45,10 +47,12 @@ impl<T> ChunkedList<T> {
         let to = range.end.min(self.len()) + self.skipped;
         let from = (range.start + self.skipped).min(to);
         let first = from / CHUNK_LEN;
-        self.chunks[first..to.div_ceil(CHUNK_LEN).max(first)].iter().enumerate().flat_map(move |(number, chunk)| {
-            let begin = (first + number) * CHUNK_LEN;
-            chunk[from.saturating_sub(begin)..(to - begin).min(chunk.len())].iter()
-        })
+        self.chunks[first..to.div_ceil(CHUNK_LEN).max(first)].iter().enumerate().flat_map(
+            move |(number, chunk)| {
+                let begin = (first + number) * CHUNK_LEN;
+                chunk[from.saturating_sub(begin)..(to - begin).min(chunk.len())].iter()
+            },
+        )
     }
 
     pub(crate) fn iter_from(&self, index: usize) -> impl DoubleEndedIterator<Item = &T> {
@@ -68,7 +72,8 @@ impl<T> ChunkedList<T> {
             _ => self.chunks.partition_point(holds),
         };
         let Some(number) = after.checked_sub(1) else { return 0 };
-        (number * CHUNK_LEN + self.chunks[number].partition_point(&is_before)).saturating_sub(self.skipped)
+        (number * CHUNK_LEN + self.chunks[number].partition_point(&is_before))
+            .saturating_sub(self.skipped)
     }
 
     /// Removes all items.
@@ -203,8 +208,9 @@ mod tests {
             let mut next = 0;
             for _ in 0..200 {
                 let copy = (chunks.clone(), plain.clone());
-                let index =
-                    |rng: &mut Prng| usize::try_from(rng.next_between(0, plain.len() as u64 + 2)).expect("small");
+                let index = |rng: &mut Prng| {
+                    usize::try_from(rng.next_between(0, plain.len() as u64 + 2)).expect("small")
+                };
                 let from = index(&mut rng);
                 let to = index(&mut rng);
                 match rng.next_between(0, 9) {
@@ -217,7 +223,10 @@ mod tests {
                         plain.drain(..from.min(plain.len()));
                     }
                     2 if from <= to && to <= plain.len() => {
-                        let items = plain[from..to].iter().copied().filter(|item: &u64| item.is_multiple_of(2));
+                        let items = plain[from..to]
+                            .iter()
+                            .copied()
+                            .filter(|item: &u64| item.is_multiple_of(2));
                         let items: Vec<u64> = items.collect();
                         chunks.splice(from..to, items.clone());
                         plain.splice(from..to, items);
@@ -233,7 +242,10 @@ mod tests {
                 assert_same(&chunks, &plain);
                 assert_same(&copy.0, &copy.1);
                 let target = rng.next_between(0, next + 1);
-                assert_eq!(chunks.partition_point(|item| *item < target), plain.partition_point(|item| *item < target));
+                assert_eq!(
+                    chunks.partition_point(|item| *item < target),
+                    plain.partition_point(|item| *item < target)
+                );
                 assert_eq!(chunks.get(from), plain.get(from));
                 let part = plain.get(from..to.min(plain.len())).unwrap_or_default();
                 assert!(chunks.range(from..to).eq(part));

@@ -5,13 +5,17 @@
 //!
 //! Not here: the clients (`clients`), and their side of the connections (`clients/connections`).
 
-use super::{ScheduledSimEvent, SimProcessState, SimStepOutcome, SimUnansweredRequest, World, wall_time};
+use super::{
+    ScheduledSimEvent, SimProcessState, SimStepOutcome, SimUnansweredRequest, World, wall_time,
+};
 use crate::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
 use crate::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafkarium_base::injectable::ChosenError;
 use kafkarium_base::time::Instant;
-use kafkarium_client::{ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version};
+use kafkarium_client::{
+    ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version,
+};
 use kafkarium_command::Acks;
 use kafkarium_command::client_faults::matches_id;
 use kafkarium_engine::injection::InjectedError;
@@ -71,11 +75,14 @@ impl InFlightSimRequest {
     }
 
     /// Its data for the ring of messages.
-    pub(super) fn fields_for_capture(&self) -> (SimClientId, BrokerId, InFlightMessageKey, RequestHeader, &Request) {
+    pub(super) fn fields_for_capture(
+        &self,
+    ) -> (SimClientId, BrokerId, InFlightMessageKey, RequestHeader, &Request) {
         let api = self.request.api();
         let version = self.version;
         let correlation_id = to_correlation_id(self.attempt);
-        let header = RequestHeader { api, version, correlation_id, client_id: None, client_host: None };
+        let header =
+            RequestHeader { api, version, correlation_id, client_id: None, client_host: None };
         (self.client, self.broker, self.message_key(), header, &self.request)
     }
 }
@@ -129,7 +136,8 @@ impl World {
     pub(crate) fn has_recent_writes(&self) -> bool {
         let writes = |event: &ScheduledSimEvent| matches!(event, ScheduledSimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
         let stopped = self.stalled_messages.iter().map(|(_, _, event)| event);
-        self.now < self.last_write_at.plus_millis(READ_AFTER_MS) || self.queue.values().chain(stopped).any(writes)
+        self.now < self.last_write_at.plus_millis(READ_AFTER_MS)
+            || self.queue.values().chain(stopped).any(writes)
     }
 
     /// Makes members leave their groups for good. Returns whether there were any.
@@ -151,7 +159,9 @@ impl World {
 
     /// Returns whether the event's client runs. If the client is paused, this defers the event.
     pub(super) fn admit_or_defer_client_event(&mut self, event: &ScheduledSimEvent) -> bool {
-        let Some(client) = event.target_client().and_then(|id| self.clients.get_mut(&id)) else { return true };
+        let Some(client) = event.target_client().and_then(|id| self.clients.get_mut(&id)) else {
+            return true;
+        };
         if client.is_paused {
             self.deferred.entry(client.id()).or_default().push(event.clone());
         }
@@ -165,16 +175,24 @@ impl World {
             return SimStepOutcome::default();
         }
         let key = sent.message_key();
-        let InFlightSimRequest { client, connection, broker, incarnation, attempt, version, request } = sent;
-        if self
-            .nodes
-            .get(&broker)
-            .filter(|node| !node.config.is_dedicated_controller)
-            .is_none_or(|node| node.incarnation != incarnation || node.power == SimProcessState::Off)
-        {
+        let InFlightSimRequest {
+            client,
+            connection,
+            broker,
+            incarnation,
+            attempt,
+            version,
+            request,
+        } = sent;
+        if self.nodes.get(&broker).filter(|node| !node.config.is_dedicated_controller).is_none_or(
+            |node| node.incarnation != incarnation || node.power == SimProcessState::Off,
+        ) {
             let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
-            self.schedule(at, ScheduledSimEvent::Response { client, connection, attempt, response: None });
+            self.schedule(
+                at,
+                ScheduledSimEvent::Response { client, connection, attempt, response: None },
+            );
             return SimStepOutcome::default();
         }
         let label = request.api().name();
@@ -206,12 +224,26 @@ impl World {
         if client != ADMIN_CLIENT {
             self.count_request(broker, (connection, token), &header, &request);
         }
-        let acks =
-            if matches!(&request, Request::Produce(produce) if produce.acks == 1) { Acks::Leader } else { Acks::All };
-        self.pending_requests
-            .insert(token, SimUnansweredRequest { client, connection, attempt, broker, header: header.clone(), acks });
+        let acks = if matches!(&request, Request::Produce(produce) if produce.acks == 1) {
+            Acks::Leader
+        } else {
+            Acks::All
+        };
+        self.pending_requests.insert(
+            token,
+            SimUnansweredRequest {
+                client,
+                connection,
+                attempt,
+                broker,
+                header: header.clone(),
+                acks,
+            },
+        );
         let error = self.nodes[&broker].broker.as_ref().and_then(|running| {
-            let applies = |chosen: &ChosenError| InjectedError::from(chosen).applies_to(running, version, &request);
+            let applies = |chosen: &ChosenError| {
+                InjectedError::from(chosen).applies_to(running, version, &request)
+            };
             self.faults
                 .take_error((broker, &header), applies, self.now, &mut self.rng)
                 .as_ref()
@@ -228,36 +260,64 @@ impl World {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
         let SimUnansweredRequest { client, connection, attempt, broker, header, acks } = pending;
         self.count_response(broker, (connection, token), Some(&response));
-        let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
+        let key =
+            self.record_response_sent((client, connection, attempt), broker, &header, &response);
         if self.faults.take_drop(broker, true, header.api.name()) {
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
-            return self.trace.add_line(self.now, format_args!("{broker} answers {} to nobody", header.api.name()));
+            return self.trace.add_line(
+                self.now,
+                format_args!("{broker} answers {} to nobody", header.api.name()),
+            );
         }
         self.audit_response(broker, &response, acks);
-        let response = if self.uses_codec { response_round_trip(&header, &response) } else { response };
+        let response =
+            if self.uses_codec { response_round_trip(&header, &response) } else { response };
         let mut at = self.random_arrival_time();
         if let Some(client) = self.clients.get(&client) {
             if client.drops_responses {
-                self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
+                self.with_capture_ring(|ring, now| {
+                    ring.record_dropped(key, now, "client hears nothing")
+                });
                 return;
             }
             at = at + client.delay;
         }
-        let bytes = || frame_len(codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()));
+        let bytes = || {
+            frame_len(
+                codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()),
+            )
+        };
         let link = (broker, CLIENTS);
-        let at = if client == ADMIN_CLIENT { at } else { self.arrival_time_with_faults(link, at, bytes) };
+        let at = if client == ADMIN_CLIENT {
+            at
+        } else {
+            self.arrival_time_with_faults(link, at, bytes)
+        };
         let is_stopped = client != ADMIN_CLIENT && self.links.faults(link).is_blocked();
-        self.with_capture_ring(
-            |ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) },
-        );
-        let event = ScheduledSimEvent::Response { client, connection, attempt, response: Some(Box::new(response)) };
-        if client == ADMIN_CLIENT { self.schedule(at, event) } else { self.send_over_link(link, at, event) }
+        self.with_capture_ring(|ring, _| {
+            if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) }
+        });
+        let event = ScheduledSimEvent::Response {
+            client,
+            connection,
+            attempt,
+            response: Some(Box::new(response)),
+        };
+        if client == ADMIN_CLIENT {
+            self.schedule(at, event)
+        } else {
+            self.send_over_link(link, at, event)
+        }
     }
 
     /// Drops the requests to a broker whose process has ended. Requests from outside learn it here, clients by a reset.
     pub(super) fn drop_requests(&mut self, id: BrokerId) {
-        let dropped: Vec<RequestToken> =
-            self.pending_requests.iter().filter(|(_, pending)| pending.broker == id).map(|(token, _)| *token).collect();
+        let dropped: Vec<RequestToken> = self
+            .pending_requests
+            .iter()
+            .filter(|(_, pending)| pending.broker == id)
+            .map(|(token, _)| *token)
+            .collect();
         for token in dropped {
             let pending = self.pending_requests.remove(&token).expect("just seen");
             if pending.client == ADMIN_CLIENT {
@@ -265,7 +325,12 @@ impl World {
                 let attempt = pending.attempt;
                 self.schedule(
                     self.now,
-                    ScheduledSimEvent::Response { client: ADMIN_CLIENT, connection, attempt, response: None },
+                    ScheduledSimEvent::Response {
+                        client: ADMIN_CLIENT,
+                        connection,
+                        attempt,
+                        response: None,
+                    },
                 );
             }
         }
@@ -285,7 +350,8 @@ impl World {
 
     /// A broker closes a client's connection.
     pub(super) fn close_connection(&mut self, connection: ConnectionId) {
-        let owner_of = |client: &SimClient| Some((client.id(), client.connections.key_of(connection)?.broker));
+        let owner_of =
+            |client: &SimClient| Some((client.id(), client.connections.key_of(connection)?.broker));
         if let Some((client, broker)) = self.clients.values().find_map(owner_of) {
             self.reset_connection(broker, client, connection);
         }
@@ -294,9 +360,17 @@ impl World {
     /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
     pub(crate) fn disconnect_clients(&mut self, pattern: &str, broker: Option<BrokerId>) -> usize {
         let mut reset = Vec::new();
-        for client in self.clients.values().filter(|client| matches_id(pattern, client.client_id().unwrap_or(""))) {
-            let open = client.connections.connections().filter(|(route, _)| broker.is_none_or(|id| id == route.broker));
-            reset.extend(open.map(|(route, connection)| (route.broker, client.id(), connection.id)));
+        for client in self
+            .clients
+            .values()
+            .filter(|client| matches_id(pattern, client.client_id().unwrap_or("")))
+        {
+            let open = client
+                .connections
+                .connections()
+                .filter(|(route, _)| broker.is_none_or(|id| id == route.broker));
+            reset
+                .extend(open.map(|(route, connection)| (route.broker, client.id(), connection.id)));
         }
         for (broker, client, connection) in &reset {
             self.reset_connection(*broker, *client, *connection);
@@ -305,7 +379,12 @@ impl World {
     }
 
     /// Notifies a broker that requests of an API fail from now on.
-    pub(crate) fn start_injection(&mut self, broker: BrokerId, api: ApiKey, error: InjectedError) -> SimStepOutcome {
+    pub(crate) fn start_injection(
+        &mut self,
+        broker: BrokerId,
+        api: ApiKey,
+        error: InjectedError,
+    ) -> SimStepOutcome {
         let input = Input::InjectionStarted { api, error };
         self.step_broker(broker, self.nodes[&broker].incarnation, input, "injection starts")
     }
@@ -318,12 +397,27 @@ impl World {
         evicted: Vec<Arc<str>>,
     ) -> SimStepOutcome {
         let input = Input::Rebalance { group: group.to_owned(), evicted };
-        self.step_broker(coordinator, self.nodes[&coordinator].incarnation, input, "forced rebalance")
+        self.step_broker(
+            coordinator,
+            self.nodes[&coordinator].incarnation,
+            input,
+            "forced rebalance",
+        )
     }
 
-    fn reset_connection(&mut self, broker: BrokerId, client: SimClientId, connection: ConnectionId) {
+    fn reset_connection(
+        &mut self,
+        broker: BrokerId,
+        client: SimClientId,
+        connection: ConnectionId,
+    ) {
         let at = self.random_arrival_time();
-        let event = ScheduledSimEvent::Response { client, connection, attempt: API_VERSIONS_CALL_ID, response: None };
+        let event = ScheduledSimEvent::Response {
+            client,
+            connection,
+            attempt: API_VERSIONS_CALL_ID,
+            response: None,
+        };
         self.send_over_link((broker, CLIENTS), at, event);
     }
 
@@ -338,9 +432,17 @@ impl World {
     }
 
     /// When a message arrives over a link with faults that would arrive at `base_arrival` without them.
-    fn arrival_time_with_faults(&mut self, link: Link, base_arrival: Instant, bytes: impl FnOnce() -> u64) -> Instant {
+    fn arrival_time_with_faults(
+        &mut self,
+        link: Link,
+        base_arrival: Instant,
+        bytes: impl FnOnce() -> u64,
+    ) -> Instant {
         let bytes = if self.links.faults(link).bytes_per_s.is_some() { bytes() } else { 0 };
-        let late = self.links.reserve_arrival(link, bytes, self.now, &mut self.rng).duration_since(self.now);
+        let late = self
+            .links
+            .reserve_arrival(link, bytes, self.now, &mut self.rng)
+            .duration_since(self.now);
         self.traffic.errors.record_transit(link, self.now, self.now + late);
         base_arrival + late
     }
@@ -351,7 +453,8 @@ impl World {
             return;
         }
         self.traffic.errors.record_delivered(link);
-        let released: Vec<_> = self.stalled_messages.extract_if(.., |(_, stopped, _)| *stopped == link).collect();
+        let released: Vec<_> =
+            self.stalled_messages.extract_if(.., |(_, stopped, _)| *stopped == link).collect();
         for (_, _, event) in released {
             self.schedule(self.now, event);
         }
@@ -388,7 +491,8 @@ impl World {
                 }
                 Some(response) => {
                     let now = self.now;
-                    for (call, response) in client.connections.on_response(route, attempt, response) {
+                    for (call, response) in client.connections.on_response(route, attempt, response)
+                    {
                         client.on_result(now, call, ClientRequestResult::Response(response));
                     }
                 }
@@ -401,7 +505,11 @@ impl World {
     /// A client's timer.
     pub(super) fn on_client_timer(&mut self, id: SimClientId) {
         let now = self.now;
-        let Some(client) = self.clients.get_mut(&id).filter(|client| client.planned_wake == Some(now)) else { return };
+        let Some(client) =
+            self.clients.get_mut(&id).filter(|client| client.planned_wake == Some(now))
+        else {
+            return;
+        };
         client.planned_wake = None;
         self.poll_client_by_id(id);
     }
@@ -420,14 +528,26 @@ impl World {
             self.fail_connection(client, route, "no answer in time");
         }
         let is_quiet = self.clients.values().all(|other| other.has_stopped_writing(now));
-        let is_source_quiet = self.clients.values().all(|other| other.is_processor() || other.has_stopped_writing(now));
-        let ledger = if client.as_workload().is_some() { &mut self.command_ledger } else { &mut self.ledger };
+        let is_source_quiet = self
+            .clients
+            .values()
+            .all(|other| other.is_processor() || other.has_stopped_writing(now));
+        let ledger = if client.as_workload().is_some() {
+            &mut self.command_ledger
+        } else {
+            &mut self.ledger
+        };
         let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
         let sent_bytes = super::memory_limit::load_bytes(client);
         client.feed_client(&cx);
-        let output = client.state_machine_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
+        let output = client
+            .state_machine_mut(now)
+            .map(|inner| inner.poll(now.as_millis()))
+            .unwrap_or_default();
         let trace = &mut self.trace;
-        client.collect_results(&mut cx, &mut |line| trace.add_line(now, format_args!("client {} {line}", id.0)));
+        client.collect_results(&mut cx, &mut |line| {
+            trace.add_line(now, format_args!("client {} {line}", id.0))
+        });
         self.stop_load_if_full(client, sent_bytes);
         if let Some(pause) = client.take_stall_duration() {
             client.is_paused = true;
@@ -439,24 +559,38 @@ impl World {
             has_failed |= !self.send_or_queue_request(client, call);
         }
         // Unsent requests keep the connections open, also those without a response.
-        if client.state_machine_mut(now).is_none() && !client.connections.has_calls_awaiting_versions() {
+        if client.state_machine_mut(now).is_none()
+            && !client.connections.has_calls_awaiting_versions()
+        {
             self.close_client_connections(client);
         }
-        let requested_wake = output.wake_at_ms.map(|at_ms| Instant::from_millis(at_ms.max(now.as_millis() + 1)));
+        let requested_wake =
+            output.wake_at_ms.map(|at_ms| Instant::from_millis(at_ms.max(now.as_millis() + 1)));
         let again = has_failed.then(|| now.plus_millis(1));
-        let wakes =
-            [requested_wake, again, client.connections.next_deadline(), client.next_wake().filter(|at| *at > now)];
+        let wakes = [
+            requested_wake,
+            again,
+            client.connections.next_deadline(),
+            client.next_wake().filter(|at| *at > now),
+        ];
         self.schedule_client_wake(client, wakes.into_iter().flatten().min());
     }
 
     fn schedule_client_wake(&mut self, client: &mut SimClient, at: Option<Instant>) {
-        let Some(at) = at.filter(|at| client.planned_wake.is_none_or(|planned| *at < planned)) else { return };
+        let Some(at) = at.filter(|at| client.planned_wake.is_none_or(|planned| *at < planned))
+        else {
+            return;
+        };
         client.planned_wake = Some(at);
         self.schedule(at, ScheduledSimEvent::ClientWake { client: client.id() });
     }
 
     /// Sends a call, or lets it wait for its connection. Returns false if it has failed at once.
-    fn send_or_queue_request(&mut self, client: &mut SimClient, call: OutgoingClientRequest) -> bool {
+    fn send_or_queue_request(
+        &mut self,
+        client: &mut SimClient,
+        call: OutgoingClientRequest,
+    ) -> bool {
         let now = self.now;
         let route = client
             .connections
@@ -466,14 +600,21 @@ impl World {
             client.on_result(
                 now,
                 call.id,
-                ClientRequestResult::Failed(ClientRequestError::connection_failed("the address is not known")),
+                ClientRequestResult::Failed(ClientRequestError::connection_failed(
+                    "the address is not known",
+                )),
             );
             return false;
         };
         if client.connections.connection(route).is_none() {
             if self.faults.is_cert_expired(route.broker) {
                 let name = client.client_id().unwrap_or("a client");
-                self.traffic.errors.record_failed_handshake(name, route.broker, CERTIFICATE_EXPIRED, now);
+                self.traffic.errors.record_failed_handshake(
+                    name,
+                    route.broker,
+                    CERTIFICATE_EXPIRED,
+                    now,
+                );
                 let reason = format!("broker {}: its certificate has expired", route.broker);
                 client.connections.on_connect_failed();
                 client.on_result(
@@ -484,17 +625,27 @@ impl World {
                 return false;
             }
             self.connections += 1;
-            let connection = SimConnection::new(ConnectionId(self.connections), self.nodes[&route.broker].incarnation);
+            let connection = SimConnection::new(
+                ConnectionId(self.connections),
+                self.nodes[&route.broker].incarnation,
+            );
             let id = connection.id;
             client.connections.insert(route, connection);
             if let Some(held_ms) = self.throttle_new_connection(route.broker) {
                 let client = client.id();
                 let attempt = API_VERSIONS_CALL_ID;
-                let closed = ScheduledSimEvent::Response { client, connection: id, attempt, response: None };
+                let closed =
+                    ScheduledSimEvent::Response { client, connection: id, attempt, response: None };
                 self.schedule(now.plus_millis(held_ms), closed);
             } else {
                 let request = Request::ApiVersions(ApiVersionsRequest::default());
-                self.send_request(client, route, API_VERSIONS_CALL_ID, API_VERSIONS_VERSION, request);
+                self.send_request(
+                    client,
+                    route,
+                    API_VERSIONS_CALL_ID,
+                    API_VERSIONS_VERSION,
+                    request,
+                );
             }
         }
         if client.connections.enqueue_request(now, route, &call) {
@@ -511,7 +662,10 @@ impl World {
         call: OutgoingClientRequest,
     ) -> bool {
         let api: ApiKey = call.request.api();
-        let version = client.connections.connection(route).and_then(|connection| connection.usable_version(api));
+        let version = client
+            .connections
+            .connection(route)
+            .and_then(|connection| connection.usable_version(api));
         let Some(version) = version else {
             client.connections.cancel_request(route, call.id);
             let now = self.now;
@@ -538,16 +692,24 @@ impl World {
         request: Request,
     ) {
         let link = (CLIENTS, route.broker);
-        let header =
-            RequestHeader { api: request.api(), version, correlation_id: 0, client_id: None, client_host: None };
-        let bytes = || frame_len(codec::encode_request(&header, &request).map(|frame| frame.to_bytes().len()));
+        let header = RequestHeader {
+            api: request.api(),
+            version,
+            correlation_id: 0,
+            client_id: None,
+            client_host: None,
+        };
+        let bytes = || {
+            frame_len(codec::encode_request(&header, &request).map(|frame| frame.to_bytes().len()))
+        };
         let is_end = matches!(request, Request::EndTxn(_)) && self.late_ends_one_in > 0;
         let is_late = is_end && self.rng.chance(1, self.late_ends_one_in);
         let late_ms = if is_late { self.rng.next_between(LATE_MS_MIN, LATE_MS_MAX) } else { 0 };
         let base_arrival = self.random_arrival_time().plus_millis(late_ms) + client.delay;
         let base_arrival = self.arrival_time_with_faults(link, base_arrival, bytes);
         let id = client.id();
-        let connection = client.connections.connection(route).expect("a connection that was opened");
+        let connection =
+            client.connections.connection(route).expect("a connection that was opened");
         let at = connection.schedule_arrival(base_arrival);
         let incarnation = connection.incarnation;
         let sent = InFlightSimRequest {
@@ -573,7 +735,11 @@ impl World {
             self.record_client_failure(client.id());
         }
         for call in calls {
-            client.on_result(now, call, ClientRequestResult::Failed(ClientRequestError::connection_failed(reason)));
+            client.on_result(
+                now,
+                call,
+                ClientRequestResult::Failed(ClientRequestError::connection_failed(reason)),
+            );
         }
         // The broker notices it after all earlier messages.
         let at = connection.schedule_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);
@@ -589,7 +755,8 @@ impl World {
     /// Records that a client has to retry: many at once are a storm.
     fn record_client_failure(&mut self, client: SimClientId) {
         let now = self.now;
-        self.recent_failures.retain(|(at, other)| now.duration_since(*at) < STORM_WINDOW && *other != client);
+        self.recent_failures
+            .retain(|(at, other)| now.duration_since(*at) < STORM_WINDOW && *other != client);
         self.recent_failures.push((now, client));
         if self.recent_failures.len() < STORM_CLIENTS_MIN {
             return;
@@ -602,7 +769,8 @@ impl World {
     }
 
     fn close_client_connections(&mut self, client: &mut SimClient) {
-        let open: Vec<SimConnectionKey> = client.connections.connections().map(|(route, _)| route).collect();
+        let open: Vec<SimConnectionKey> =
+            client.connections.connections().map(|(route, _)| route).collect();
         for route in open {
             self.fail_connection(client, route, "the client has ended");
         }
@@ -616,8 +784,15 @@ impl World {
         let incarnation = self.nodes.get(&broker).map_or(0, |node| node.incarnation);
         let connection = ADMIN_CONNECTION;
         let attempt = self.last_admin_request;
-        let sent =
-            InFlightSimRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
+        let sent = InFlightSimRequest {
+            client: ADMIN_CLIENT,
+            connection,
+            broker,
+            incarnation,
+            attempt,
+            version,
+            request,
+        };
         self.record_request_sent(None, &sent, Some(at));
         self.schedule(at, ScheduledSimEvent::Request(Box::new(sent)));
         attempt
@@ -636,16 +811,19 @@ fn frame_len<E>(length: Result<usize, E>) -> u64 {
 
 /// A request after it was encoded and decoded.
 fn request_round_trip(header: &RequestHeader, request: &Request) -> Request {
-    let frame = codec::encode_request(header, request).expect("the requests of our own clients can be encoded");
+    let frame = codec::encode_request(header, request)
+        .expect("the requests of our own clients can be encoded");
     codec::decode_request(frame.to_bytes().slice(4..)).expect("what was written can be read").1
 }
 
 /// A response after it was encoded and decoded.
 fn response_round_trip(header: &RequestHeader, response: &Response) -> Response {
-    let frame =
-        codec::encode_response(header, response).expect("a response can be encoded in the version of its request");
+    let frame = codec::encode_response(header, response)
+        .expect("a response can be encoded in the version of its request");
     let frame = frame.to_bytes().slice(4..);
-    codec::decode_response(header.api, header.version, frame).expect("what was written can be read").1
+    codec::decode_response(header.api, header.version, frame)
+        .expect("what was written can be read")
+        .1
 }
 
 /// The number of a request on its connection as a correlation id. The simulation's own request numbers depend on all clients.

@@ -72,7 +72,10 @@ impl World {
             .iter_mut()
             .flat_map(|(start_ms, end_ms)| [start_ms, end_ms])
             .chain(&mut io.oldest_pending_write_ms);
-        sends.chain(writes).chain(&mut io.last_data_request_ms).for_each(|time_ms| convert(*broker, time_ms));
+        sends
+            .chain(writes)
+            .chain(&mut io.last_data_request_ms)
+            .for_each(|time_ms| convert(*broker, time_ms));
         for since in replicas.iter_mut().filter_map(|replica| replica.stalled_since.as_mut()) {
             *since = self.nodes[broker].clock.to_sim_time(*since);
         }
@@ -85,7 +88,9 @@ fn saturating_instant(nanos: i128) -> Instant {
 
 /// Wall time at a moment of the virtual clock.
 pub fn wall_time(now: Instant) -> WallTime {
-    WallTime(WALL_START_MS + i64::try_from(now.as_millis()).expect("a run shorter than a million years"))
+    WallTime(
+        WALL_START_MS + i64::try_from(now.as_millis()).expect("a run shorter than a million years"),
+    )
 }
 
 #[cfg(test)]
@@ -113,7 +118,10 @@ mod tests {
             assert!(clock.local_time(now) >= before);
             for local in (0..5_000).map(|step| Instant(clock.local_time(now).0 + step * 7_919)) {
                 let at = clock.to_sim_time(local);
-                assert!(clock.local_time(at) >= local && (at == now || clock.local_time(Instant(at.0 - 1)) < local));
+                assert!(
+                    clock.local_time(at) >= local
+                        && (at == now || clock.local_time(Instant(at.0 - 1)) < local)
+                );
             }
             before = clock.local_time(Instant(now.0 + 1_000_000_006));
         }

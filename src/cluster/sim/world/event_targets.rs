@@ -29,9 +29,8 @@ impl ScheduledSimEvent {
             | Self::Flush { broker, .. }
             | Self::HasCapacity { broker, .. }
             | Self::Disconnected { broker, .. } => *broker == id,
-            Self::Deliver { from: one, to: other, .. } | Self::LinkDown { at: one, peer: other, .. } => {
-                *one == id || *other == id
-            }
+            Self::Deliver { from: one, to: other, .. }
+            | Self::LinkDown { at: one, peer: other, .. } => *one == id || *other == id,
             // A connection to a removed broker is refused.
             Self::Request(_)
             | Self::Response { .. }
@@ -46,7 +45,9 @@ impl ScheduledSimEvent {
     /// The client whose process has to run for this.
     pub(super) fn target_client(&self) -> Option<SimClientId> {
         match self {
-            Self::Response { client, .. } | Self::ClientWake { client } | Self::ClientPoll { client } => Some(*client),
+            Self::Response { client, .. }
+            | Self::ClientWake { client }
+            | Self::ClientPoll { client } => Some(*client),
             _ => None,
         }
     }

@@ -18,7 +18,8 @@ impl World {
         let is_old = |since: Instant| since.plus_millis(WAIT_MAX_MS) < now;
         let mut expired = Vec::new();
         for node in self.nodes.values_mut() {
-            let old = node.deferred.extract_if(.., |(since, event)| is_old(*since) && is_message(event));
+            let old =
+                node.deferred.extract_if(.., |(since, event)| is_old(*since) && is_message(event));
             expired.extend(old.map(|(_, event)| event));
         }
         let old = self.stalled_messages.extract_if(.., |(since, _, _)| is_old(*since));
@@ -37,7 +38,9 @@ impl World {
 fn is_message(event: &ScheduledSimEvent) -> bool {
     matches!(
         event,
-        ScheduledSimEvent::Deliver { .. } | ScheduledSimEvent::Request(_) | ScheduledSimEvent::Disconnected { .. }
+        ScheduledSimEvent::Deliver { .. }
+            | ScheduledSimEvent::Request(_)
+            | ScheduledSimEvent::Disconnected { .. }
     )
 }
 
@@ -56,7 +59,11 @@ mod tests {
     #[ignore = "slow"]
     fn messages_for_a_suspended_broker_expire_and_it_recovers_without_them() {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
-        for line in ["topic create orders --replicas 3", "produce orders --rate 1/s", "suspend leader of orders-0"] {
+        for line in [
+            "topic create orders --replicas 3",
+            "produce orders --rate 1/s",
+            "suspend leader of orders-0",
+        ] {
             execute_line(&mut timeline, line);
         }
         let mut waiting_at = |at_ms| {

@@ -35,8 +35,12 @@ impl World {
                 node.write_delay = self.faults.disk_faults(id).delay;
                 // A simulated disk fails in one way at a time: the newest.
                 node.disk.set_fault(self.faults.injected().rev().find_map(|fault| match *fault {
-                    Fault::Disk(broker, DiskFault::Full) if broker == id => Some(DiskFailureMode::Full),
-                    Fault::Disk(broker, DiskFault::Failing) if broker == id => Some(DiskFailureMode::Failing),
+                    Fault::Disk(broker, DiskFault::Full) if broker == id => {
+                        Some(DiskFailureMode::Full)
+                    }
+                    Fault::Disk(broker, DiskFault::Failing) if broker == id => {
+                        Some(DiskFailureMode::Failing)
+                    }
                     _ => None,
                 }));
             }
@@ -53,12 +57,15 @@ impl World {
     }
 
     fn apply_consumer_faults(&mut self, name: &str) {
-        let found = self.clients.iter_mut().find_map(|(id, client)| match client.as_workload_mut()? {
-            SimWorkloadClient::GroupMember(consumer) if consumer.name == name && consumer.is_running() => {
-                Some((*id, consumer))
-            }
-            _ => None,
-        });
+        let found =
+            self.clients.iter_mut().find_map(|(id, client)| match client.as_workload_mut()? {
+                SimWorkloadClient::GroupMember(consumer)
+                    if consumer.name == name && consumer.is_running() =>
+                {
+                    Some((*id, consumer))
+                }
+                _ => None,
+            });
         let Some((id, consumer)) = found else { return };
         let faults = self.faults.consumer_faults(name);
         let rate = faults.rate.or(consumer.initial_rate);
@@ -81,8 +88,10 @@ impl World {
             }
         }
         for (ends, link) in self.network.faulty_links() {
-            let delay =
-                LinkFault::Delay { by: Duration::from_millis(link.delay_us_max / 1_000), jitter: Duration::ZERO };
+            let delay = LinkFault::Delay {
+                by: Duration::from_millis(link.delay_us_max / 1_000),
+                jitter: Duration::ZERO,
+            };
             found.push(Fault::Link(ends, if link.is_cut { LinkFault::Cut } else { delay }));
         }
         self.faults.set_observed(found, self.now);
@@ -91,7 +100,11 @@ impl World {
     /// Heals the cut or delay of a seed's plan on a link, if a command has removed it from [`World::faults`].
     pub(crate) fn end_removed_network_fault(&mut self, link: Link) {
         let target = FaultTarget::Link(link);
-        if !self.faults.active(self.now).any(|entry| entry.is_observed && entry.fault.target() == target) {
+        if !self
+            .faults
+            .active(self.now)
+            .any(|entry| entry.is_observed && entry.fault.target() == target)
+        {
             self.network.heal_link(link);
         }
     }

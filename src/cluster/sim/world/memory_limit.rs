@@ -22,7 +22,9 @@ impl World {
     /// The memory of all partitions. The replicas of a partition share their batches, so only the largest one counts.
     pub(crate) fn stored_bytes(&self) -> u64 {
         let mut largest = BTreeMap::new();
-        for (partition, bytes) in self.nodes.values().flat_map(|node| node.disk.stored_bytes_by_partition()) {
+        for (partition, bytes) in
+            self.nodes.values().flat_map(|node| node.disk.stored_bytes_by_partition())
+        {
             let known = largest.entry(partition).or_insert(0_u64);
             *known = bytes.max(*known);
         }
@@ -31,7 +33,8 @@ impl World {
 
     /// Stops a load if the cluster is full. `bytes_before` is its [`load_bytes`] before it sent its last records.
     pub(super) fn stop_load_if_full(&mut self, client: &mut SimClient, bytes_before: u64) {
-        let is_check_due = load_bytes(client) / CHECK_INTERVAL_BYTES > bytes_before / CHECK_INTERVAL_BYTES;
+        let is_check_due =
+            load_bytes(client) / CHECK_INTERVAL_BYTES > bytes_before / CHECK_INTERVAL_BYTES;
         if is_check_due
             && self.stored_bytes() > SIMULATED_BYTES.max
             && let Some(SimWorkloadClient::Load(load)) = client.as_workload_mut()

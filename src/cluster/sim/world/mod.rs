@@ -37,7 +37,9 @@ use kafkarium_engine::committed_events::CommittedEventFilter;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
-use kafkarium_faults::{BrokerExit, DiskFault, Fault, FaultEdit, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable};
+use kafkarium_faults::{
+    BrokerExit, DiskFault, Fault, FaultEdit, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable,
+};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
@@ -81,7 +83,12 @@ pub enum ScheduledSimEvent {
     /// A client's request arrives.
     Request(Box<clients::InFlightSimRequest>),
     /// A broker's response arrives, or the end of a connection.
-    Response { client: SimClientId, connection: ConnectionId, attempt: u64, response: Option<Box<Response>> },
+    Response {
+        client: SimClientId,
+        connection: ConnectionId,
+        attempt: u64,
+        response: Option<Box<Response>>,
+    },
     /// A client has closed its connection.
     Disconnected { broker: BrokerId, incarnation: u32, connection: ConnectionId },
     /// A client's timer.
@@ -205,7 +212,11 @@ pub struct World {
 impl World {
     /// The metadata of the broker that has applied most of it; while none runs, what was known before.
     pub fn newest_image(&self) -> Option<&Arc<MetadataImage>> {
-        let running = self.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.metadata_image());
+        let running = self
+            .nodes
+            .values()
+            .filter_map(|node| node.broker.as_ref())
+            .map(|broker| broker.metadata_image());
         let known = || self.nodes.values().filter_map(|node| node.last_image.as_ref());
         let newest = running.max_by_key(|image| image.end_offset);
         newest.or_else(|| known().max_by_key(|image| image.end_offset))
@@ -323,7 +334,10 @@ impl World {
 
     /// Advances time to a moment before which no event is planned.
     pub fn advance_to(&mut self, until: Instant) {
-        assert!(self.next_event_at().is_none_or(|at| at >= until), "nothing that happens is left out");
+        assert!(
+            self.next_event_at().is_none_or(|at| at >= until),
+            "nothing that happens is left out"
+        );
         self.now = self.now.max(until);
     }
 
@@ -350,10 +364,16 @@ impl World {
             return SimStepOutcome::default();
         }
         match event {
-            ScheduledSimEvent::Wake { broker, incarnation } => self.wake_broker(broker, incarnation),
+            ScheduledSimEvent::Wake { broker, incarnation } => {
+                self.wake_broker(broker, incarnation)
+            }
             ScheduledSimEvent::Deliver { from, to, incarnation, message } => {
                 let label = message_name(&message);
-                self.record_peer_message_arrived(wire_capture::peer_message_key(from, to, &message), to, incarnation);
+                self.record_peer_message_arrived(
+                    wire_capture::peer_message_key(from, to, &message),
+                    to,
+                    incarnation,
+                );
                 self.step_broker(to, incarnation, Input::Peer { from, message: *message }, label)
             }
             ScheduledSimEvent::LinkDown { at, incarnation, peer } => {
@@ -425,12 +445,19 @@ impl World {
             return SimStepOutcome::default();
         }
         node.planned_wake = None;
-        let reason = node.broker.as_ref().and_then(Broker::next_wake).map_or("wake", |wake| wake.reason);
+        let reason =
+            node.broker.as_ref().and_then(Broker::next_wake).map_or("wake", |wake| wake.reason);
         self.step_broker(broker, incarnation, Input::Wake, reason)
     }
 
     /// Gives a broker an input, unless it has restarted since.
-    fn step_broker(&mut self, id: BrokerId, incarnation: u32, input: Input, label: &str) -> SimStepOutcome {
+    fn step_broker(
+        &mut self,
+        id: BrokerId,
+        incarnation: u32,
+        input: Input,
+        label: &str,
+    ) -> SimStepOutcome {
         let now = self.now;
         let node = self.nodes.get_mut(&id).expect("a broker");
         if node.incarnation != incarnation || node.power != SimProcessState::On {
@@ -454,20 +481,31 @@ impl World {
         self.execute_effects(id, incarnation, out)
     }
 
-    fn execute_effects(&mut self, id: BrokerId, incarnation: u32, effects: Vec<Effect>) -> SimStepOutcome {
+    fn execute_effects(
+        &mut self,
+        id: BrokerId,
+        incarnation: u32,
+        effects: Vec<Effect>,
+    ) -> SimStepOutcome {
         let mut outcome = SimStepOutcome { stepped: Some(id), ..SimStepOutcome::default() };
         let mut has_failed = false;
         for effect in effects {
             match effect {
                 Effect::Persist { seq, sync } => {
-                    let delay_us =
-                        if sync { self.rng.next_between(300, 3_000) } else { self.rng.next_between(10, 200) };
+                    let delay_us = if sync {
+                        self.rng.next_between(300, 3_000)
+                    } else {
+                        self.rng.next_between(10, 200)
+                    };
                     let node = self.nodes.get_mut(&id).expect("a broker");
                     node.disk.end_step(seq);
                     let done = Instant(self.now.0 + delay_us * 1_000) + node.write_delay;
                     let at = done.max(Instant(node.disk_busy_until.0 + 1));
                     node.disk_busy_until = at;
-                    self.schedule(at, ScheduledSimEvent::Persisted { broker: id, incarnation, seq, sync });
+                    self.schedule(
+                        at,
+                        ScheduledSimEvent::Persisted { broker: id, incarnation, seq, sync },
+                    );
                 }
                 Effect::Send { to, message } => self.send_peer_message(id, to, message),
                 Effect::Respond { token, response } => self.send_response(token, response),
@@ -477,7 +515,9 @@ impl World {
                     }
                 }
                 Effect::CloseConnection(connection) => self.close_connection(connection),
-                Effect::Mute { connection, milliseconds } => self.mute_connection(connection, milliseconds),
+                Effect::Mute { connection, milliseconds } => {
+                    self.mute_connection(connection, milliseconds)
+                }
                 Effect::Emit(event) => {
                     *self.counts.entry(event_counter_name(&event.kind)).or_default() += 1;
                     self.trace.add_event(self.now, id, &event.kind);
@@ -486,7 +526,9 @@ impl World {
                     if let Some(observed) = &mut self.observed_events {
                         // The clock of a broker can drift, so the event gets the simulator's time.
                         self.committed_events
-                            .accept(BrokerEvent { at: self.now, ..event.clone() }, |event| observed.push(event));
+                            .accept(BrokerEvent { at: self.now, ..event.clone() }, |event| {
+                                observed.push(event)
+                            });
                     }
                     outcome.events.push(event);
                 }
@@ -501,7 +543,8 @@ impl World {
             }
         }
         if has_failed {
-            outcome.last_metadata = outcome.last_metadata.or_else(|| self.broker_metadata_image(id));
+            outcome.last_metadata =
+                outcome.last_metadata.or_else(|| self.broker_metadata_image(id));
             // Its only log directory is offline: the process ends, as Kafka's does.
             self.end_process(id, BrokerExit::Crashed);
         }
@@ -531,19 +574,21 @@ impl World {
             self.record_overtaking_message((from, to), &message);
         }
         if self.faults.take_peer_drop(from, &message) {
-            return self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link"));
+            return self
+                .with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link"));
         }
         match self.links.decide_delivery((from, to), message, self.now, &mut self.rng) {
-            LinkDeliveryDecision::Now(message) => self.schedule_delivery(from, to, self.now, message),
+            LinkDeliveryDecision::Now(message) => {
+                self.schedule_delivery(from, to, self.now, message)
+            }
             LinkDeliveryDecision::At(at, message) => self.schedule_delivery(from, to, at, message),
             LinkDeliveryDecision::Overtaken(at, message) => {
                 self.record_overtaken_message((from, to), at, &message);
                 self.schedule_delivery(from, to, at, message);
             }
             LinkDeliveryDecision::Held => self.with_capture_ring(|ring, _| ring.record_held(key)),
-            LinkDeliveryDecision::Lost => {
-                self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link"))
-            }
+            LinkDeliveryDecision::Lost => self
+                .with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link")),
         }
     }
 
@@ -560,7 +605,8 @@ impl World {
         let incarnation = target.incarnation;
         let key = wire_capture::peer_message_key(from, to, &message);
         let Some(arrival) = self.network.reserve_arrival(from, to, self.now, &mut self.rng) else {
-            return self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
+            return self
+                .with_capture_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
         };
         let arrival = arrival.max(not_before);
         self.with_capture_ring(|ring, _| ring.set_arrival_time(key, arrival));
@@ -568,9 +614,15 @@ impl World {
             // The broker is down: the connection is refused.
             let incarnation = self.nodes[&from].incarnation;
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
-            return self.schedule(arrival, ScheduledSimEvent::LinkDown { at: from, incarnation, peer: to });
+            return self.schedule(
+                arrival,
+                ScheduledSimEvent::LinkDown { at: from, incarnation, peer: to },
+            );
         }
-        self.schedule(arrival, ScheduledSimEvent::Deliver { from, to, incarnation, message: Box::new(message) });
+        self.schedule(
+            arrival,
+            ScheduledSimEvent::Deliver { from, to, incarnation, message: Box::new(message) },
+        );
     }
 
     /// Starts a broker's process.
@@ -583,7 +635,11 @@ impl World {
         }
         node.incarnation += 1;
         node.power = SimProcessState::On;
-        node.short_runs = if now.duration_since(node.started_at) < SHORT_UPTIME { node.short_runs + 1 } else { 0 };
+        node.short_runs = if now.duration_since(node.started_at) < SHORT_UPTIME {
+            node.short_runs + 1
+        } else {
+            0
+        };
         node.started_at = now;
         if node.short_runs == CRASH_LOOP_STARTS {
             *self.counts.entry("crash loops").or_default() += 1;
@@ -618,7 +674,10 @@ impl World {
         node.disk.mark_opened();
         self.observe_faults();
         self.trace.add_line(now, format_args!("{id} starts"));
-        self.schedule(now.plus_millis(FLUSH_INTERVAL_MS), ScheduledSimEvent::Flush { broker: id, incarnation });
+        self.schedule(
+            now.plus_millis(FLUSH_INTERVAL_MS),
+            ScheduledSimEvent::Flush { broker: id, incarnation },
+        );
         self.execute_effects(id, incarnation, out)
     }
 
@@ -642,7 +701,11 @@ impl World {
         let event = CausalEventId { broker: id, seq: node.seqs.event };
         let kind = EventKind::StorageFailed { reason };
         let incarnation = node.incarnation;
-        self.execute_effects(id, incarnation, vec![Effect::Emit(BrokerEvent { id: event, cause: None, at: now, kind })])
+        self.execute_effects(
+            id,
+            incarnation,
+            vec![Effect::Emit(BrokerEvent { id: event, cause: None, at: now, kind })],
+        )
     }
 
     /// A broker's clock runs faster from now on, by so many parts in a million.
@@ -690,7 +753,11 @@ impl World {
         self.crash_broker(id, BrokerExit::PowerLost, |node, rng| {
             node.power_losses += 1;
             node.has_lost_records |= node.disk.has_unsynced_data();
-            if loses_unsynced { node.disk.lose_unsynced_writes() } else { node.disk.on_power_loss(rng) }
+            if loses_unsynced {
+                node.disk.lose_unsynced_writes()
+            } else {
+                node.disk.on_power_loss(rng)
+            }
         });
     }
 
@@ -761,8 +828,12 @@ impl World {
     }
 
     fn reset_peer_connections(&mut self, id: BrokerId) {
-        let peers: Vec<(BrokerId, u32)> =
-            self.nodes.iter().filter(|(peer, _)| **peer != id).map(|(peer, node)| (*peer, node.incarnation)).collect();
+        let peers: Vec<(BrokerId, u32)> = self
+            .nodes
+            .iter()
+            .filter(|(peer, _)| **peer != id)
+            .map(|(peer, node)| (*peer, node.incarnation))
+            .collect();
         for (peer, incarnation) in peers {
             if let Some(at) = self.network.reserve_arrival(id, peer, self.now, &mut self.rng) {
                 self.schedule(at, ScheduledSimEvent::LinkDown { at: peer, incarnation, peer: id });

@@ -23,7 +23,13 @@ pub(crate) struct SimLink {
 
 impl Default for SimLink {
     fn default() -> SimLink {
-        SimLink { is_cut: false, delay_us_min: 50, delay_us_max: 500, tail_one_in: 50, last_arrival: Instant::ZERO }
+        SimLink {
+            is_cut: false,
+            delay_us_min: 50,
+            delay_us_max: 500,
+            tail_one_in: 50,
+            last_arrival: Instant::ZERO,
+        }
     }
 }
 
@@ -74,7 +80,8 @@ impl SimNetwork {
     /// Every direction with a fault.
     pub(crate) fn faulty_links(&self) -> impl Iterator<Item = ((BrokerId, BrokerId), &SimLink)> {
         let default_link = SimLink::default();
-        let is_faulty = move |link: &SimLink| link.is_cut || link.delay_us_max != default_link.delay_us_max;
+        let is_faulty =
+            move |link: &SimLink| link.is_cut || link.delay_us_max != default_link.delay_us_max;
         self.links.iter().filter(move |(_, link)| is_faulty(link)).map(|(ends, link)| (*ends, link))
     }
 

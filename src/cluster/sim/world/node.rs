@@ -133,17 +133,38 @@ impl SimBroker {
 
     /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy responds, so neither state
     /// nor random numbers change.
-    pub(crate) fn responses_if_unauthorized(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
+    pub(crate) fn responses_if_unauthorized(
+        &self,
+        now: Instant,
+        requests: Vec<(i16, Request)>,
+    ) -> Vec<Response> {
         let mut copy = self.clone();
-        let Some(mut broker) = copy.broker.take().map(Broker::clone_with_authorizer) else { return Vec::new() };
+        let Some(mut broker) = copy.broker.take().map(Broker::clone_with_authorizer) else {
+            return Vec::new();
+        };
         let mut out = Vec::new();
         for (number, (version, request)) in (0..).zip(requests) {
             let local = copy.clock.local_time(now);
             let wall = copy.wall_time(now);
             let id = self.config.broker;
-            let cx = Ctx::new(id, local, wall, None, &mut copy.rng, &mut copy.disk, &mut copy.seqs, &mut out);
+            let cx = Ctx::new(
+                id,
+                local,
+                wall,
+                None,
+                &mut copy.rng,
+                &mut copy.disk,
+                &mut copy.seqs,
+                &mut out,
+            );
             let api = request.api();
-            let header = RequestHeader { api, version, correlation_id: 0, client_id: None, client_host: None };
+            let header = RequestHeader {
+                api,
+                version,
+                correlation_id: 0,
+                client_id: None,
+                client_host: None,
+            };
             // No simulated client has such ids.
             let token = RequestToken(u64::MAX - 1 - number);
             let connection = ConnectionId(u64::MAX);

@@ -55,11 +55,19 @@ impl World {
         connection: ConnectionId,
     ) -> SimStepOutcome {
         if let Some(until) = self.muted_until(connection) {
-            self.schedule(until, ScheduledSimEvent::Disconnected { broker, incarnation, connection });
+            self.schedule(
+                until,
+                ScheduledSimEvent::Disconnected { broker, incarnation, connection },
+            );
             return SimStepOutcome::default();
         }
         self.traffic.on_connection_closed(connection);
-        self.step_broker(broker, incarnation, Input::ConnectionClosed(connection), "a client is gone")
+        self.step_broker(
+            broker,
+            incarnation,
+            Input::ConnectionClosed(connection),
+            "a client is gone",
+        )
     }
 
     /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if it is served.

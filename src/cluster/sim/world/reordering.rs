@@ -19,10 +19,20 @@ pub(super) struct ReorderedMessage {
 
 impl World {
     /// Records a message that will be overtaken.
-    pub(super) fn record_overtaken_message(&mut self, link: Link, arrives_at: Instant, message: &PeerMessage) {
+    pub(super) fn record_overtaken_message(
+        &mut self,
+        link: Link,
+        arrives_at: Instant,
+        message: &PeerMessage,
+    ) {
         let now = self.now;
         self.overtaken.retain(|earlier| earlier.arrives_at > now);
-        self.overtaken.push(ReorderedMessage { link, arrives_at, message: message.clone(), is_overtaken: false });
+        self.overtaken.push(ReorderedMessage {
+            link,
+            arrives_at,
+            message: message.clone(),
+            is_overtaken: false,
+        });
     }
 
     /// Records a message that overtakes them, and may repeat the request of one.
@@ -30,12 +40,18 @@ impl World {
         let now = self.now;
         let mut overtaken = 0;
         let mut duplicates = 0;
-        for earlier in self.overtaken.iter_mut().filter(|earlier| earlier.link == link && earlier.arrives_at > now) {
+        for earlier in self
+            .overtaken
+            .iter_mut()
+            .filter(|earlier| earlier.link == link && earlier.arrives_at > now)
+        {
             overtaken += u64::from(!std::mem::replace(&mut earlier.is_overtaken, true));
             let is_request = matches!(message.body, PeerMessageBody::Request(_));
             duplicates += u64::from(is_request && earlier.message.body == message.body);
         }
-        for (label, count) in [("messages overtaken", overtaken), ("requests asked twice", duplicates)] {
+        for (label, count) in
+            [("messages overtaken", overtaken), ("requests asked twice", duplicates)]
+        {
             if count > 0 {
                 *self.counts.entry(label).or_default() += count;
             }

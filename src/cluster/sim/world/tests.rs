@@ -8,7 +8,8 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// Steps until every broker is registered and unfenced. Returns the time.
 fn run_until_all_serve(world: &mut World) -> Instant {
-    let serves = |broker: &Broker| broker.metadata_image().brokers.len() == 3 && !broker.is_fenced();
+    let serves =
+        |broker: &Broker| broker.metadata_image().brokers.len() == 3 && !broker.is_fenced();
     while !world.nodes.values().all(|node| node.broker.as_ref().is_some_and(serves)) {
         world.step().expect("something is always to be done");
     }
@@ -22,7 +23,9 @@ fn a_broker_whose_first_registration_is_lost_tries_the_next_controller_at_once()
         let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
         ids.iter().for_each(|id| _ = world.start_broker(*id));
         run_until_all_serve(&mut world);
-        let is_controller = |id: &&BrokerId| world.nodes[*id].broker.as_ref().is_some_and(Broker::is_active_controller);
+        let is_controller = |id: &&BrokerId| {
+            world.nodes[*id].broker.as_ref().is_some_and(Broker::is_active_controller)
+        };
         let controller = *ids.iter().find(is_controller).expect("there is a controller");
         ids.iter().for_each(|id| world.kill_broker(*id));
         let before = world.now;

@@ -31,7 +31,13 @@ pub struct SimTrace {
 impl Default for SimTrace {
     fn default() -> SimTrace {
         let last = VecDeque::with_capacity(LAST_LINES);
-        SimTrace { hash: 0xCBF2_9CE4_8422_2325, line_count: 0, last, is_printed: false, is_pipe_closed: false }
+        SimTrace {
+            hash: 0xCBF2_9CE4_8422_2325,
+            line_count: 0,
+            last,
+            is_printed: false,
+            is_pipe_closed: false,
+        }
     }
 }
 
@@ -45,7 +51,8 @@ impl SimTrace {
         for bytes in line.as_bytes().chunks(size_of::<u64>()) {
             let mut word = [0; size_of::<u64>()];
             word[..bytes.len()].copy_from_slice(bytes);
-            self.hash = (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(HASH_MULTIPLIER);
+            self.hash =
+                (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(HASH_MULTIPLIER);
         }
         if self.is_printed && !self.is_pipe_closed {
             self.is_pipe_closed = writeln!(escape::sanitized_stdout(), "{line}").is_err();

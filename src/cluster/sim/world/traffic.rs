@@ -31,7 +31,11 @@ pub(super) struct SimClientTrafficCounter {
 
 impl SimClientTrafficCounter {
     fn update_traffic_flows(&mut self, now: Instant) {
-        let moment = ClusterTime { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ViewTimeMode::default() };
+        let moment = ClusterTime {
+            at_ms: now.as_millis(),
+            wall_ms: wall_time(now).0,
+            clock: ViewTimeMode::default(),
+        };
         self.flows.apply_counts(&self.counters.take_reports(now), |_| None, &moment);
         self.next_aggregate_at = now.plus_millis(AGGREGATE_INTERVAL_MS);
     }
@@ -51,7 +55,9 @@ impl World {
         header: &RequestHeader,
         request: &Request,
     ) {
-        let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
+        let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else {
+            return;
+        };
         self.traffic.requests.record(header);
         self.traffic.counters.on_request(key, header, request, broker.metadata_image(), self.now);
         if self.now >= self.traffic.next_aggregate_at {
@@ -66,9 +72,13 @@ impl World {
         key: (ConnectionId, RequestToken),
         response: Option<&Response>,
     ) {
-        let Some(running) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
+        let Some(running) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else {
+            return;
+        };
         self.traffic.counters.on_response(key, response, running.metadata_image(), self.now);
-        for error in self.traffic.counters.errors_in(key.0, broker, response, running.metadata_image()) {
+        for error in
+            self.traffic.counters.errors_in(key.0, broker, response, running.metadata_image())
+        {
             self.traffic.errors.record(error, self.now);
         }
     }

@@ -11,14 +11,20 @@ use super::{ScheduledSimEvent, World};
 use crate::clients::SimClientId;
 use kafkarium_base::time::Instant;
 use kafkarium_command::{InFlightMessageCommand, values};
-use kafkarium_observer::messages::{CapturedMessageBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
+use kafkarium_observer::messages::{
+    CapturedMessageBody, InFlightMessageKey, MessageCaptureRing, RpcDirection,
+};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use kafkarium_view::{CapturedMessageEndpoint, NetworkMessageState};
 
 /// The key of a message between brokers.
-pub(super) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
+pub(super) fn peer_message_key(
+    from: BrokerId,
+    to: BrokerId,
+    message: &PeerMessage,
+) -> InFlightMessageKey {
     let direction = if matches!(message.body, PeerMessageBody::Response(_)) {
         RpcDirection::Response
     } else {
@@ -38,7 +44,9 @@ impl SimMessageRoute {
     fn from_key(key: InFlightMessageKey) -> SimMessageRoute {
         match key {
             InFlightMessageKey::Peer(from, to, ..) => SimMessageRoute::Peers(from, to),
-            InFlightMessageKey::Client(connection, _, direction) => SimMessageRoute::Client(connection, direction),
+            InFlightMessageKey::Client(connection, _, direction) => {
+                SimMessageRoute::Client(connection, direction)
+            }
         }
     }
 }
@@ -46,7 +54,9 @@ impl SimMessageRoute {
 /// The message that an event delivers.
 fn message_key(event: &ScheduledSimEvent) -> Option<InFlightMessageKey> {
     match event {
-        ScheduledSimEvent::Deliver { from, to, message, .. } => Some(peer_message_key(*from, *to, message)),
+        ScheduledSimEvent::Deliver { from, to, message, .. } => {
+            Some(peer_message_key(*from, *to, message))
+        }
         ScheduledSimEvent::Request(sent) => Some(sent.message_key()),
         ScheduledSimEvent::Response { connection, attempt, response: Some(_), .. } => {
             Some(InFlightMessageKey::Client(*connection, *attempt, RpcDirection::Response))
@@ -60,23 +70,39 @@ impl World {
     ///
     /// # Errors
     /// If it is not in flight, with the reason.
-    pub(crate) fn apply_message_command(&mut self, command: &InFlightMessageCommand) -> Result<String, String> {
+    pub(crate) fn apply_message_command(
+        &mut self,
+        command: &InFlightMessageCommand,
+    ) -> Result<String, String> {
         let (InFlightMessageCommand::Deliver { id }
         | InFlightMessageCommand::Drop { id }
         | InFlightMessageCommand::Delay { id, .. }) = command;
         let found = self.wire.as_ref().and_then(|ring| ring.key_and_state(*id));
-        let (key, state) = found.ok_or_else(|| format!("no message {id} is known: the Wire screen shows them"))?;
-        let (api, route) = self.wire.as_ref().and_then(|ring| ring.api_and_route(*id)).expect("it was found");
+        let (key, state) =
+            found.ok_or_else(|| format!("no message {id} is known: the Wire screen shows them"))?;
+        let (api, route) =
+            self.wire.as_ref().and_then(|ring| ring.api_and_route(*id)).expect("it was found");
         match state {
-            NetworkMessageState::Delivered(_) => return Err(format!("{api} {route} has arrived already")),
-            NetworkMessageState::Dropped(_, reason) => return Err(format!("{api} {route} never arrives: {reason}")),
+            NetworkMessageState::Delivered(_) => {
+                return Err(format!("{api} {route} has arrived already"));
+            }
+            NetworkMessageState::Dropped(_, reason) => {
+                return Err(format!("{api} {route} never arrives: {reason}"));
+            }
             NetworkMessageState::Held => {
-                return Err(format!("the link holds {api} {route}: `link release` or `heal` lets it go"));
+                return Err(format!(
+                    "the link holds {api} {route}: `link release` or `heal` lets it go"
+                ));
             }
             NetworkMessageState::InFlight(_) => {}
         }
-        let planned = self.queue.iter().find(|(_, event)| message_key(event) == Some(key)).map(|(planned, _)| *planned);
-        let planned = planned.ok_or_else(|| format!("{api} {route} waits for its receiver, which is suspended"))?;
+        let planned = self
+            .queue
+            .iter()
+            .find(|(_, event)| message_key(event) == Some(key))
+            .map(|(planned, _)| *planned);
+        let planned = planned
+            .ok_or_else(|| format!("{api} {route} waits for its receiver, which is suspended"))?;
         let stream = SimMessageRoute::from_key(key);
         Ok(match command {
             InFlightMessageCommand::Deliver { .. } => {
@@ -104,8 +130,9 @@ impl World {
         is_selected: impl Fn((Instant, u64)) -> bool,
         to: Instant,
     ) {
-        let in_stream =
-            |event: &ScheduledSimEvent| message_key(event).filter(|key| SimMessageRoute::from_key(*key) == stream);
+        let in_stream = |event: &ScheduledSimEvent| {
+            message_key(event).filter(|key| SimMessageRoute::from_key(*key) == stream)
+        };
         let selected: Vec<((Instant, u64), InFlightMessageKey)> = self
             .queue
             .iter()
@@ -136,7 +163,10 @@ impl World {
     }
 
     /// Calls `record` with the ring of captured messages, if there is one.
-    pub(super) fn with_capture_ring<R>(&mut self, record: impl FnOnce(&mut MessageCaptureRing, Instant) -> R) {
+    pub(super) fn with_capture_ring<R>(
+        &mut self,
+        record: impl FnOnce(&mut MessageCaptureRing, Instant) -> R,
+    ) {
         let now = self.now;
         if let Some(ring) = self.wire.as_mut() {
             record(ring, now);
@@ -165,9 +195,16 @@ impl World {
     }
 
     /// A message arrives at a broker, unless that has restarted since.
-    pub(super) fn record_peer_message_arrived(&mut self, key: InFlightMessageKey, to: BrokerId, incarnation: u32) {
-        let is_running =
-            self.nodes.get(&to).is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
+    pub(super) fn record_peer_message_arrived(
+        &mut self,
+        key: InFlightMessageKey,
+        to: BrokerId,
+        incarnation: u32,
+    ) {
+        let is_running = self
+            .nodes
+            .get(&to)
+            .is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
         self.with_capture_ring(|ring, now| match is_running {
             true => ring.record_delivered(key, now),
             false => ring.record_dropped(key, now, "connection reset"),
@@ -222,7 +259,8 @@ impl World {
         let key = InFlightMessageKey::Client(connection, attempt, RpcDirection::Response);
         if self.wire.is_some() {
             let to = self.client_endpoint(client, None);
-            let header = RequestHeader { correlation_id: to_correlation_id(attempt), ..header.clone() };
+            let header =
+                RequestHeader { correlation_id: to_correlation_id(attempt), ..header.clone() };
             let body = CapturedMessageBody::Response(header, response.clone());
             self.with_capture_ring(|ring, now| {
                 ring.record_sent(now, key, CapturedMessageEndpoint::Broker(broker), to, body)

@@ -5,9 +5,13 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
-use kafka_protocol::messages::{alter_configs_response, describe_configs_response, incremental_alter_configs_response};
+use kafka_protocol::messages::{
+    alter_configs_response, describe_configs_response, incremental_alter_configs_response,
+};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_base::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
+use kafkarium_base::acl::Operation::{
+    self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs,
+};
 use kafkarium_protocol::error::ErrorCode;
 
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
@@ -23,7 +27,8 @@ impl AuthorizableRequest for m::CreateTopicsRequest {
         if rights.allows_cluster(Create) {
             return AuthzResult::Allowed;
         }
-        let refused = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Create, &topic.name));
+        let refused =
+            take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Create, &topic.name));
         AuthzResult::allow_partially(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
                 CreatableTopicResult::default()
@@ -39,14 +44,20 @@ impl AuthorizableRequest for m::CreateTopicsRequest {
     fn filter_response(response: &mut m::CreateTopicsResponse, rights: &Authorizer, _version: i16) {
         for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
             if !rights.allows_topic(DescribeConfigs, &topic.name) {
-                let redacted =
-                    CreatableTopicResult::default().with_name(topic.name.clone()).with_topic_id(topic.topic_id);
-                *topic = redacted.with_topic_config_error_code(TOPIC_AUTH_FAILED).with_error_message(None);
+                let redacted = CreatableTopicResult::default()
+                    .with_name(topic.name.clone())
+                    .with_topic_id(topic.topic_id);
+                *topic = redacted
+                    .with_topic_config_error_code(TOPIC_AUTH_FAILED)
+                    .with_error_message(None);
             }
         }
     }
 
-    fn merge_denial_errors(response: &mut m::CreateTopicsResponse, refused: m::CreateTopicsResponse) {
+    fn merge_denial_errors(
+        response: &mut m::CreateTopicsResponse,
+        refused: m::CreateTopicsResponse,
+    ) {
         response.topics.extend(refused.topics);
     }
 }
@@ -61,10 +72,13 @@ impl AuthorizableRequest for m::DeleteTopicsRequest {
         // The controller may know a topic that this broker does not know, so only a topic with the right is forwarded.
         let authorization_error = |name: &str| match rights.allows_topic(Describe, name) {
             true if rights.allows_topic(Delete, name) => None,
-            true if !rights.image.topic_ids.contains_key(name) => Some(ErrorCode::UnknownTopicOrPartition),
+            true if !rights.image.topic_ids.contains_key(name) => {
+                Some(ErrorCode::UnknownTopicOrPartition)
+            }
             _ => Some(ErrorCode::TopicAuthorizationFailed),
         };
-        let result = |error: ErrorCode| DeletableTopicResult::default().with_error_code(error.code());
+        let result =
+            |error: ErrorCode| DeletableTopicResult::default().with_error_code(error.code());
         let mut results = Vec::new();
         self.topic_names.retain(|name| {
             let Some(error) = authorization_error(name) else { return true };
@@ -85,10 +99,15 @@ impl AuthorizableRequest for m::DeleteTopicsRequest {
             results.push(entry.with_topic_id(topic.topic_id));
             false
         });
-        AuthzResult::allow_partially(results, |results| m::DeleteTopicsResponse::default().with_responses(results))
+        AuthzResult::allow_partially(results, |results| {
+            m::DeleteTopicsResponse::default().with_responses(results)
+        })
     }
 
-    fn merge_denial_errors(response: &mut m::DeleteTopicsResponse, refused: m::DeleteTopicsResponse) {
+    fn merge_denial_errors(
+        response: &mut m::DeleteTopicsResponse,
+        refused: m::DeleteTopicsResponse,
+    ) {
         response.responses.extend(refused.responses);
     }
 }
@@ -97,22 +116,33 @@ impl AuthorizableRequest for m::CreatePartitionsRequest {
     type Response = m::CreatePartitionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let refused = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Alter, &topic.name));
+        let refused =
+            take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Alter, &topic.name));
         AuthzResult::allow_partially(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
-                CreatePartitionsTopicResult::default().with_name(topic.name).with_error_code(TOPIC_AUTH_FAILED)
+                CreatePartitionsTopicResult::default()
+                    .with_name(topic.name)
+                    .with_error_code(TOPIC_AUTH_FAILED)
             });
             m::CreatePartitionsResponse::default().with_results(topics.collect())
         })
     }
 
-    fn merge_denial_errors(response: &mut m::CreatePartitionsResponse, refused: m::CreatePartitionsResponse) {
+    fn merge_denial_errors(
+        response: &mut m::CreatePartitionsResponse,
+        refused: m::CreatePartitionsResponse,
+    ) {
         response.results.extend(refused.results);
     }
 }
 
 /// The error if a client lacks a right on a resource with a configuration; `None` if it has it.
-fn config_authorization_error(rights: &Authorizer, operation: Operation, kind: i8, name: &str) -> Option<ErrorCode> {
+fn config_authorization_error(
+    rights: &Authorizer,
+    operation: Operation,
+    kind: i8,
+    name: &str,
+) -> Option<ErrorCode> {
     let (is_allowed, error) = match kind {
         TOPIC => (rights.allows_topic(operation, name), ErrorCode::TopicAuthorizationFailed),
         GROUP => (rights.allows_group(operation, name), ErrorCode::GroupAuthorizationFailed),

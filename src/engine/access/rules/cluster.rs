@@ -7,7 +7,9 @@ use crate::api::{ToErrorResponse, alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_base::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
+use kafkarium_base::acl::Operation::{
+    Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs,
+};
 use kafkarium_protocol::error::ErrorCode;
 
 const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
@@ -69,8 +71,12 @@ impl AuthorizableRequest for m::DescribeAclsRequest {
     type Response = m::DescribeAclsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied =
-            || describe_acls::error_response(ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed.");
+        let denied = || {
+            describe_acls::error_response(
+                ErrorCode::ClusterAuthorizationFailed,
+                "Cluster authorization failed.",
+            )
+        };
         AuthzResult::allow_if(rights.allows_cluster(Describe), denied)
     }
 }
@@ -92,7 +98,8 @@ impl AuthorizableRequest for m::DescribeClientQuotasRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         AuthzResult::allow_if(rights.allows_cluster(DescribeConfigs), || {
-            let denied = m::DescribeClientQuotasResponse::default().with_error_code(CLUSTER_AUTH_FAILED);
+            let denied =
+                m::DescribeClientQuotasResponse::default().with_error_code(CLUSTER_AUTH_FAILED);
             denied.with_error_message(None).with_entries(None)
         })
     }
@@ -102,7 +109,11 @@ impl AuthorizableRequest for m::AlterReplicaLogDirsRequest {
     type Response = m::AlterReplicaLogDirsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = || alter_replica_log_dirs::build_response(self, |_, _, _| ErrorCode::ClusterAuthorizationFailed);
+        let denied = || {
+            alter_replica_log_dirs::build_response(self, |_, _, _| {
+                ErrorCode::ClusterAuthorizationFailed
+            })
+        };
         AuthzResult::allow_if(rights.allows_cluster(Alter), denied)
     }
 }
@@ -112,7 +123,9 @@ impl AuthorizableRequest for m::DescribeLogDirsRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let is_allowed = rights.allows_cluster(Describe);
-        AuthzResult::allow_if(is_allowed, || m::DescribeLogDirsResponse::default().with_error_code(CLUSTER_AUTH_FAILED))
+        AuthzResult::allow_if(is_allowed, || {
+            m::DescribeLogDirsResponse::default().with_error_code(CLUSTER_AUTH_FAILED)
+        })
     }
 }
 
@@ -134,7 +147,11 @@ impl AuthorizableRequest for m::DescribeClusterRequest {
         AuthzResult::Allowed
     }
 
-    fn filter_response(response: &mut m::DescribeClusterResponse, rights: &Authorizer, _version: i16) {
+    fn filter_response(
+        response: &mut m::DescribeClusterResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
         filter_cluster_operations(&mut response.cluster_authorized_operations, rights);
     }
 }
@@ -145,24 +162,33 @@ impl AuthorizableRequest for m::FindCoordinatorRequest {
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         let kind = if version >= 1 { self.key_type } else { GROUP_KEY };
         let denied = |key: &str| match kind {
-            GROUP_KEY => (!rights.allows_group(Describe, key)).then_some(ErrorCode::GroupAuthorizationFailed),
+            GROUP_KEY => {
+                (!rights.allows_group(Describe, key)).then_some(ErrorCode::GroupAuthorizationFailed)
+            }
             TRANSACTION_KEY => (!rights.allows_transactional_id(Describe, key))
                 .then_some(ErrorCode::TransactionalIdAuthorizationFailed),
-            SHARE_KEY => (!rights.allows_cluster(ClusterAction)).then_some(ErrorCode::ClusterAuthorizationFailed),
+            SHARE_KEY => (!rights.allows_cluster(ClusterAction))
+                .then_some(ErrorCode::ClusterAuthorizationFailed),
             _ => None,
         };
         let no_node = m::BrokerId(-1);
         if version < BATCHED_KEYS_FROM {
             let Some(error) = denied(&self.key) else { return AuthzResult::Allowed };
-            let response = m::FindCoordinatorResponse::default().with_error_code(error.code()).with_node_id(no_node);
+            let response = m::FindCoordinatorResponse::default()
+                .with_error_code(error.code())
+                .with_node_id(no_node);
             return AuthzResult::Denied(response.with_port(-1).with_error_message(None).into());
         }
         let mut results = Vec::new();
         take_denied_items(&mut self.coordinator_keys, |key| {
             let error = denied(key);
             results.extend(error.map(|error| {
-                let coordinator = Coordinator::default().with_key(key.clone()).with_error_code(error.code());
-                coordinator.with_node_id(no_node).with_port(-1).with_error_message(Some(StrBytes::default()))
+                let coordinator =
+                    Coordinator::default().with_key(key.clone()).with_error_code(error.code());
+                coordinator
+                    .with_node_id(no_node)
+                    .with_port(-1)
+                    .with_error_message(Some(StrBytes::default()))
             }));
             error.is_some()
         });
@@ -171,7 +197,10 @@ impl AuthorizableRequest for m::FindCoordinatorRequest {
         })
     }
 
-    fn merge_denial_errors(response: &mut m::FindCoordinatorResponse, refused: m::FindCoordinatorResponse) {
+    fn merge_denial_errors(
+        response: &mut m::FindCoordinatorResponse,
+        refused: m::FindCoordinatorResponse,
+    ) {
         response.coordinators.extend(refused.coordinators);
     }
 }

@@ -7,20 +7,27 @@ use crate::group::streams::topics::{check_topic_names, topic_names};
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
-use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
-use kafka_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
-use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
+use kafka_protocol::messages::offset_delete_response::{
+    OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
+};
+use kafka_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 use kafka_protocol::messages::offset_fetch_response::{
-    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
-    OffsetFetchResponseTopics,
+    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
+    OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest,
-    ConsumerGroupHeartbeatResponse, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
-    DescribeGroupsResponse, GroupId, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse,
-    LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest, ListGroupsResponse, OffsetCommitRequest,
-    OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse,
-    SyncGroupRequest, SyncGroupResponse, TopicName,
+    ConsumerGroupHeartbeatResponse, DeleteGroupsRequest, DeleteGroupsResponse,
+    DescribeGroupsRequest, DescribeGroupsResponse, GroupId, HeartbeatRequest, HeartbeatResponse,
+    JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest,
+    ListGroupsResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
+    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, SyncGroupRequest,
+    SyncGroupResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::acl::Operation::{Delete, Describe, Read};
@@ -63,7 +70,9 @@ impl AuthorizableRequest for JoinGroupRequest {
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         AuthzResult::allow_if(rights.allows_group(Read, &self.group_id), || {
             let protocol = (version < NULL_PROTOCOL_FROM).then(StrBytes::default);
-            JoinGroupResponse::default().with_error_code(GROUP_AUTH_FAILED).with_protocol_name(protocol)
+            JoinGroupResponse::default()
+                .with_error_code(GROUP_AUTH_FAILED)
+                .with_protocol_name(protocol)
         })
     }
 }
@@ -73,7 +82,8 @@ impl AuthorizableRequest for ConsumerGroupHeartbeatRequest {
 
     /// Also checks the topics that the member subscribes to by name.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let error_response = |error| move || ConsumerGroupHeartbeatResponse::default().with_error_code(error);
+        let error_response =
+            |error| move || ConsumerGroupHeartbeatResponse::default().with_error_code(error);
         if !rights.allows_group(Read, &self.group_id) {
             return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
         }
@@ -90,7 +100,8 @@ impl AuthorizableRequest for StreamsGroupHeartbeatRequest {
 
     /// Also checks the topics of the request's topology. The coordinator checks those of the group's topology.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let error_response = |error_code| move || StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
+        let error_response =
+            |error_code| move || StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
         if !rights.allows_group(Read, &self.group_id) {
             return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
         }
@@ -111,7 +122,8 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
     type Response = StreamsGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+        let denied =
+            take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         AuthzResult::allow_partially(denied, |denied| {
             let group = |group_id| DescribedStreamsGroup {
                 group_id,
@@ -119,21 +131,36 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
                 authorized_operations: OPERATIONS_OMITTED,
                 ..Default::default()
             };
-            StreamsGroupDescribeResponse { groups: denied.into_iter().map(group).collect(), ..Default::default() }
+            StreamsGroupDescribeResponse {
+                groups: denied.into_iter().map(group).collect(),
+                ..Default::default()
+            }
         })
     }
 
     /// A group is hidden if the client may not describe one of its topics (`handleStreamsGroupDescribe`).
-    fn filter_response(response: &mut StreamsGroupDescribeResponse, rights: &Authorizer, _version: i16) {
+    fn filter_response(
+        response: &mut StreamsGroupDescribeResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
         for group in &mut response.groups {
             if group.authorized_operations != OPERATIONS_OMITTED {
-                group.authorized_operations =
-                    rights.authorized_operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
+                group.authorized_operations = rights.authorized_operations(
+                    GROUP_OPERATIONS,
+                    ResourceType::Group,
+                    &group.group_id,
+                );
             }
-            let subtopologies = group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
+            let subtopologies =
+                group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
             let mut topics = subtopologies.flat_map(|one| {
-                let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
-                one.source_topics.iter().chain(&one.repartition_sink_topics).chain(internal.map(|info| &info.name))
+                let internal =
+                    one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
+                one.source_topics
+                    .iter()
+                    .chain(&one.repartition_sink_topics)
+                    .chain(internal.map(|info| &info.name))
             });
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
                 let message = "The described group uses topics that the client is not authorized to describe.";
@@ -148,7 +175,10 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
         }
     }
 
-    fn merge_denial_errors(response: &mut StreamsGroupDescribeResponse, denied: StreamsGroupDescribeResponse) {
+    fn merge_denial_errors(
+        response: &mut StreamsGroupDescribeResponse,
+        denied: StreamsGroupDescribeResponse,
+    ) {
         response.groups.extend(denied.groups);
     }
 }
@@ -158,16 +188,25 @@ impl AuthorizableRequest for DescribeGroupsRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let denied = take_denied_items(&mut self.groups, |id| !rights.allows_group(Describe, id));
-        let group = |id: GroupId| DescribedGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
+        let group = |id: GroupId| {
+            DescribedGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED)
+        };
         AuthzResult::allow_partially(denied, |denied| {
             DescribeGroupsResponse::default().with_groups(denied.into_iter().map(group).collect())
         })
     }
 
     fn filter_response(response: &mut DescribeGroupsResponse, rights: &Authorizer, _version: i16) {
-        for group in response.groups.iter_mut().filter(|group| group.authorized_operations != OPERATIONS_OMITTED) {
-            group.authorized_operations =
-                rights.authorized_operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
+        for group in response
+            .groups
+            .iter_mut()
+            .filter(|group| group.authorized_operations != OPERATIONS_OMITTED)
+        {
+            group.authorized_operations = rights.authorized_operations(
+                GROUP_OPERATIONS,
+                ResourceType::Group,
+                &group.group_id,
+            );
         }
     }
 
@@ -180,24 +219,37 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
     type Response = ConsumerGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
-        let group =
-            |id: GroupId| DescribedConsumerGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
+        let denied =
+            take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+        let group = |id: GroupId| {
+            DescribedConsumerGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED)
+        };
         AuthzResult::allow_partially(denied, |denied| {
-            ConsumerGroupDescribeResponse::default().with_groups(denied.into_iter().map(group).collect())
+            ConsumerGroupDescribeResponse::default()
+                .with_groups(denied.into_iter().map(group).collect())
         })
     }
 
     /// A group is hidden if the client may not describe one of its topics (`handleConsumerGroupDescribe`).
-    fn filter_response(response: &mut ConsumerGroupDescribeResponse, rights: &Authorizer, _version: i16) {
+    fn filter_response(
+        response: &mut ConsumerGroupDescribeResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
         for group in &mut response.groups {
             if group.authorized_operations != OPERATIONS_OMITTED {
-                group.authorized_operations =
-                    rights.authorized_operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
+                group.authorized_operations = rights.authorized_operations(
+                    GROUP_OPERATIONS,
+                    ResourceType::Group,
+                    &group.group_id,
+                );
             }
             let mut topics = group.members.iter().flat_map(|member| {
-                let assigned =
-                    member.assignment.topic_partitions.iter().chain(&member.target_assignment.topic_partitions);
+                let assigned = member
+                    .assignment
+                    .topic_partitions
+                    .iter()
+                    .chain(&member.target_assignment.topic_partitions);
                 member.subscribed_topic_names.iter().chain(assigned.map(|topic| &topic.topic_name))
             });
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
@@ -210,7 +262,10 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
         }
     }
 
-    fn merge_denial_errors(response: &mut ConsumerGroupDescribeResponse, denied: ConsumerGroupDescribeResponse) {
+    fn merge_denial_errors(
+        response: &mut ConsumerGroupDescribeResponse,
+        denied: ConsumerGroupDescribeResponse,
+    ) {
         response.groups.extend(denied.groups);
     }
 }
@@ -233,8 +288,11 @@ impl AuthorizableRequest for DeleteGroupsRequest {
     type Response = DeleteGroupsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.groups_names, |id| !rights.allows_group(Delete, id));
-        let group = |id: GroupId| DeletableGroupResult::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
+        let denied =
+            take_denied_items(&mut self.groups_names, |id| !rights.allows_group(Delete, id));
+        let group = |id: GroupId| {
+            DeletableGroupResult::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED)
+        };
         AuthzResult::allow_partially(denied, |denied| {
             DeleteGroupsResponse::default().with_results(denied.into_iter().map(group).collect())
         })
@@ -246,7 +304,11 @@ impl AuthorizableRequest for DeleteGroupsRequest {
 }
 
 /// The topic in a request or response about offsets, which has a name, or an id as text. An unknown id has no name.
-fn resolve_topic_name<'a>(rights: &Authorizer<'a>, has_ids: bool, name: &'a str) -> Option<&'a str> {
+fn resolve_topic_name<'a>(
+    rights: &Authorizer<'a>,
+    has_ids: bool,
+    name: &'a str,
+) -> Option<&'a str> {
     match placeholder_to_id(name).filter(|_| has_ids) {
         Some(id) => rights.topic_name(name, id.0),
         None => Some(name),
@@ -257,19 +319,31 @@ impl AuthorizableRequest for OffsetCommitRequest {
     type Response = OffsetCommitResponse;
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
-        let response = |topics: Vec<kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic>,
+        let response = |topics: Vec<
+            kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic,
+        >,
                         error| {
-            let partition =
-                |index| OffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(error);
+            let partition = |index| {
+                OffsetCommitResponsePartition::default()
+                    .with_partition_index(index)
+                    .with_error_code(error)
+            };
             let topics = topics.into_iter().map(|topic| {
-                let partitions =
-                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-                OffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+                let partitions = topic
+                    .partitions
+                    .iter()
+                    .map(|requested| partition(requested.partition_index))
+                    .collect();
+                OffsetCommitResponseTopic::default()
+                    .with_name(topic.name)
+                    .with_partitions(partitions)
             });
             OffsetCommitResponse::default().with_topics(topics.collect())
         };
         if !rights.allows_group(Read, &self.group_id) {
-            return AuthzResult::Denied(response(std::mem::take(&mut self.topics), GROUP_AUTH_FAILED).into());
+            return AuthzResult::Denied(
+                response(std::mem::take(&mut self.topics), GROUP_AUTH_FAILED).into(),
+            );
         }
         let denied = take_denied_items(&mut self.topics, |topic| {
             resolve_topic_name(rights, version >= TOPIC_IDS_FROM, &topic.name)
@@ -278,7 +352,9 @@ impl AuthorizableRequest for OffsetCommitRequest {
         match self.topics.is_empty() {
             // Without a request to the coordinator (`handleOffsetCommitRequest`).
             true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
-            false => AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
+            false => {
+                AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED))
+            }
         }
     }
 
@@ -296,7 +372,8 @@ impl AuthorizableRequest for OffsetFetchRequest {
         }
         let mut results = Vec::new();
         self.groups.retain_mut(|group| {
-            let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id.clone());
+            let response =
+                OffsetFetchResponseGroup::default().with_group_id(group.group_id.clone());
             if !rights.allows_group(Describe, &group.group_id) {
                 results.push(response.with_error_code(GROUP_AUTH_FAILED));
                 return false;
@@ -307,7 +384,9 @@ impl AuthorizableRequest for OffsetFetchRequest {
             }
             true
         });
-        AuthzResult::allow_partially(results, |results| OffsetFetchResponse::default().with_groups(results))
+        AuthzResult::allow_partially(results, |results| {
+            OffsetFetchResponse::default().with_groups(results)
+        })
     }
 
     /// For a request for all topics: returns only those that the client may describe.
@@ -343,7 +422,8 @@ fn remove_denied_topics(
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(topics) = &mut group.topics else { return Vec::new() };
     let denied = take_denied_items(topics, |topic| {
-        resolve_topic_name(rights, has_ids, &topic.name).is_some_and(|name| !rights.allows_topic(Describe, name))
+        resolve_topic_name(rights, has_ids, &topic.name)
+            .is_some_and(|name| !rights.allows_topic(Describe, name))
     });
     let partition = |index: &i32| {
         OffsetFetchResponsePartitions::default()
@@ -359,7 +439,11 @@ fn remove_denied_topics(
 }
 
 /// Versions before 8 request one group. Before version 2 only partitions have errors.
-fn authorize_legacy_offset_fetch(request: &mut OffsetFetchRequest, rights: &Authorizer, version: i16) -> AuthzResult {
+fn authorize_legacy_offset_fetch(
+    request: &mut OffsetFetchRequest,
+    rights: &Authorizer,
+    version: i16,
+) -> AuthzResult {
     let topic = |name: TopicName, numbers: &[i32], error| {
         let partition = |index: &i32| {
             OffsetFetchResponsePartition::default()
@@ -367,15 +451,18 @@ fn authorize_legacy_offset_fetch(request: &mut OffsetFetchRequest, rights: &Auth
                 .with_committed_offset(-1)
                 .with_error_code(error)
         };
-        OffsetFetchResponseTopic::default().with_name(name).with_partitions(numbers.iter().map(partition).collect())
+        OffsetFetchResponseTopic::default()
+            .with_name(name)
+            .with_partitions(numbers.iter().map(partition).collect())
     };
     if !rights.allows_group(Describe, &request.group_id) {
         let response = OffsetFetchResponse::default();
         let response = match version < 2 {
             true => {
                 let topics = request.topics.take().unwrap_or_default().into_iter();
-                let topics =
-                    topics.map(|requested| topic(requested.name, &requested.partition_indexes, GROUP_AUTH_FAILED));
+                let topics = topics.map(|requested| {
+                    topic(requested.name, &requested.partition_indexes, GROUP_AUTH_FAILED)
+                });
                 response.with_topics(topics.collect())
             }
             false => response.with_error_code(GROUP_AUTH_FAILED),
@@ -385,8 +472,9 @@ fn authorize_legacy_offset_fetch(request: &mut OffsetFetchRequest, rights: &Auth
     let Some(topics) = &mut request.topics else { return AuthzResult::Allowed };
     let denied = take_denied_items(topics, |topic| !rights.allows_topic(Describe, &topic.name));
     AuthzResult::allow_partially(denied, |denied| {
-        let topics =
-            denied.into_iter().map(|requested| topic(requested.name, &requested.partition_indexes, TOPIC_AUTH_FAILED));
+        let topics = denied.into_iter().map(|requested| {
+            topic(requested.name, &requested.partition_indexes, TOPIC_AUTH_FAILED)
+        });
         OffsetFetchResponse::default().with_topics(topics.collect())
     })
 }
@@ -396,17 +484,27 @@ impl AuthorizableRequest for OffsetDeleteRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if !rights.allows_group(Delete, &self.group_id) {
-            return AuthzResult::Denied(OffsetDeleteResponse::default().with_error_code(GROUP_AUTH_FAILED).into());
+            return AuthzResult::Denied(
+                OffsetDeleteResponse::default().with_error_code(GROUP_AUTH_FAILED).into(),
+            );
         }
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        let denied =
+            take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
         AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
-                OffsetDeleteResponsePartition::default().with_partition_index(index).with_error_code(TOPIC_AUTH_FAILED)
+                OffsetDeleteResponsePartition::default()
+                    .with_partition_index(index)
+                    .with_error_code(TOPIC_AUTH_FAILED)
             };
             let topics = denied.into_iter().map(|topic| {
-                let partitions =
-                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-                OffsetDeleteResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+                let partitions = topic
+                    .partitions
+                    .iter()
+                    .map(|requested| partition(requested.partition_index))
+                    .collect();
+                OffsetDeleteResponseTopic::default()
+                    .with_name(topic.name)
+                    .with_partitions(partitions)
             });
             OffsetDeleteResponse::default().with_topics(topics.collect())
         })

@@ -81,17 +81,32 @@ impl<'a> Authorizer<'a> {
 
     /// Whether it may perform an operation on a resource.
     pub(crate) fn allows(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
-        let decision =
-            self.image.access.acls.authorize(&self.config.access, self.client.as_acl_client(), operation, (on, name));
+        let decision = self.image.access.acls.authorize(
+            &self.config.access,
+            self.client.as_acl_client(),
+            operation,
+            (on, name),
+        );
         if !decision.is_allowed() {
             self.record_denial(operation, on, name, matches!(decision, AclDecision::Denied(_)));
         }
         decision.is_allowed()
     }
 
-    fn record_denial(&self, operation: Operation, resource: ResourceType, name: &str, has_deny_acl: bool) {
+    fn record_denial(
+        &self,
+        operation: Operation,
+        resource: ResourceType,
+        name: &str,
+        has_deny_acl: bool,
+    ) {
         if let Some(last_denial) = self.last_denial {
-            last_denial.replace(Some(AclDenial { operation, resource, name: name.to_owned(), has_deny_acl }));
+            last_denial.replace(Some(AclDenial {
+                operation,
+                resource,
+                name: name.to_owned(),
+                has_deny_acl,
+            }));
         }
     }
 
@@ -145,7 +160,11 @@ impl<'a> Authorizer<'a> {
 
     /// The name of a topic that is given by name or id; `None` if the id is unknown.
     pub(crate) fn topic_name(&self, name: &'a str, id: Uuid) -> Option<&'a str> {
-        if id.is_nil() { Some(name) } else { self.image.topics.get(&TopicId(id)).map(|topic| topic.name.as_str()) }
+        if id.is_nil() {
+            Some(name)
+        } else {
+            self.image.topics.get(&TopicId(id)).map(|topic| topic.name.as_str())
+        }
     }
 }
 
@@ -161,13 +180,23 @@ pub(crate) enum AuthzResult {
 
 impl AuthzResult {
     /// Allows a request, or refuses it.
-    fn allow_if<A: Into<Response>>(is_allowed: bool, error_response: impl FnOnce() -> A) -> AuthzResult {
+    fn allow_if<A: Into<Response>>(
+        is_allowed: bool,
+        error_response: impl FnOnce() -> A,
+    ) -> AuthzResult {
         if is_allowed { AuthzResult::Allowed } else { AuthzResult::Denied(error_response().into()) }
     }
 
     /// Allows a request without its refused parts.
-    fn allow_partially<T, A: Into<Response>>(denied: Vec<T>, response: impl FnOnce(Vec<T>) -> A) -> AuthzResult {
-        if denied.is_empty() { AuthzResult::Allowed } else { AuthzResult::Partial(response(denied).into()) }
+    fn allow_partially<T, A: Into<Response>>(
+        denied: Vec<T>,
+        response: impl FnOnce(Vec<T>) -> A,
+    ) -> AuthzResult {
+        if denied.is_empty() {
+            AuthzResult::Allowed
+        } else {
+            AuthzResult::Partial(response(denied).into())
+        }
     }
 }
 

@@ -18,7 +18,8 @@ impl AuthorizableRequest for m::ShareGroupHeartbeatRequest {
     type Response = m::ShareGroupHeartbeatResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let error_response = |error| move || m::ShareGroupHeartbeatResponse::default().with_error_code(error);
+        let error_response =
+            |error| move || m::ShareGroupHeartbeatResponse::default().with_error_code(error);
         if !rights.allows_group(Read, &self.group_id) {
             return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
         }
@@ -34,26 +35,36 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
     type Response = m::ShareGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+        let denied =
+            take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         let group = |id: GroupId| {
             m::share_group_describe_response::DescribedGroup::default()
                 .with_group_id(id)
                 .with_error_code(GROUP_AUTH_FAILED)
         };
         AuthzResult::allow_partially(denied, |denied| {
-            m::ShareGroupDescribeResponse::default().with_groups(denied.into_iter().map(group).collect())
+            m::ShareGroupDescribeResponse::default()
+                .with_groups(denied.into_iter().map(group).collect())
         })
     }
 
     /// A group is hidden if the client may not describe one of its topics (`handleShareGroupDescribe`).
-    fn filter_response(response: &mut m::ShareGroupDescribeResponse, rights: &Authorizer, _version: i16) {
+    fn filter_response(
+        response: &mut m::ShareGroupDescribeResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
         for group in &mut response.groups {
             if group.authorized_operations != OPERATIONS_OMITTED {
-                group.authorized_operations =
-                    rights.authorized_operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
+                group.authorized_operations = rights.authorized_operations(
+                    GROUP_OPERATIONS,
+                    ResourceType::Group,
+                    &group.group_id,
+                );
             }
             let mut topics = group.members.iter().flat_map(|member| {
-                let assigned = member.assignment.topic_partitions.iter().map(|topic| &topic.topic_name);
+                let assigned =
+                    member.assignment.topic_partitions.iter().map(|topic| &topic.topic_name);
                 member.subscribed_topic_names.iter().chain(assigned)
             });
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
@@ -66,7 +77,10 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
         }
     }
 
-    fn merge_denial_errors(response: &mut m::ShareGroupDescribeResponse, denied: m::ShareGroupDescribeResponse) {
+    fn merge_denial_errors(
+        response: &mut m::ShareGroupDescribeResponse,
+        denied: m::ShareGroupDescribeResponse,
+    ) {
         response.groups.extend(denied.groups);
     }
 }
@@ -123,14 +137,16 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
         };
         let mut results = Vec::new();
         self.groups.retain_mut(|group| {
-            let result =
-                response::DescribeShareGroupOffsetsResponseGroup::default().with_group_id(group.group_id.clone());
+            let result = response::DescribeShareGroupOffsetsResponseGroup::default()
+                .with_group_id(group.group_id.clone());
             if !rights.allows_group(Describe, &group.group_id) {
                 results.push(result.with_error_code(GROUP_AUTH_FAILED));
                 return false;
             }
             let Some(topics) = &mut group.topics else { return true };
-            let denied = take_denied_items(topics, |topic| !rights.allows_topic(Describe, &topic.topic_name));
+            let denied = take_denied_items(topics, |topic| {
+                !rights.allows_topic(Describe, &topic.topic_name)
+            });
             if !denied.is_empty() {
                 let topics = denied.into_iter().map(|topic| {
                     response::DescribeShareGroupOffsetsResponseTopic::default()
@@ -147,7 +163,11 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
     }
 
     /// For a request for all topics: returns only those that the client may describe.
-    fn filter_response(response: &mut m::DescribeShareGroupOffsetsResponse, rights: &Authorizer, _version: i16) {
+    fn filter_response(
+        response: &mut m::DescribeShareGroupOffsetsResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
         for group in &mut response.groups {
             group.topics.retain(|topic| rights.allows_topic(Describe, &topic.topic_name));
         }
@@ -174,10 +194,13 @@ impl AuthorizableRequest for m::AlterShareGroupOffsetsRequest {
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         use m::alter_share_group_offsets_response as wire_response;
         if !rights.allows_group(Read, &self.group_id) {
-            let denied = m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
+            let denied =
+                m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
             return AuthzResult::Denied(denied.into());
         }
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        let denied = take_denied_items(&mut self.topics, |topic| {
+            !rights.allows_topic(Read, &topic.topic_name)
+        });
         AuthzResult::allow_partially(denied, |denied| {
             let topic = |topic: m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic| {
                 let partition = |index| {
@@ -191,7 +214,8 @@ impl AuthorizableRequest for m::AlterShareGroupOffsetsRequest {
                     .with_topic_name(topic.topic_name)
                     .with_partitions(partitions)
             };
-            m::AlterShareGroupOffsetsResponse::default().with_responses(denied.into_iter().map(topic).collect())
+            m::AlterShareGroupOffsetsResponse::default()
+                .with_responses(denied.into_iter().map(topic).collect())
         })
     }
 
@@ -209,12 +233,17 @@ impl AuthorizableRequest for m::DeleteShareGroupOffsetsRequest {
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         use m::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
         if !rights.allows_group(Delete, &self.group_id) {
-            let denied = m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
+            let denied =
+                m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
             return AuthzResult::Denied(denied.into());
         }
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        let denied = take_denied_items(&mut self.topics, |topic| {
+            !rights.allows_topic(Read, &topic.topic_name)
+        });
         AuthzResult::allow_partially(denied, |denied| {
-            let topic = |name: TopicName| Topic::default().with_topic_name(name).with_error_code(TOPIC_AUTH_FAILED);
+            let topic = |name: TopicName| {
+                Topic::default().with_topic_name(name).with_error_code(TOPIC_AUTH_FAILED)
+            };
             let topics = denied.into_iter().map(|requested| topic(requested.topic_name)).collect();
             m::DeleteShareGroupOffsetsResponse::default().with_responses(topics)
         })

@@ -3,21 +3,28 @@
 use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
 use crate::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
 use bytes::Bytes;
-use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
+use kafka_protocol::messages::delete_records_response::{
+    DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
+};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, TopicResponse};
 use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic;
-use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
-use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
+use kafka_protocol::messages::offset_for_leader_epoch_response::{
+    EpochEndOffset, OffsetForLeaderTopicResult,
+};
 use kafka_protocol::messages::produce_request::TopicProduceData;
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{
-    DeleteRecordsRequest, DeleteRecordsResponse, DescribeProducersRequest, DescribeProducersResponse,
-    DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, FetchRequest, ListOffsetsRequest,
-    ListOffsetsResponse, MetadataRequest, MetadataResponse, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
-    ProduceRequest, ProduceResponse, TopicName,
+    DeleteRecordsRequest, DeleteRecordsResponse, DescribeProducersRequest,
+    DescribeProducersResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
+    FetchRequest, ListOffsetsRequest, ListOffsetsResponse, MetadataRequest, MetadataResponse,
+    OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, ProduceRequest, ProduceResponse,
+    TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
@@ -32,8 +39,11 @@ impl AuthorizableRequest for ProduceRequest {
     type Response = ProduceResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let mut records =
-            self.topic_data.iter().flat_map(|topic| &topic.partition_data).filter_map(|data| data.records.as_ref());
+        let mut records = self
+            .topic_data
+            .iter()
+            .flat_map(|topic| &topic.partition_data)
+            .filter_map(|data| data.records.as_ref());
         if records.any(has_transactional_records) {
             let id = self.transactional_id.as_ref();
             if !id.is_some_and(|id| rights.allows_transactional_id(Write, id)) {
@@ -45,9 +55,12 @@ impl AuthorizableRequest for ProduceRequest {
         }
         // The request may wait behind a transaction's verification, and an unknown id may be known by then.
         let denied = take_denied_items(&mut self.topic_data, |topic| {
-            rights.topic_name(&topic.name, topic.topic_id).is_none_or(|name| !rights.allows_topic(Write, name))
+            rights
+                .topic_name(&topic.name, topic.topic_id)
+                .is_none_or(|name| !rights.allows_topic(Write, name))
         });
-        let error = |topic: &TopicProduceData| match rights.topic_name(&topic.name, topic.topic_id) {
+        let error = |topic: &TopicProduceData| match rights.topic_name(&topic.name, topic.topic_id)
+        {
             Some(_) => ErrorCode::TopicAuthorizationFailed,
             None => ErrorCode::UnknownTopicId,
         };
@@ -100,15 +113,24 @@ impl AuthorizableRequest for ListOffsetsRequest {
     type Response = ListOffsetsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
+        let denied = take_denied_items(&mut self.topics, |topic| {
+            !rights.allows_topic(Describe, &topic.name)
+        });
         AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
-                ListOffsetsPartitionResponse::default().with_partition_index(index).with_error_code(TOPIC_AUTH_FAILED)
+                ListOffsetsPartitionResponse::default()
+                    .with_partition_index(index)
+                    .with_error_code(TOPIC_AUTH_FAILED)
             };
             let topics = denied.into_iter().map(|topic| {
-                let partitions =
-                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-                ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
+                let partitions = topic
+                    .partitions
+                    .iter()
+                    .map(|requested| partition(requested.partition_index))
+                    .collect();
+                ListOffsetsTopicResponse::default()
+                    .with_name(topic.name)
+                    .with_partitions(partitions)
             });
             ListOffsetsResponse::default().with_topics(topics.collect())
         })
@@ -126,7 +148,8 @@ impl AuthorizableRequest for MetadataRequest {
         let Some(topics) = self.topics.as_mut().filter(|topics| !topics.is_empty()) else {
             return AuthzResult::Allowed;
         };
-        let creates = rights.config.auto_create_topics_enable && (version < 4 || self.allow_auto_topic_creation);
+        let creates = rights.config.auto_create_topics_enable
+            && (version < 4 || self.allow_auto_topic_creation);
         let may_create_any = rights.allows_cluster(Create);
         let denied = take_denied_items(topics, |topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
@@ -167,8 +190,11 @@ impl AuthorizableRequest for MetadataRequest {
 pub(super) fn filter_cluster_operations(operations: &mut i32, rights: &Authorizer) {
     if *operations != OPERATIONS_OMITTED {
         let may = rights.allows_cluster(Describe);
-        *operations =
-            if may { rights.authorized_operations(CLUSTER_OPERATIONS, ResourceType::Cluster, CLUSTER_NAME) } else { 0 };
+        *operations = if may {
+            rights.authorized_operations(CLUSTER_OPERATIONS, ResourceType::Cluster, CLUSTER_NAME)
+        } else {
+            0
+        };
     }
 }
 
@@ -176,7 +202,10 @@ pub(super) fn filter_cluster_operations(operations: &mut i32, rights: &Authorize
 fn metadata_error_response(topics: Vec<MetadataRequestTopic>, version: i16) -> MetadataResponse {
     let topic = |topic: MetadataRequestTopic| {
         // A null name is valid from version 12 on.
-        let name = topic.name.filter(|_| topic.topic_id.is_nil()).or_else(|| (version < 12).then(TopicName::default));
+        let name = topic
+            .name
+            .filter(|_| topic.topic_id.is_nil())
+            .or_else(|| (version < 12).then(TopicName::default));
         MetadataResponseTopic::default()
             .with_error_code(TOPIC_AUTH_FAILED)
             .with_name(name)
@@ -192,23 +221,28 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if self.topics.is_empty() {
             // All topics means all visible ones, so that pages are full and their cursors reveal no others.
-            let visible = rights.image.topic_ids.keys().filter(|name| rights.allows_topic(Describe, name));
-            let requested =
-                |name: &String| TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.clone())));
+            let visible =
+                rights.image.topic_ids.keys().filter(|name| rights.allows_topic(Describe, name));
+            let requested = |name: &String| {
+                TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.clone())))
+            };
             self.topics = visible.map(requested).collect();
             return match self.topics.is_empty() {
                 true => AuthzResult::Denied(DescribeTopicPartitionsResponse::default().into()),
                 false => AuthzResult::Allowed,
             };
         }
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
+        let denied = take_denied_items(&mut self.topics, |topic| {
+            !rights.allows_topic(Describe, &topic.name)
+        });
         let topic = |topic: TopicRequest| {
             DescribeTopicPartitionsResponseTopic::default()
                 .with_error_code(TOPIC_AUTH_FAILED)
                 .with_name(Some(topic.name))
         };
         let response = |denied: Vec<TopicRequest>| {
-            DescribeTopicPartitionsResponse::default().with_topics(denied.into_iter().map(topic).collect())
+            DescribeTopicPartitionsResponse::default()
+                .with_topics(denied.into_iter().map(topic).collect())
         };
         match self.topics.is_empty() {
             true => AuthzResult::Denied(response(denied).into()),
@@ -216,8 +250,15 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
         }
     }
 
-    fn filter_response(response: &mut DescribeTopicPartitionsResponse, rights: &Authorizer, _version: i16) {
-        for topic in response.topics.iter_mut().filter(|topic| topic.topic_authorized_operations != OPERATIONS_OMITTED)
+    fn filter_response(
+        response: &mut DescribeTopicPartitionsResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
+        for topic in response
+            .topics
+            .iter_mut()
+            .filter(|topic| topic.topic_authorized_operations != OPERATIONS_OMITTED)
         {
             let name = topic.name.as_ref().map_or("", |name| name.0.as_str());
             topic.topic_authorized_operations =
@@ -225,7 +266,10 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
         }
     }
 
-    fn merge_denial_errors(response: &mut DescribeTopicPartitionsResponse, denied: DescribeTopicPartitionsResponse) {
+    fn merge_denial_errors(
+        response: &mut DescribeTopicPartitionsResponse,
+        denied: DescribeTopicPartitionsResponse,
+    ) {
         response.topics.extend(denied.topics);
     }
 }
@@ -234,7 +278,8 @@ impl AuthorizableRequest for DeleteRecordsRequest {
     type Response = DeleteRecordsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
+        let denied =
+            take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
         AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
                 DeleteRecordsPartitionResult::default()
@@ -243,9 +288,14 @@ impl AuthorizableRequest for DeleteRecordsRequest {
                     .with_error_code(TOPIC_AUTH_FAILED)
             };
             let topics = denied.into_iter().map(|topic| {
-                let partitions =
-                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-                DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions)
+                let partitions = topic
+                    .partitions
+                    .iter()
+                    .map(|requested| partition(requested.partition_index))
+                    .collect();
+                DeleteRecordsTopicResult::default()
+                    .with_name(topic.name)
+                    .with_partitions(partitions)
             });
             DeleteRecordsResponse::default().with_topics(topics.collect())
         })
@@ -263,18 +313,31 @@ impl AuthorizableRequest for OffsetForLeaderEpochRequest {
         if rights.allows_cluster(ClusterAction) {
             return AuthzResult::Allowed;
         }
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.topic));
+        let denied = take_denied_items(&mut self.topics, |topic| {
+            !rights.allows_topic(Describe, &topic.topic)
+        });
         AuthzResult::allow_partially(denied, |denied| {
-            let partition = |index| EpochEndOffset::default().with_partition(index).with_error_code(TOPIC_AUTH_FAILED);
+            let partition = |index| {
+                EpochEndOffset::default().with_partition(index).with_error_code(TOPIC_AUTH_FAILED)
+            };
             let topics = denied.into_iter().map(|topic| {
-                let partitions = topic.partitions.iter().map(|requested| partition(requested.partition)).collect();
-                OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
+                let partitions = topic
+                    .partitions
+                    .iter()
+                    .map(|requested| partition(requested.partition))
+                    .collect();
+                OffsetForLeaderTopicResult::default()
+                    .with_topic(topic.topic)
+                    .with_partitions(partitions)
             });
             OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
         })
     }
 
-    fn merge_denial_errors(response: &mut OffsetForLeaderEpochResponse, denied: OffsetForLeaderEpochResponse) {
+    fn merge_denial_errors(
+        response: &mut OffsetForLeaderEpochResponse,
+        denied: OffsetForLeaderEpochResponse,
+    ) {
         response.topics.extend(denied.topics);
     }
 }
@@ -283,7 +346,8 @@ impl AuthorizableRequest for DescribeProducersRequest {
     type Response = DescribeProducersResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        let denied =
+            take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
         AuthzResult::allow_partially(denied, |denied| {
             let partition = |index: &i32| {
                 PartitionResponse::default()
@@ -299,7 +363,10 @@ impl AuthorizableRequest for DescribeProducersRequest {
         })
     }
 
-    fn merge_denial_errors(response: &mut DescribeProducersResponse, denied: DescribeProducersResponse) {
+    fn merge_denial_errors(
+        response: &mut DescribeProducersResponse,
+        denied: DescribeProducersResponse,
+    ) {
         response.topics.extend(denied.topics);
     }
 }

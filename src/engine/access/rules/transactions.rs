@@ -15,12 +15,15 @@ use kafka_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
-    DescribeTransactionsRequest, DescribeTransactionsResponse, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
-    InitProducerIdResponse, ListTransactionsRequest, ListTransactionsResponse, TransactionalId, TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest,
+    AddPartitionsToTxnResponse, DescribeTransactionsRequest, DescribeTransactionsResponse,
+    EndTxnRequest, EndTxnResponse, InitProducerIdRequest, InitProducerIdResponse,
+    ListTransactionsRequest, ListTransactionsResponse, TransactionalId, TxnOffsetCommitRequest,
     TxnOffsetCommitResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
-use kafkarium_base::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
+use kafkarium_base::acl::Operation::{
+    Alter, ClusterAction, Describe, IdempotentWrite, Read, Write,
+};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::topic_names::is_internal;
 
@@ -38,9 +41,14 @@ impl AuthorizableRequest for InitProducerIdRequest {
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let (may, error) = match &self.transactional_id {
             Some(id) => (rights.allows_transactional_id(Write, id), TXN_ID_AUTH_FAILED),
-            None => (rights.allows_cluster(IdempotentWrite) || rights.allows_any_topic(Write), CLUSTER_AUTH_FAILED),
+            None => (
+                rights.allows_cluster(IdempotentWrite) || rights.allows_any_topic(Write),
+                CLUSTER_AUTH_FAILED,
+            ),
         };
-        AuthzResult::allow_if(may, || InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1))
+        AuthzResult::allow_if(may, || {
+            InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1)
+        })
     }
 }
 
@@ -56,16 +64,17 @@ impl AuthorizableRequest for AddPartitionsToTxnRequest {
         }
         let topics = &self.v3_and_below_topics;
         if !rights.allows_transactional_id(Write, &self.v3_and_below_transactional_id) {
-            return AuthzResult::Denied(add_partitions_error_response(topics, |_| TXN_ID_AUTH_FAILED).into());
+            return AuthzResult::Denied(
+                add_partitions_error_response(topics, |_| TXN_ID_AUTH_FAILED).into(),
+            );
         }
         // One refused topic excludes all others.
         let may_write = |topic: &str| !is_internal(topic) && rights.allows_topic(Write, topic);
         let not_attempted = ErrorCode::OperationNotAttempted.code();
         AuthzResult::allow_if(topics.iter().all(|topic| may_write(&topic.name)), || {
-            add_partitions_error_response(
-                topics,
-                |topic| if may_write(topic) { not_attempted } else { TOPIC_AUTH_FAILED },
-            )
+            add_partitions_error_response(topics, |topic| {
+                if may_write(topic) { not_attempted } else { TOPIC_AUTH_FAILED }
+            })
         })
     }
 }
@@ -77,22 +86,29 @@ fn add_partitions_error_response(
     let topic = |topic: &AddPartitionsToTxnTopic| {
         let error = error(&topic.name);
         let partition = |index: &i32| {
-            AddPartitionsToTxnPartitionResult::default().with_partition_index(*index).with_partition_error_code(error)
+            AddPartitionsToTxnPartitionResult::default()
+                .with_partition_index(*index)
+                .with_partition_error_code(error)
         };
         AddPartitionsToTxnTopicResult::default()
             .with_name(topic.name.clone())
             .with_results_by_partition(topic.partitions.iter().map(partition).collect())
     };
-    AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.iter().map(topic).collect())
+    AddPartitionsToTxnResponse::default()
+        .with_results_by_topic_v3_and_below(topics.iter().map(topic).collect())
 }
 
 impl AuthorizableRequest for AddOffsetsToTxnRequest {
     type Response = AddOffsetsToTxnResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let error_response = |error| move || AddOffsetsToTxnResponse::default().with_error_code(error);
+        let error_response =
+            |error| move || AddOffsetsToTxnResponse::default().with_error_code(error);
         match rights.allows_transactional_id(Write, &self.transactional_id) {
-            true => AuthzResult::allow_if(rights.allows_group(Read, &self.group_id), error_response(GROUP_AUTH_FAILED)),
+            true => AuthzResult::allow_if(
+                rights.allows_group(Read, &self.group_id),
+                error_response(GROUP_AUTH_FAILED),
+            ),
             false => AuthzResult::allow_if(false, error_response(TXN_ID_AUTH_FAILED)),
         }
     }
@@ -119,13 +135,18 @@ impl AuthorizableRequest for WriteTxnMarkersRequest {
             };
             let topics = marker.topics.iter().map(|topic| {
                 let partitions = topic.partition_indexes.iter().map(partition).collect();
-                WritableTxnMarkerTopicResult::default().with_name(topic.name.clone()).with_partitions(partitions)
+                WritableTxnMarkerTopicResult::default()
+                    .with_name(topic.name.clone())
+                    .with_partitions(partitions)
             });
-            WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics.collect())
+            WritableTxnMarkerResult::default()
+                .with_producer_id(marker.producer_id)
+                .with_topics(topics.collect())
         };
         let may = rights.allows_cluster(Alter) || rights.allows_cluster(ClusterAction);
         AuthzResult::allow_if(may, || {
-            WriteTxnMarkersResponse::default().with_markers(self.markers.iter().map(marker).collect())
+            WriteTxnMarkersResponse::default()
+                .with_markers(self.markers.iter().map(marker).collect())
         })
     }
 }
@@ -135,12 +156,20 @@ impl AuthorizableRequest for TxnOffsetCommitRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let response = |topics: Vec<TxnOffsetCommitRequestTopic>, error| {
-            let partition =
-                |index| TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(error);
+            let partition = |index| {
+                TxnOffsetCommitResponsePartition::default()
+                    .with_partition_index(index)
+                    .with_error_code(error)
+            };
             let topics = topics.into_iter().map(|topic| {
-                let partitions =
-                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-                TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+                let partitions = topic
+                    .partitions
+                    .iter()
+                    .map(|requested| partition(requested.partition_index))
+                    .collect();
+                TxnOffsetCommitResponseTopic::default()
+                    .with_name(topic.name)
+                    .with_partitions(partitions)
             });
             TxnOffsetCommitResponse::default().with_topics(topics.collect())
         };
@@ -151,14 +180,20 @@ impl AuthorizableRequest for TxnOffsetCommitRequest {
         if let Some(error) = error {
             return AuthzResult::Denied(response(std::mem::take(&mut self.topics), error).into());
         }
-        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        let denied =
+            take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
         match self.topics.is_empty() {
             true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
-            false => AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
+            false => {
+                AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED))
+            }
         }
     }
 
-    fn merge_denial_errors(response: &mut TxnOffsetCommitResponse, denied: TxnOffsetCommitResponse) {
+    fn merge_denial_errors(
+        response: &mut TxnOffsetCommitResponse,
+        denied: TxnOffsetCommitResponse,
+    ) {
         response.topics.extend(denied.topics);
     }
 }
@@ -167,22 +202,34 @@ impl AuthorizableRequest for DescribeTransactionsRequest {
     type Response = DescribeTransactionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = take_denied_items(&mut self.transactional_ids, |id| !rights.allows_transactional_id(Describe, id));
+        let denied = take_denied_items(&mut self.transactional_ids, |id| {
+            !rights.allows_transactional_id(Describe, id)
+        });
         let state = |id: TransactionalId| {
-            TransactionState::default().with_transactional_id(id).with_error_code(TXN_ID_AUTH_FAILED)
+            TransactionState::default()
+                .with_transactional_id(id)
+                .with_error_code(TXN_ID_AUTH_FAILED)
         };
         AuthzResult::allow_partially(denied, |denied| {
-            DescribeTransactionsResponse::default().with_transaction_states(denied.into_iter().map(state).collect())
+            DescribeTransactionsResponse::default()
+                .with_transaction_states(denied.into_iter().map(state).collect())
         })
     }
 
-    fn filter_response(response: &mut DescribeTransactionsResponse, rights: &Authorizer, _version: i16) {
+    fn filter_response(
+        response: &mut DescribeTransactionsResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
         for state in &mut response.transaction_states {
             state.topics.retain(|topic| rights.allows_topic(Describe, &topic.topic));
         }
     }
 
-    fn merge_denial_errors(response: &mut DescribeTransactionsResponse, denied: DescribeTransactionsResponse) {
+    fn merge_denial_errors(
+        response: &mut DescribeTransactionsResponse,
+        denied: DescribeTransactionsResponse,
+    ) {
         response.transaction_states.extend(denied.transaction_states);
     }
 }
@@ -194,7 +241,13 @@ impl AuthorizableRequest for ListTransactionsRequest {
         AuthzResult::Allowed
     }
 
-    fn filter_response(response: &mut ListTransactionsResponse, rights: &Authorizer, _version: i16) {
-        response.transaction_states.retain(|state| rights.allows_transactional_id(Describe, &state.transactional_id));
+    fn filter_response(
+        response: &mut ListTransactionsResponse,
+        rights: &Authorizer,
+        _version: i16,
+    ) {
+        response
+            .transaction_states
+            .retain(|state| rights.allows_transactional_id(Describe, &state.transactional_id));
     }
 }

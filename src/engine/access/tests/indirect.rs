@@ -48,8 +48,12 @@ fn with_share_session() -> (Cluster, Uuid) {
 /// The error of each partition, and whether it has records.
 fn share_fetch_results(response: &m::ShareFetchResponse) -> Vec<(ErrorCode, bool)> {
     let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-    let has_records = |records: &Option<bytes::Bytes>| records.as_ref().is_some_and(|records| !records.is_empty());
-    partitions.map(|one| (ErrorCode::from_code(one.error_code), has_records(&one.records))).collect()
+    let has_records = |records: &Option<bytes::Bytes>| {
+        records.as_ref().is_some_and(|records| !records.is_empty())
+    };
+    partitions
+        .map(|one| (ErrorCode::from_code(one.error_code), has_records(&one.records)))
+        .collect()
 }
 
 #[test]
@@ -70,7 +74,10 @@ fn a_share_session_reads_and_acknowledges_only_while_it_has_the_right() {
     let batch = with!(m::share_fetch_request::AcknowledgementBatch, acknowledge_types = vec![1]);
     accept.topics[0].partitions[0].acknowledgement_batches = vec![batch];
     let response = call!(cluster, ShareFetch, 1, accept);
-    assert_eq!(response.responses[0].partitions[0].acknowledge_error_code, TOPIC_AUTH_FAILED.code());
+    assert_eq!(
+        response.responses[0].partitions[0].acknowledge_error_code,
+        TOPIC_AUTH_FAILED.code()
+    );
     cluster.allow_only(&[(Read, Group, "billing"), (Read, Topic, "orders")]);
     assert_eq!(
         share_fetch_results(&call!(cluster, ShareFetch, 1, share_fetch("billing", 4, &[]))),
@@ -82,11 +89,16 @@ fn a_share_session_reads_and_acknowledges_only_while_it_has_the_right() {
 fn a_waiting_share_fetch_gets_no_record_after_its_right_is_removed() {
     let (mut cluster, _) = with_share_session();
     let secrets = cluster.add_topic("secrets");
-    let token = cluster.send(1, Request::ShareFetch(share_fetch("billing", 1, &[secrets]).with_max_wait_ms(5_000)));
+    let token = cluster.send(
+        1,
+        Request::ShareFetch(share_fetch("billing", 1, &[secrets]).with_max_wait_ms(5_000)),
+    );
     assert!(!cluster.responses.contains_key(&token), "it waits for the topic that it may read");
     cluster.allow_only(&[(Read, Group, "billing")]);
     cluster.append("orders");
-    let Some(Response::ShareFetch(response)) = cluster.responses.remove(&token) else { panic!("no response") };
+    let Some(Response::ShareFetch(response)) = cluster.responses.remove(&token) else {
+        panic!("no response")
+    };
     assert_eq!(share_fetch_results(&response), [(TOPIC_AUTH_FAILED, false); 2]);
 }
 
@@ -109,17 +121,26 @@ fn a_fetch_session_reports_a_removed_right_without_new_records() {
     let (mut cluster, session) = with_fetch_session();
     assert_eq!(errors(&cluster.fetch_reply(fetch(session, 1, &[]))), []);
     cluster.allow_only(&[(Read, Topic, "news")]);
-    assert_eq!(errors(&cluster.fetch_reply(fetch(session, 2, &[]))), [("orders", TOPIC_AUTH_FAILED)]);
+    assert_eq!(
+        errors(&cluster.fetch_reply(fetch(session, 2, &[]))),
+        [("orders", TOPIC_AUTH_FAILED)]
+    );
 }
 
 #[test]
 fn a_fetch_session_forgets_a_refused_partition_completely() {
     let (mut cluster, session) = with_fetch_session();
     cluster.allow_only(&[(Read, Topic, "news")]);
-    assert_eq!(errors(&cluster.fetch_reply(fetch(session, 1, &["orders"]))), [("orders", TOPIC_AUTH_FAILED)]);
+    assert_eq!(
+        errors(&cluster.fetch_reply(fetch(session, 1, &["orders"]))),
+        [("orders", TOPIC_AUTH_FAILED)]
+    );
     let Request::Fetch(request) = fetch(session, 2, &[]) else { panic!("another API") };
-    let forgotten =
-        with!(m::fetch_request::ForgottenTopic, topic = m::TopicName(to_str_bytes("orders")), partitions = vec![0]);
+    let forgotten = with!(
+        m::fetch_request::ForgottenTopic,
+        topic = m::TopicName(to_str_bytes("orders")),
+        partitions = vec![0]
+    );
     cluster.fetch_reply(Request::Fetch(request.with_forgotten_topics_data(vec![forgotten])));
     cluster.append("orders");
     assert_eq!(errors(&cluster.fetch_reply(fetch(session, 3, &[]))), []);
@@ -142,10 +163,13 @@ fn a_regular_expression_loses_a_topic_even_if_a_member_leaves_first() {
     let mut cluster = secured_cluster(|_| {});
     cluster.allow_only(&[(Read, Group, "billing"), (Read, Topic, "orders")]);
     cluster.connect_as(7, "app");
-    let join =
-        |member| requests::consumer_join("billing", member).with_subscribed_topic_regex(Some(to_str_bytes(".*")));
-    let assigned =
-        |response: m::ConsumerGroupHeartbeatResponse| response.assignment.map(|all| all.topic_partitions.len());
+    let join = |member| {
+        requests::consumer_join("billing", member)
+            .with_subscribed_topic_regex(Some(to_str_bytes(".*")))
+    };
+    let assigned = |response: m::ConsumerGroupHeartbeatResponse| {
+        response.assignment.map(|all| all.topic_partitions.len())
+    };
     let joined = call!(cluster, ConsumerGroupHeartbeat, 1, join("a"));
     let epoch = joined.member_epoch;
     assert_eq!(assigned(joined), Some(1));
@@ -163,17 +187,29 @@ fn a_topology_names_no_internal_or_invalid_topic() {
     for user in ["ANONYMOUS", "app"] {
         cluster.connect_as(7, user);
         for (source, changelog, message) in [
-            ("orders", "__transaction_state", "Use of Kafka internal topics __transaction_state in"),
+            (
+                "orders",
+                "__transaction_state",
+                "Use of Kafka internal topics __transaction_state in",
+            ),
             ("__consumer_offsets", "log", "Use of Kafka internal topics __consumer_offsets in"),
             ("a b", "c/", "Topic names a b,c/ are not"),
         ] {
             let writes = cluster.write_count();
-            let response = call!(cluster, StreamsGroupHeartbeat, 0, streams_join("billing", &[source], &[changelog]));
+            let response = call!(
+                cluster,
+                StreamsGroupHeartbeat,
+                0,
+                streams_join("billing", &[source], &[changelog])
+            );
             assert_eq!(
                 (response.error_code, cluster.write_count()),
                 (ErrorCode::StreamsInvalidTopology.code(), writes)
             );
-            assert!(response.error_message.is_some_and(|text| text.starts_with(message)), "{message}");
+            assert!(
+                response.error_message.is_some_and(|text| text.starts_with(message)),
+                "{message}"
+            );
         }
     }
 }
@@ -181,11 +217,19 @@ fn a_topology_names_no_internal_or_invalid_topic() {
 #[test]
 fn a_streams_member_creates_its_topics_only_if_it_may_create_all() {
     let mut cluster = secured_cluster(|config| config.streams.is_on = true);
-    cluster.allow_only(&[(Read, Group, "billing"), (Describe, Topic, WILDCARD), (Create, Topic, "first")]);
+    cluster.allow_only(&[
+        (Read, Group, "billing"),
+        (Describe, Topic, WILDCARD),
+        (Create, Topic, "first"),
+    ]);
     cluster.connect_as(7, "app");
     let join = || streams_join("billing", &["orders"], &["first", "second"]);
-    let status = call!(cluster, StreamsGroupHeartbeat, 0, join()).status.expect("topics are missing");
-    assert!(status[0].status_detail.ends_with("; Unauthorized to CREATE on topics second."), "{status:?}");
+    let status =
+        call!(cluster, StreamsGroupHeartbeat, 0, join()).status.expect("topics are missing");
+    assert!(
+        status[0].status_detail.ends_with("; Unauthorized to CREATE on topics second."),
+        "{status:?}"
+    );
     assert!(!cluster.has_topic("first") && !cluster.has_topic("second"));
     cluster.grant(&super::allow(Create, Topic, "second"));
     call!(cluster, StreamsGroupHeartbeat, 0, join());
@@ -222,7 +266,9 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
         let token = cluster.send(version, Request::DeleteTopics(delete));
         cluster.set_disk_slow(false);
         cluster.advance(100);
-        let Some(Response::DeleteTopics(response)) = cluster.responses.remove(&token) else { panic!("no response") };
+        let Some(Response::DeleteTopics(response)) = cluster.responses.remove(&token) else {
+            panic!("no response")
+        };
         assert_eq!(response.responses[0].error_code, ErrorCode::UnknownTopicOrPartition.code());
         assert!(cluster.has_topic("new"));
     }
@@ -234,11 +280,21 @@ fn records_for_an_unknown_id_do_not_reach_the_handler() {
     let cluster = secured_cluster(|_| {});
     let image = cluster.broker().metadata_image();
     let config = &cluster.broker().config().cluster;
-    let authorizer = Authorizer { image, config, client: &ClientPrincipalAndHost::anonymous(None), last_denial: None };
+    let authorizer = Authorizer {
+        image,
+        config,
+        client: &ClientPrincipalAndHost::anonymous(None),
+        last_denial: None,
+    };
     let mut request = requests::all_requests(Uuid::max(), 13).swap_remove(0);
-    let AuthzResult::Partial(Response::Produce(refused)) = rules::authorize(&mut request, &authorizer, 13) else {
+    let AuthzResult::Partial(Response::Produce(refused)) =
+        rules::authorize(&mut request, &authorizer, 13)
+    else {
         panic!("admitted")
     };
-    assert_eq!(refused.responses[0].partition_responses[0].error_code, ErrorCode::UnknownTopicId.code());
+    assert_eq!(
+        refused.responses[0].partition_responses[0].error_code,
+        ErrorCode::UnknownTopicId.code()
+    );
     assert!(matches!(request, Request::Produce(rest) if rest.topic_data.is_empty()));
 }

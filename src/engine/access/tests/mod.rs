@@ -68,14 +68,17 @@ impl Cluster {
 
     fn set_password(&mut self, user: &str, password: &str) {
         let hash = SaslMechanism::ScramSha256.scram_hash().expect("one of SCRAM");
-        let salted = hash.salted_password(password, b"salt", NonZeroU32::new(ITERATIONS).expect("not zero"));
-        let credential = m::alter_user_scram_credentials_request::ScramCredentialUpsertion::default()
-            .with_name(to_str_bytes(user))
-            .with_mechanism(1)
-            .with_iterations(4_096)
-            .with_salt(Bytes::from_static(b"salt"))
-            .with_salted_password(Bytes::from(salted));
-        let alter = m::AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]);
+        let salted =
+            hash.salted_password(password, b"salt", NonZeroU32::new(ITERATIONS).expect("not zero"));
+        let credential =
+            m::alter_user_scram_credentials_request::ScramCredentialUpsertion::default()
+                .with_name(to_str_bytes(user))
+                .with_mechanism(1)
+                .with_iterations(4_096)
+                .with_salt(Bytes::from_static(b"salt"))
+                .with_salted_password(Bytes::from(salted));
+        let alter =
+            m::AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]);
         let altered = call!(self, AlterUserScramCredentials, 0, alter);
         assert_eq!(altered.results[0].error_code, 0, "{altered:?}");
     }
@@ -89,8 +92,11 @@ impl Cluster {
     fn log_in(&mut self, user: &str, password: &str) -> m::SaslAuthenticateResponse {
         assert_eq!(self.handshake("PLAIN"), ErrorCode::None);
         let auth = Bytes::from(format!("\0{user}\0{password}"));
-        let auth = Request::SaslAuthenticate(m::SaslAuthenticateRequest::default().with_auth_bytes(auth));
-        let Response::SaslAuthenticate(response) = self.request(2, auth) else { panic!("an answer") };
+        let auth =
+            Request::SaslAuthenticate(m::SaslAuthenticateRequest::default().with_auth_bytes(auth));
+        let Response::SaslAuthenticate(response) = self.request(2, auth) else {
+            panic!("an answer")
+        };
         response
     }
 
@@ -98,7 +104,12 @@ impl Cluster {
     fn visible_topics(&mut self) -> Vec<String> {
         let all = m::MetadataRequest::default().with_topics(None);
         let metadata = call!(self, Metadata, 12, all);
-        metadata.topics.iter().filter_map(|topic| topic.name.as_ref()).map(|name| name.0.to_string()).collect()
+        metadata
+            .topics
+            .iter()
+            .filter_map(|topic| topic.name.as_ref())
+            .map(|name| name.0.to_string())
+            .collect()
     }
 
     /// Whether a request gets a response; otherwise its connection is closed.
@@ -121,7 +132,8 @@ impl Cluster {
 
     /// Creates a topic with one partition, and returns its id.
     pub(crate) fn add_topic(&mut self, name: &str) -> Uuid {
-        let created = self.as_admin(|cluster| call!(cluster, CreateTopics, 7, requests::create_topic(name)));
+        let created =
+            self.as_admin(|cluster| call!(cluster, CreateTopics, 7, requests::create_topic(name)));
         assert_eq!(created.topics[0].error_code, 0, "{created:?}");
         created.topics[0].topic_id
     }
@@ -165,7 +177,10 @@ impl Cluster {
             .with_host_filter(None)
             .with_operation(1)
             .with_permission_type(1);
-        self.request(3, Request::DeleteAcls(m::DeleteAclsRequest::default().with_filters(vec![any])));
+        self.request(
+            3,
+            Request::DeleteAcls(m::DeleteAclsRequest::default().with_filters(vec![any])),
+        );
         self.connection = connection;
     }
 }
@@ -183,7 +198,10 @@ fn allow(operation: Operation, resource: ResourceType, name: &str) -> Acl {
 }
 
 fn sasl_connection() -> Arc<SecuredConnectionInfo> {
-    connection_info(ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::ScramSha256, SaslMechanism::Plain] }, None)
+    connection_info(
+        ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::ScramSha256, SaslMechanism::Plain] },
+        None,
+    )
 }
 
 #[test]
@@ -198,11 +216,15 @@ fn a_client_is_served_once_it_has_logged_in() {
     cluster.connect(9, sasl_connection());
     let refused = cluster.log_in("app", "pen");
     assert_eq!(refused.error_code, ErrorCode::SaslAuthenticationFailed.code());
-    assert_eq!(refused.error_message.as_deref(), Some("Authentication failed: Invalid username or password"));
+    assert_eq!(
+        refused.error_message.as_deref(),
+        Some("Authentication failed: Invalid username or password")
+    );
     assert_eq!(cluster.closed.last(), Some(&ConnectionId(9)));
     cluster.connect(10, sasl_connection());
     let software = m::ApiVersionsRequest::default().with_client_software_name(to_str_bytes("a"));
-    cluster.request(3, Request::ApiVersions(software.with_client_software_version(to_str_bytes("1"))));
+    cluster
+        .request(3, Request::ApiVersions(software.with_client_software_version(to_str_bytes("1"))));
     assert_eq!(cluster.log_in("app", "pencil").error_code, 0);
     assert!(cluster.is_served());
     assert_eq!(cluster.handshake("PLAIN"), ErrorCode::IllegalSaslState, "this login does not end");
@@ -211,7 +233,8 @@ fn a_client_is_served_once_it_has_logged_in() {
 
 #[test]
 fn a_login_ends_and_is_repeated_by_the_same_user() {
-    let mut cluster = Cluster::with_config(|config| config.access.connections_max_reauth_ms = 10_000);
+    let mut cluster =
+        Cluster::with_config(|config| config.access.connections_max_reauth_ms = 10_000);
     cluster.set_password("app", "pencil");
     cluster.set_password("other", "pen");
     cluster.connect(7, sasl_connection());
@@ -234,7 +257,8 @@ fn a_login_ends_and_is_repeated_by_the_same_user() {
 #[test]
 fn a_certificate_maps_to_a_user_and_one_without_a_rule_is_rejected() {
     let rules = "RULE:^CN=(.*?),.*$/$1/";
-    let mut cluster = secured_cluster(|config| rules.clone_into(&mut config.ssl_principal_mapping_rules));
+    let mut cluster =
+        secured_cluster(|config| rules.clone_into(&mut config.ssl_principal_mapping_rules));
     cluster.grant(&allow(Operation::Describe, ResourceType::Topic, "orders"));
     cluster.connect_as(7, "CN=app,OU=test");
     assert_eq!(cluster.visible_topics(), ["orders"]);
@@ -254,7 +278,8 @@ fn metadata_lists_describable_topics_and_the_authorized_operations() {
     cluster.grant(&allow(Operation::Describe, ResourceType::Cluster, "kafka-cluster"));
     assert_eq!(cluster.visible_topics(), ["orders"]);
     let topic = |name: &str| {
-        m::metadata_request::MetadataRequestTopic::default().with_name(Some(m::TopicName(to_str_bytes(name))))
+        m::metadata_request::MetadataRequestTopic::default()
+            .with_name(Some(m::TopicName(to_str_bytes(name))))
     };
     let both = m::MetadataRequest::default()
         .with_topics(Some(vec![topic("orders"), topic("secrets")]))
@@ -283,7 +308,9 @@ fn produce(topics: &[&str], acks: i16) -> Request {
             .with_partition_data(vec![data.clone()])
     };
     let topics = topics.iter().map(topic).collect();
-    Request::Produce(m::ProduceRequest::default().with_acks(acks).with_timeout_ms(1_000).with_topic_data(topics))
+    Request::Produce(
+        m::ProduceRequest::default().with_acks(acks).with_timeout_ms(1_000).with_topic_data(topics),
+    )
 }
 
 #[test]
@@ -294,10 +321,15 @@ fn a_producer_writes_to_allowed_topics_and_gets_errors_for_the_rest() {
     let Response::Produce(produced) = cluster.request(9, produce(&["secrets", "orders"], 1)) else {
         panic!("an answer")
     };
-    let results = produced.responses.iter().map(|topic| (topic.name.as_str(), topic.partition_responses[0].error_code));
+    let results = produced
+        .responses
+        .iter()
+        .map(|topic| (topic.name.as_str(), topic.partition_responses[0].error_code));
     let refused = ErrorCode::TopicAuthorizationFailed.code();
     assert_eq!(results.collect::<Vec<_>>(), [("orders", 0), ("secrets", refused)]);
-    let Response::Produce(produced) = cluster.request(9, produce(&["secrets"], -1)) else { panic!("an answer") };
+    let Response::Produce(produced) = cluster.request(9, produce(&["secrets"], -1)) else {
+        panic!("an answer")
+    };
     assert_eq!(produced.responses[0].partition_responses[0].error_code, refused);
     cluster.send(9, produce(&["orders"], 0));
     assert!(cluster.closed.is_empty());
@@ -312,7 +344,8 @@ fn fetch(session_id: i32, session_epoch: i32, topics: &[&str]) -> Request {
             .with_topic(m::TopicName(to_str_bytes(name)))
             .with_partitions(vec![partition.clone()])
     };
-    let request = m::FetchRequest::default().with_session_id(session_id).with_session_epoch(session_epoch);
+    let request =
+        m::FetchRequest::default().with_session_id(session_id).with_session_epoch(session_epoch);
     Request::Fetch(request.with_topics(topics.iter().map(topic).collect()))
 }
 
@@ -328,23 +361,37 @@ fn a_fetch_session_reads_only_while_its_client_is_authorized() {
         };
         reply.topics.iter().map(one).collect()
     };
-    let Response::Fetch(reply) = cluster.request(12, fetch(0, 0, &["orders", "secrets"])) else { panic!("an answer") };
+    let Response::Fetch(reply) = cluster.request(12, fetch(0, 0, &["orders", "secrets"])) else {
+        panic!("an answer")
+    };
     let refused = ErrorCode::TopicAuthorizationFailed;
-    assert_eq!(results(&reply), [("orders".to_owned(), ErrorCode::None, 1), ("secrets".to_owned(), refused, 0)]);
+    assert_eq!(
+        results(&reply),
+        [("orders".to_owned(), ErrorCode::None, 1), ("secrets".to_owned(), refused, 0)]
+    );
     cluster.revoke_all();
     cluster.connection = PLAIN;
     cluster.request(9, produce(&["orders"], 1));
     cluster.connection = ConnectionId(7);
-    let Response::Fetch(reply) = cluster.request(12, fetch(reply.session_id, 1, &[])) else { panic!("an answer") };
-    assert_eq!(results(&reply), [("orders".to_owned(), refused, 0), ("secrets".to_owned(), refused, 0)]);
+    let Response::Fetch(reply) = cluster.request(12, fetch(reply.session_id, 1, &[])) else {
+        panic!("an answer")
+    };
+    assert_eq!(
+        results(&reply),
+        [("orders".to_owned(), refused, 0), ("secrets".to_owned(), refused, 0)]
+    );
 }
 
 #[test]
 fn a_regex_matches_only_topics_that_the_member_may_describe() {
     let mut cluster = secured_cluster(|_| {});
-    let secrets = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(to_str_bytes("secrets")));
+    let secrets = m::create_topics_request::CreatableTopic::default()
+        .with_name(m::TopicName(to_str_bytes("secrets")));
     let secrets = secrets.with_num_partitions(1).with_replication_factor(1);
-    cluster.request(7, Request::CreateTopics(m::CreateTopicsRequest::default().with_topics(vec![secrets])));
+    cluster.request(
+        7,
+        Request::CreateTopics(m::CreateTopicsRequest::default().with_topics(vec![secrets])),
+    );
     cluster.grant(&allow(Operation::Read, ResourceType::Group, "billing"));
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
     cluster.connect_as(7, "app");
@@ -353,7 +400,9 @@ fn a_regex_matches_only_topics_that_the_member_may_describe() {
         .with_member_id(to_str_bytes("a"))
         .with_rebalance_timeout_ms(10_000)
         .with_topic_partitions(Some(Vec::new()));
-    let of_name = heartbeat.clone().with_subscribed_topic_names(Some(vec![m::TopicName(to_str_bytes("secrets"))]));
+    let of_name = heartbeat
+        .clone()
+        .with_subscribed_topic_names(Some(vec![m::TopicName(to_str_bytes("secrets"))]));
     let refused = call!(cluster, ConsumerGroupHeartbeat, 1, of_name);
     assert_eq!(refused.error_code, ErrorCode::TopicAuthorizationFailed.code());
     let all = heartbeat.with_subscribed_topic_regex(Some(to_str_bytes(".*")));

@@ -6,7 +6,9 @@ use kafka_protocol::messages as m;
 use kafkarium_base::acl::{Operation, ResourceType};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes};
+use kafkarium_protocol::messages::{
+    StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes,
+};
 use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use uuid::Uuid;
@@ -69,21 +71,33 @@ pub(crate) fn required_rights(request: &Request, version: i16) -> &'static [(Ope
 }
 
 pub(crate) fn create_topic(name: &str) -> m::CreateTopicsRequest {
-    let topic = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(to_str_bytes(name)));
-    with!(m::CreateTopicsRequest, topics = vec![topic.with_num_partitions(1).with_replication_factor(1)])
+    let topic = m::create_topics_request::CreatableTopic::default()
+        .with_name(m::TopicName(to_str_bytes(name)));
+    with!(
+        m::CreateTopicsRequest,
+        topics = vec![topic.with_num_partitions(1).with_replication_factor(1)]
+    )
 }
 
 /// A Metadata request that allows automatic creation.
 pub(crate) fn metadata(name: &str, id: Uuid) -> m::MetadataRequest {
-    let topic =
-        with!(m::metadata_request::MetadataRequestTopic, name = Some(m::TopicName(to_str_bytes(name))), topic_id = id);
+    let topic = with!(
+        m::metadata_request::MetadataRequestTopic,
+        name = Some(m::TopicName(to_str_bytes(name))),
+        topic_id = id
+    );
     with!(m::MetadataRequest, topics = Some(vec![topic]), allow_auto_topic_creation = true)
 }
 
 /// A fetch of the member `a` that adds the first partition of each topic to its session.
 pub(crate) fn share_fetch(group: &str, epoch: i32, topics: &[Uuid]) -> m::ShareFetchRequest {
-    let topic =
-        |id: &Uuid| with!(m::share_fetch_request::FetchTopic, topic_id = *id, partitions = vec![Default::default()]);
+    let topic = |id: &Uuid| {
+        with!(
+            m::share_fetch_request::FetchTopic,
+            topic_id = *id,
+            partitions = vec![Default::default()]
+        )
+    };
     m::ShareFetchRequest::default()
         .with_group_id(Some(m::GroupId(to_str_bytes(group))))
         .with_member_id(Some(to_str_bytes("a")))
@@ -111,7 +125,11 @@ pub(crate) fn consumer_join(group: &str, member: &str) -> m::ConsumerGroupHeartb
 }
 
 /// The member `a` joins a Streams group.
-pub(crate) fn streams_join(group: &str, sources: &[&str], changelogs: &[&str]) -> StreamsGroupHeartbeatRequest {
+pub(crate) fn streams_join(
+    group: &str,
+    sources: &[&str],
+    changelogs: &[&str],
+) -> StreamsGroupHeartbeatRequest {
     let changelog = |name: &&str| TopicInfo { name: to_str_bytes(name), ..TopicInfo::default() };
     let subtopology = Subtopology {
         source_topics: sources.iter().map(|name| to_str_bytes(name)).collect(),
@@ -147,37 +165,56 @@ fn transaction() -> m::TransactionalId {
 /// Requests about topics and their records.
 fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
     let fetched = with!(m::fetch_request::FetchTopic, partitions = vec![Default::default()]);
-    let fetched = if version >= 13 { fetched.with_topic_id(id) } else { fetched.with_topic(topic()) };
+    let fetched =
+        if version >= 13 { fetched.with_topic_id(id) } else { fetched.with_topic(topic()) };
     let produce = |batch: BatchBuilder| {
         let records = Some(batch.with_keyless_record(1, b"v").build().expect("a batch").to_bytes());
         let data = with!(m::produce_request::PartitionProduceData, records = records);
         let written = with!(m::produce_request::TopicProduceData, partition_data = vec![data]);
-        let written = if version >= 13 { written.with_topic_id(id) } else { written.with_name(topic()) };
+        let written =
+            if version >= 13 { written.with_topic_id(id) } else { written.with_name(topic()) };
         with!(m::ProduceRequest, acks = 1, topic_data = vec![written])
     };
     let transactional = produce(BatchBuilder::new().with_producer(99, 0, 0).mark_transactional());
-    let listed =
-        with!(m::list_offsets_request::ListOffsetsTopic, name = topic(), partitions = vec![Default::default()]);
-    let cut =
-        with!(m::delete_records_request::DeleteRecordsTopic, name = topic(), partitions = vec![Default::default()]);
+    let listed = with!(
+        m::list_offsets_request::ListOffsetsTopic,
+        name = topic(),
+        partitions = vec![Default::default()]
+    );
+    let cut = with!(
+        m::delete_records_request::DeleteRecordsTopic,
+        name = topic(),
+        partitions = vec![Default::default()]
+    );
     let epoch = with!(
         m::offset_for_leader_epoch_request::OffsetForLeaderTopic,
         topic = topic(),
         partitions = vec![Default::default()]
     );
-    let producers = with!(m::describe_producers_request::TopicRequest, name = topic(), partition_indexes = vec![0]);
+    let producers = with!(
+        m::describe_producers_request::TopicRequest,
+        name = topic(),
+        partition_indexes = vec![0]
+    );
     let described = with!(m::describe_topic_partitions_request::TopicRequest, name = topic());
     vec![
         Request::Produce(produce(BatchBuilder::new())),
         Request::Produce(transactional.with_transactional_id(Some(transaction()))),
         Request::Metadata(metadata("orders", Uuid::nil())),
-        Request::Metadata(if version >= 10 { metadata("new", id) } else { metadata("orders", Uuid::nil()) }),
+        Request::Metadata(if version >= 10 {
+            metadata("new", id)
+        } else {
+            metadata("orders", Uuid::nil())
+        }),
         Request::Fetch(with!(m::FetchRequest, topics = vec![fetched])),
         Request::ListOffsets(with!(m::ListOffsetsRequest, topics = vec![listed])),
         Request::DeleteRecords(with!(m::DeleteRecordsRequest, topics = vec![cut])),
         Request::OffsetForLeaderEpoch(with!(m::OffsetForLeaderEpochRequest, topics = vec![epoch])),
         Request::DescribeProducers(with!(m::DescribeProducersRequest, topics = vec![producers])),
-        Request::DescribeTopicPartitions(with!(m::DescribeTopicPartitionsRequest, topics = vec![described])),
+        Request::DescribeTopicPartitions(with!(
+            m::DescribeTopicPartitionsRequest,
+            topics = vec![described]
+        )),
     ]
 }
 
@@ -185,17 +222,31 @@ fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
 fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
     let [consumers, _, streamers, _] = EXISTING_IDS;
     let consumer_group = || m::GroupId(to_str_bytes(consumers));
-    let name =
-        if version >= TOPIC_IDS_FROM { id_to_placeholder(kafkarium_protocol::ids::TopicId(id)) } else { topic() };
+    let name = if version >= TOPIC_IDS_FROM {
+        id_to_placeholder(kafkarium_protocol::ids::TopicId(id))
+    } else {
+        topic()
+    };
     let committed = with!(
         m::offset_commit_request::OffsetCommitRequestTopic,
         name = name.clone(),
         partitions = vec![Default::default()]
     );
-    let old = with!(m::offset_fetch_request::OffsetFetchRequestTopic, name = topic(), partition_indexes = vec![0]);
-    let new = with!(m::offset_fetch_request::OffsetFetchRequestTopics, name = name, partition_indexes = vec![0]);
-    let requested =
-        with!(m::offset_fetch_request::OffsetFetchRequestGroup, group_id = group(), topics = Some(vec![new]));
+    let old = with!(
+        m::offset_fetch_request::OffsetFetchRequestTopic,
+        name = topic(),
+        partition_indexes = vec![0]
+    );
+    let new = with!(
+        m::offset_fetch_request::OffsetFetchRequestTopics,
+        name = name,
+        partition_indexes = vec![0]
+    );
+    let requested = with!(
+        m::offset_fetch_request::OffsetFetchRequestGroup,
+        group_id = group(),
+        topics = Some(vec![new])
+    );
     let fetch = if version < 8 {
         with!(m::OffsetFetchRequest, group_id = group(), topics = Some(vec![old]))
     } else {
@@ -212,7 +263,11 @@ fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
         partitions = vec![Default::default()]
     );
     vec![
-        Request::OffsetCommit(with!(m::OffsetCommitRequest, group_id = group(), topics = vec![committed])),
+        Request::OffsetCommit(with!(
+            m::OffsetCommitRequest,
+            group_id = group(),
+            topics = vec![committed]
+        )),
         Request::OffsetFetch(fetch),
         Request::FindCoordinator(find.clone().with_key_type(GROUP_KEY)),
         Request::FindCoordinator(find.clone().with_key_type(TRANSACTION_KEY)),
@@ -223,9 +278,18 @@ fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
         Request::LeaveGroup(with!(m::LeaveGroupRequest, group_id = group())),
         Request::DescribeGroups(with!(m::DescribeGroupsRequest, groups = vec![group()])),
         Request::DeleteGroups(with!(m::DeleteGroupsRequest, groups_names = vec![group()])),
-        Request::OffsetDelete(with!(m::OffsetDeleteRequest, group_id = consumer_group(), topics = vec![deleted])),
-        Request::ConsumerGroupHeartbeat(consumer_join(consumers, "a").with_subscribed_topic_names(Some(vec![topic()]))),
-        Request::ConsumerGroupDescribe(with!(m::ConsumerGroupDescribeRequest, group_ids = vec![consumer_group()])),
+        Request::OffsetDelete(with!(
+            m::OffsetDeleteRequest,
+            group_id = consumer_group(),
+            topics = vec![deleted]
+        )),
+        Request::ConsumerGroupHeartbeat(
+            consumer_join(consumers, "a").with_subscribed_topic_names(Some(vec![topic()])),
+        ),
+        Request::ConsumerGroupDescribe(with!(
+            m::ConsumerGroupDescribeRequest,
+            group_ids = vec![consumer_group()]
+        )),
         Request::StreamsGroupHeartbeat(streams_join(streamers, &["orders"], &[])),
         Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
             group_ids: vec![to_str_bytes(streamers)],
@@ -239,17 +303,27 @@ fn share_group_requests(id: Uuid) -> Vec<Request> {
     use m::describe_share_group_offsets_request::{
         DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
     };
-    let requested = with!(DescribeShareGroupOffsetsRequestTopic, topic_name = topic(), partitions = vec![0]);
-    let requested = with!(DescribeShareGroupOffsetsRequestGroup, group_id = group(), topics = Some(vec![requested]));
+    let requested =
+        with!(DescribeShareGroupOffsetsRequestTopic, topic_name = topic(), partitions = vec![0]);
+    let requested = with!(
+        DescribeShareGroupOffsetsRequestGroup,
+        group_id = group(),
+        topics = Some(vec![requested])
+    );
     let altered = with!(
         m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic,
         topic_name = topic(),
         partitions = vec![Default::default()]
     );
-    let deleted =
-        with!(m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic, topic_name = topic());
-    let acknowledged =
-        with!(m::share_acknowledge_request::AcknowledgeTopic, topic_id = id, partitions = vec![Default::default()]);
+    let deleted = with!(
+        m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic,
+        topic_name = topic()
+    );
+    let acknowledged = with!(
+        m::share_acknowledge_request::AcknowledgeTopic,
+        topic_id = id,
+        partitions = vec![Default::default()]
+    );
     let acknowledge = with!(
         m::ShareAcknowledgeRequest,
         group_id = Some(group()),
@@ -259,13 +333,26 @@ fn share_group_requests(id: Uuid) -> Vec<Request> {
     );
     let [_, sharers, ..] = EXISTING_IDS;
     let state = |topic: m::read_share_group_state_request::ReadStateData| topic.with_topic_id(id);
-    let read = state(with!(m::read_share_group_state_request::ReadStateData, partitions = vec![Default::default()]));
-    let written = with!(m::write_share_group_state_request::WriteStateData, partitions = vec![Default::default()]);
-    let initialized =
-        with!(m::initialize_share_group_state_request::InitializeStateData, partitions = vec![Default::default()]);
-    let ended = with!(m::delete_share_group_state_request::DeleteStateData, partitions = vec![Default::default()]);
-    let summed =
-        with!(m::read_share_group_state_summary_request::ReadStateSummaryData, partitions = vec![Default::default()]);
+    let read = state(with!(
+        m::read_share_group_state_request::ReadStateData,
+        partitions = vec![Default::default()]
+    ));
+    let written = with!(
+        m::write_share_group_state_request::WriteStateData,
+        partitions = vec![Default::default()]
+    );
+    let initialized = with!(
+        m::initialize_share_group_state_request::InitializeStateData,
+        partitions = vec![Default::default()]
+    );
+    let ended = with!(
+        m::delete_share_group_state_request::DeleteStateData,
+        partitions = vec![Default::default()]
+    );
+    let summed = with!(
+        m::read_share_group_state_summary_request::ReadStateSummaryData,
+        partitions = vec![Default::default()]
+    );
     vec![
         Request::ShareGroupHeartbeat(share_join(sharers, "orders")),
         Request::ShareGroupDescribe(with!(
@@ -274,12 +361,27 @@ fn share_group_requests(id: Uuid) -> Vec<Request> {
         )),
         Request::ShareFetch(share_fetch("billing", 0, &[id])),
         Request::ShareAcknowledge(acknowledge),
-        Request::InitializeShareGroupState(with!(m::InitializeShareGroupStateRequest, topics = vec![initialized])),
+        Request::InitializeShareGroupState(with!(
+            m::InitializeShareGroupStateRequest,
+            topics = vec![initialized]
+        )),
         Request::ReadShareGroupState(with!(m::ReadShareGroupStateRequest, topics = vec![read])),
-        Request::WriteShareGroupState(with!(m::WriteShareGroupStateRequest, topics = vec![written])),
-        Request::DeleteShareGroupState(with!(m::DeleteShareGroupStateRequest, topics = vec![ended])),
-        Request::ReadShareGroupStateSummary(with!(m::ReadShareGroupStateSummaryRequest, topics = vec![summed])),
-        Request::DescribeShareGroupOffsets(with!(m::DescribeShareGroupOffsetsRequest, groups = vec![requested])),
+        Request::WriteShareGroupState(with!(
+            m::WriteShareGroupStateRequest,
+            topics = vec![written]
+        )),
+        Request::DeleteShareGroupState(with!(
+            m::DeleteShareGroupStateRequest,
+            topics = vec![ended]
+        )),
+        Request::ReadShareGroupStateSummary(with!(
+            m::ReadShareGroupStateSummaryRequest,
+            topics = vec![summed]
+        )),
+        Request::DescribeShareGroupOffsets(with!(
+            m::DescribeShareGroupOffsetsRequest,
+            groups = vec![requested]
+        )),
         Request::AlterShareGroupOffsets(with!(
             m::AlterShareGroupOffsetsRequest,
             group_id = group(),
@@ -295,24 +397,40 @@ fn share_group_requests(id: Uuid) -> Vec<Request> {
 
 /// Requests about producers and transactions.
 fn transaction_requests() -> Vec<Request> {
-    let added = with!(m::add_partitions_to_txn_request::AddPartitionsToTxnTopic, name = topic(), partitions = vec![0]);
+    let added = with!(
+        m::add_partitions_to_txn_request::AddPartitionsToTxnTopic,
+        name = topic(),
+        partitions = vec![0]
+    );
     let committed = with!(
         m::txn_offset_commit_request::TxnOffsetCommitRequestTopic,
         name = topic(),
         partitions = vec![Default::default()]
     );
-    let marked =
-        with!(m::write_txn_markers_request::WritableTxnMarkerTopic, name = topic(), partition_indexes = vec![0]);
+    let marked = with!(
+        m::write_txn_markers_request::WritableTxnMarkerTopic,
+        name = topic(),
+        partition_indexes = vec![0]
+    );
     let marker = with!(m::write_txn_markers_request::WritableTxnMarker, topics = vec![marked]);
     vec![
         Request::InitProducerId(with!(m::InitProducerIdRequest, transactional_id = None)),
-        Request::InitProducerId(with!(m::InitProducerIdRequest, transactional_id = Some(transaction()))),
-        Request::AddPartitionsToTxn(with!(m::AddPartitionsToTxnRequest, v3_and_below_topics = vec![added])),
+        Request::InitProducerId(with!(
+            m::InitProducerIdRequest,
+            transactional_id = Some(transaction())
+        )),
+        Request::AddPartitionsToTxn(with!(
+            m::AddPartitionsToTxnRequest,
+            v3_and_below_topics = vec![added]
+        )),
         Request::AddOffsetsToTxn(m::AddOffsetsToTxnRequest::default()),
         Request::EndTxn(m::EndTxnRequest::default()),
         Request::WriteTxnMarkers(with!(m::WriteTxnMarkersRequest, markers = vec![marker])),
         Request::TxnOffsetCommit(with!(m::TxnOffsetCommitRequest, topics = vec![committed])),
-        Request::DescribeTransactions(with!(m::DescribeTransactionsRequest, transactional_ids = vec![transaction()])),
+        Request::DescribeTransactions(with!(
+            m::DescribeTransactionsRequest,
+            transactional_ids = vec![transaction()]
+        )),
     ]
 }
 
@@ -320,21 +438,39 @@ fn transaction_requests() -> Vec<Request> {
 fn cluster_requests(id: Uuid, version: i16) -> Vec<Request> {
     let kind = 2;
     let name = to_str_bytes("orders");
-    let grown = with!(m::create_partitions_request::CreatePartitionsTopic, name = topic(), count = 9);
+    let grown =
+        with!(m::create_partitions_request::CreatePartitionsTopic, name = topic(), count = 9);
     let delete = if version >= 6 {
-        with!(m::DeleteTopicsRequest, topics = vec![with!(m::delete_topics_request::DeleteTopicState, topic_id = id)])
+        with!(
+            m::DeleteTopicsRequest,
+            topics = vec![with!(m::delete_topics_request::DeleteTopicState, topic_id = id)]
+        )
     } else {
         with!(m::DeleteTopicsRequest, topic_names = vec![topic()])
     };
-    let described =
-        with!(m::describe_configs_request::DescribeConfigsResource, resource_type = kind, resource_name = name.clone());
-    let altered =
-        with!(m::alter_configs_request::AlterConfigsResource, resource_type = kind, resource_name = name.clone());
-    let changed =
-        with!(m::incremental_alter_configs_request::AlterConfigsResource, resource_type = kind, resource_name = name);
-    let elected = with!(m::elect_leaders_request::TopicPartitions, topic = topic(), partitions = vec![0]);
+    let described = with!(
+        m::describe_configs_request::DescribeConfigsResource,
+        resource_type = kind,
+        resource_name = name.clone()
+    );
+    let altered = with!(
+        m::alter_configs_request::AlterConfigsResource,
+        resource_type = kind,
+        resource_name = name.clone()
+    );
+    let changed = with!(
+        m::incremental_alter_configs_request::AlterConfigsResource,
+        resource_type = kind,
+        resource_name = name
+    );
+    let elected =
+        with!(m::elect_leaders_request::TopicPartitions, topic = topic(), partitions = vec![0]);
     let user = vec![Default::default()];
-    let moved = with!(m::alter_replica_log_dirs_request::AlterReplicaLogDirTopic, name = topic(), partitions = vec![0]);
+    let moved = with!(
+        m::alter_replica_log_dirs_request::AlterReplicaLogDirTopic,
+        name = topic(),
+        partitions = vec![0]
+    );
     let moved = with!(m::alter_replica_log_dirs_request::AlterReplicaLogDir, topics = vec![moved]);
     vec![
         Request::CreateTopics(create_topic("new")),
@@ -342,8 +478,14 @@ fn cluster_requests(id: Uuid, version: i16) -> Vec<Request> {
         Request::CreatePartitions(with!(m::CreatePartitionsRequest, topics = vec![grown])),
         Request::DescribeConfigs(with!(m::DescribeConfigsRequest, resources = vec![described])),
         Request::AlterConfigs(with!(m::AlterConfigsRequest, resources = vec![altered])),
-        Request::IncrementalAlterConfigs(with!(m::IncrementalAlterConfigsRequest, resources = vec![changed])),
-        Request::ElectLeaders(with!(m::ElectLeadersRequest, topic_partitions = Some(vec![elected]))),
+        Request::IncrementalAlterConfigs(with!(
+            m::IncrementalAlterConfigsRequest,
+            resources = vec![changed]
+        )),
+        Request::ElectLeaders(with!(
+            m::ElectLeadersRequest,
+            topic_partitions = Some(vec![elected])
+        )),
         Request::DescribeAcls(m::DescribeAclsRequest::default()),
         Request::CreateAcls(with!(m::CreateAclsRequest, creations = vec![Default::default()])),
         Request::DeleteAcls(with!(m::DeleteAclsRequest, filters = vec![Default::default()])),
@@ -354,9 +496,15 @@ fn cluster_requests(id: Uuid, version: i16) -> Vec<Request> {
         Request::AlterPartitionReassignments(m::AlterPartitionReassignmentsRequest::default()),
         Request::ListPartitionReassignments(m::ListPartitionReassignmentsRequest::default()),
         Request::DescribeClientQuotas(m::DescribeClientQuotasRequest::default()),
-        Request::AlterClientQuotas(with!(m::AlterClientQuotasRequest, entries = vec![Default::default()])),
+        Request::AlterClientQuotas(with!(
+            m::AlterClientQuotasRequest,
+            entries = vec![Default::default()]
+        )),
         Request::DescribeUserScramCredentials(m::DescribeUserScramCredentialsRequest::default()),
-        Request::AlterUserScramCredentials(with!(m::AlterUserScramCredentialsRequest, deletions = user)),
+        Request::AlterUserScramCredentials(with!(
+            m::AlterUserScramCredentialsRequest,
+            deletions = user
+        )),
         Request::DescribeQuorum(m::DescribeQuorumRequest::default()),
         Request::UpdateFeatures(m::UpdateFeaturesRequest::default()),
         Request::UnregisterBroker(with!(m::UnregisterBrokerRequest, broker_id = m::BrokerId(9))),
@@ -386,6 +534,7 @@ fn unrestricted_requests() -> Vec<Request> {
 pub(crate) fn all_requests(id: Uuid, version: i16) -> Vec<Request> {
     let groups = [group_requests(id, version), share_group_requests(id)].concat();
     let cluster = [cluster_requests(id, version), unrestricted_requests()].concat();
-    let all_requests = [topic_requests(id, version), groups, transaction_requests(), cluster].concat();
+    let all_requests =
+        [topic_requests(id, version), groups, transaction_requests(), cluster].concat();
     all_requests.into_iter().filter(|request| request.api().supports_version(version)).collect()
 }

@@ -25,7 +25,11 @@ fn cluster_with_tokens() -> Cluster {
 }
 
 impl Cluster {
-    fn create_token(&mut self, owner: Option<&str>, renewer: &str) -> m::CreateDelegationTokenResponse {
+    fn create_token(
+        &mut self,
+        owner: Option<&str>,
+        renewer: &str,
+    ) -> m::CreateDelegationTokenResponse {
         let renewer = CreatableRenewers::default()
             .with_principal_type(to_str_bytes("User"))
             .with_principal_name(to_str_bytes(renewer));
@@ -41,7 +45,9 @@ impl Cluster {
     }
 
     fn renew_token(&mut self, hmac: &Bytes) -> (ErrorCode, i64) {
-        let renew = m::RenewDelegationTokenRequest::default().with_hmac(hmac.clone()).with_renew_period_ms(-1);
+        let renew = m::RenewDelegationTokenRequest::default()
+            .with_hmac(hmac.clone())
+            .with_renew_period_ms(-1);
         match self.request(2, Request::RenewDelegationToken(renew)) {
             Response::RenewDelegationToken(renewed) => {
                 (ErrorCode::from_code(renewed.error_code), renewed.expiry_timestamp_ms)
@@ -51,7 +57,9 @@ impl Cluster {
     }
 
     fn expire_token(&mut self, hmac: &Bytes) -> ErrorCode {
-        let expire = m::ExpireDelegationTokenRequest::default().with_hmac(hmac.clone()).with_expiry_time_period_ms(-1);
+        let expire = m::ExpireDelegationTokenRequest::default()
+            .with_hmac(hmac.clone())
+            .with_expiry_time_period_ms(-1);
         match self.request(2, Request::ExpireDelegationToken(expire)) {
             Response::ExpireDelegationToken(expired) => ErrorCode::from_code(expired.error_code),
             other => panic!("another API's: {other:?}"),
@@ -62,10 +70,16 @@ impl Cluster {
     fn token_owners(&mut self) -> Result<Vec<String>, ErrorCode> {
         let describe = m::DescribeDelegationTokenRequest::default().with_owners(None);
         match self.request(3, Request::DescribeDelegationToken(describe)) {
-            Response::DescribeDelegationToken(described) => match ErrorCode::from_code(described.error_code) {
-                ErrorCode::None => Ok(described.tokens.iter().map(|token| token.principal_name.to_string()).collect()),
-                error => Err(error),
-            },
+            Response::DescribeDelegationToken(described) => {
+                match ErrorCode::from_code(described.error_code) {
+                    ErrorCode::None => Ok(described
+                        .tokens
+                        .iter()
+                        .map(|token| token.principal_name.to_string())
+                        .collect()),
+                    error => Err(error),
+                }
+            }
             other => panic!("another API's: {other:?}"),
         }
     }
@@ -78,10 +92,17 @@ impl Cluster {
         }
     }
 
-    fn log_in_with_token(&mut self, number: u64, token: &m::CreateDelegationTokenResponse) -> ErrorCode {
+    fn log_in_with_token(
+        &mut self,
+        number: u64,
+        token: &m::CreateDelegationTokenResponse,
+    ) -> ErrorCode {
         self.connect(
             number,
-            connection_info(ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::ScramSha256] }, None),
+            connection_info(
+                ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::ScramSha256] },
+                None,
+            ),
         );
         assert_eq!(self.handshake("SCRAM-SHA-256"), ErrorCode::None);
         let first = format!("n={},r=abc,tokenauth=true", token.token_id);
@@ -90,7 +111,8 @@ impl Cluster {
             return ErrorCode::from_code(challenge.error_code);
         }
         let password = BASE64_STANDARD.encode(&token.hmac);
-        let last = client_final_message(ScramHash::Sha256, &first, &challenge.auth_bytes, &password);
+        let last =
+            client_final_message(ScramHash::Sha256, &first, &challenge.auth_bytes, &password);
         ErrorCode::from_code(self.authenticate(last).error_code)
     }
 }
@@ -100,7 +122,10 @@ fn a_user_creates_tokens_that_it_and_the_renewers_see_and_renew() {
     let mut cluster = cluster_with_tokens();
     cluster.connect_as(7, "app");
     let created = cluster.create_token(None, "reader");
-    assert_eq!((created.error_code, created.principal_name.as_str(), created.hmac.len()), (0, "app", 64));
+    assert_eq!(
+        (created.error_code, created.principal_name.as_str(), created.hmac.len()),
+        (0, "app", 64)
+    );
     assert_eq!(created.max_timestamp_ms - created.issue_timestamp_ms, 604_800_000);
     assert_eq!(created.expiry_timestamp_ms - created.issue_timestamp_ms, 86_400_000);
     assert_eq!(cluster.token_owners(), Ok(vec!["app".to_owned()]));
@@ -130,7 +155,10 @@ fn a_token_authenticates_its_owner_and_cannot_create_tokens() {
     assert_eq!(cluster.visible_topics(), ["orders"]);
     let not_allowed = ErrorCode::DelegationTokenRequestNotAllowed;
     assert_eq!(cluster.create_token(None, "reader").error_code, not_allowed.code());
-    assert_eq!((cluster.renew_token(&created.hmac).0, cluster.token_owners()), (not_allowed, Err(not_allowed)));
+    assert_eq!(
+        (cluster.renew_token(&created.hmac).0, cluster.token_owners()),
+        (not_allowed, Err(not_allowed))
+    );
     let wrong = created.clone().with_hmac(Bytes::from_static(b"guessed"));
     assert_eq!(cluster.log_in_with_token(9, &wrong), ErrorCode::SaslAuthenticationFailed);
     cluster.connect_as(10, "app");
@@ -141,7 +169,10 @@ fn a_token_authenticates_its_owner_and_cannot_create_tokens() {
 #[test]
 fn tokens_for_others_need_a_right_and_a_login() {
     let mut cluster = cluster_with_tokens();
-    assert_eq!(cluster.create_token(None, "reader").error_code, ErrorCode::DelegationTokenRequestNotAllowed.code());
+    assert_eq!(
+        cluster.create_token(None, "reader").error_code,
+        ErrorCode::DelegationTokenRequestNotAllowed.code()
+    );
     cluster.connect_as(7, "app");
     let refused = cluster.create_token(Some("reader"), "app");
     assert_eq!(refused.error_code, ErrorCode::DelegationTokenAuthorizationFailed.code());
@@ -153,7 +184,10 @@ fn tokens_for_others_need_a_right_and_a_login() {
     assert_eq!(cluster.renew_token(&for_others.hmac).0, ErrorCode::None, "its requester renews it");
     let mut off = secured_cluster(|_| ());
     off.connect_as(7, "app");
-    assert_eq!(off.create_token(None, "reader").error_code, ErrorCode::DelegationTokenAuthDisabled.code());
+    assert_eq!(
+        off.create_token(None, "reader").error_code,
+        ErrorCode::DelegationTokenAuthDisabled.code()
+    );
     assert_eq!(off.connection, ConnectionId(7));
 }
 
@@ -179,7 +213,8 @@ fn nonces_and_token_ids_depend_on_the_key_of_the_host() {
 
 #[test]
 fn each_refused_login_has_one_event_with_its_reason() {
-    let mut cluster = Cluster::with_config(|config| config.access.connections_max_reauth_ms = 10_000);
+    let mut cluster =
+        Cluster::with_config(|config| config.access.connections_max_reauth_ms = 10_000);
     cluster.set_password("app", "pencil");
     let mut number = 6;
     let mut check = |mechanism, user: Option<&str>, error, attempt: &dyn Fn(&mut Cluster)| {
@@ -187,7 +222,9 @@ fn each_refused_login_has_one_event_with_its_reason() {
         cluster.connect(
             number,
             connection_info(
-                ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::Plain, SaslMechanism::OauthBearer] },
+                ListenerAuth::Sasl {
+                    mechanisms: vec![SaslMechanism::Plain, SaslMechanism::OauthBearer],
+                },
                 None,
             ),
         );
@@ -197,13 +234,17 @@ fn each_refused_login_has_one_event_with_its_reason() {
         let user = user.map(str::to_owned);
         let event = EventKind::AuthenticationFailed { host, mechanism, user, error };
         let events = cluster.node(1).events.drain(..).map(|event| event.kind);
-        let failed: Vec<_> = events.filter(|event| matches!(event, EventKind::AuthenticationFailed { .. })).collect();
+        let failed: Vec<_> = events
+            .filter(|event| matches!(event, EventKind::AuthenticationFailed { .. }))
+            .collect();
         assert_eq!(failed, [event]);
     };
     let plain = Some(SaslMechanism::Plain);
     check(None, None, LoginError::UnexpectedRequest, &|_| ());
     check(None, None, LoginError::UnsupportedMechanism, &|cluster| _ = cluster.handshake("GSSAPI"));
-    check(plain, Some("app"), LoginError::WrongPassword, &|cluster| _ = cluster.log_in("app", "pen"));
+    check(plain, Some("app"), LoginError::WrongPassword, &|cluster| {
+        _ = cluster.log_in("app", "pen")
+    });
     check(plain, None, LoginError::UnknownUser, &|cluster| _ = cluster.log_in("pencil", "app"));
     check(plain, Some("app"), LoginError::SessionExpired, &|cluster| {
         assert_eq!(cluster.log_in("app", "pencil").error_code, 0);
@@ -211,7 +252,11 @@ fn each_refused_login_has_one_event_with_its_reason() {
     });
     check(Some(SaslMechanism::OauthBearer), None, LoginError::TokenExpired, &|cluster| {
         cluster.handshake("OAUTHBEARER");
-        let expired = oauthbearer::tests::client_first_message(r#"{"alg":"none"}"#, r#"{"sub":"app","exp":0}"#, "");
+        let expired = oauthbearer::tests::client_first_message(
+            r#"{"alg":"none"}"#,
+            r#"{"sub":"app","exp":0}"#,
+            "",
+        );
         let challenge = cluster.authenticate(String::from_utf8(expired).expect("text"));
         assert_eq!(
             (challenge.error_code, &challenge.auth_bytes[..]),
@@ -227,10 +272,19 @@ fn each_refused_login_has_one_event_with_its_reason() {
 #[test]
 fn a_token_that_expires_after_the_end_of_monotonic_time_logs_in() {
     let mut cluster = Cluster::new();
-    cluster.connect(7, connection_info(ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::OauthBearer] }, None));
+    cluster.connect(
+        7,
+        connection_info(ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::OauthBearer] }, None),
+    );
     cluster.handshake("OAUTHBEARER");
-    let message =
-        oauthbearer::tests::client_first_message(r#"{"alg":"none"}"#, r#"{"sub":"app","exp":9000000000000000}"#, "");
-    assert_eq!(cluster.authenticate(String::from_utf8(message).expect("text")).session_lifetime_ms, 3_153_600_000_000);
+    let message = oauthbearer::tests::client_first_message(
+        r#"{"alg":"none"}"#,
+        r#"{"sub":"app","exp":9000000000000000}"#,
+        "",
+    );
+    assert_eq!(
+        cluster.authenticate(String::from_utf8(message).expect("text")).session_lifetime_ms,
+        3_153_600_000_000
+    );
     assert!(cluster.is_served());
 }

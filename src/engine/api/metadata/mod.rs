@@ -12,7 +12,9 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use kafka_protocol::messages::{BrokerId as WireBrokerId, MetadataRequest, MetadataResponse, TopicName};
+use kafka_protocol::messages::{
+    BrokerId as WireBrokerId, MetadataRequest, MetadataResponse, TopicName,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -30,7 +32,10 @@ impl BrokerWideRequestHandler for MetadataRequest {
 }
 
 /// The topics that a request names; `None` for all. Version 0 has no null: an empty list means all.
-pub(crate) fn requested_topics(request: &MetadataRequest, version: i16) -> Option<&[MetadataRequestTopic]> {
+pub(crate) fn requested_topics(
+    request: &MetadataRequest,
+    version: i16,
+) -> Option<&[MetadataRequestTopic]> {
     request.topics.as_deref().filter(|topics| version > 0 || !topics.is_empty())
 }
 
@@ -60,12 +65,16 @@ pub(crate) fn build_response(
         Some(requested) => {
             // Each topic once, as in Kafka: a response may be thousands of times as large as the request.
             let mut unique = BTreeSet::new();
-            let new = requested.iter().filter(|requested| unique.insert(describer.topic_key(requested)));
+            let new =
+                requested.iter().filter(|requested| unique.insert(describer.topic_key(requested)));
             new.map(|requested| describer.describe_requested(requested)).collect()
         }
-        None => image.topic_ids.values().map(|id| describer.describe_topic(&image.topics[id])).collect(),
+        None => {
+            image.topic_ids.values().map(|id| describer.describe_topic(&image.topics[id])).collect()
+        }
     };
-    let cluster_operations = if request.include_cluster_authorized_operations && header.version >= 8 {
+    let cluster_operations = if request.include_cluster_authorized_operations && header.version >= 8
+    {
         visible::CLUSTER_OPERATIONS
     } else {
         visible::OPERATIONS_OMITTED
@@ -114,7 +123,9 @@ impl MetadataResponseTopicBuilder<'_> {
         };
         // A request by id leaves the name empty, or null.
         match requested.name.as_ref().filter(|_| id.is_none()) {
-            Some(name) if !topic_names::is_valid_name(name.0.as_str()) => error_topic(ErrorCode::InvalidTopicException),
+            Some(name) if !topic_names::is_valid_name(name.0.as_str()) => {
+                error_topic(ErrorCode::InvalidTopicException)
+            }
             Some(name) => match self.image.topic_by_name(name.0.as_str()) {
                 Some(topic) => self.describe_topic(topic),
                 None => error_topic(ErrorCode::UnknownTopicOrPartition),
@@ -128,7 +139,8 @@ impl MetadataResponseTopicBuilder<'_> {
     }
 
     fn describe_topic(&self, topic: &TopicImage) -> MetadataResponseTopic {
-        let partitions = topic.partitions.iter().map(|(number, state)| self.describe_partition(*number, state));
+        let partitions =
+            topic.partitions.iter().map(|(number, state)| self.describe_partition(*number, state));
         MetadataResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string(topic.name.clone()))))
             .with_topic_id(topic.id.0)
@@ -145,7 +157,8 @@ impl MetadataResponseTopicBuilder<'_> {
         if self.version == 0 {
             // The oldest clients assume that they can reach all listed replicas.
             let before = replicas.len();
-            replicas.retain(|replica| visible::is_broker_visible(self.image, BrokerId::from(*replica)));
+            replicas
+                .retain(|replica| visible::is_broker_visible(self.image, BrokerId::from(*replica)));
             isr.retain(|member| visible::is_broker_visible(self.image, BrokerId::from(*member)));
             if replicas.len() < before {
                 error = error.or(Some(ErrorCode::ReplicaNotAvailable));

@@ -9,8 +9,9 @@ use kafka_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
-    DescribeClusterRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
-    ListConfigResourcesRequest, MetadataRequest, MetadataResponse, TopicName,
+    DescribeClusterRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest,
+    DescribeTopicPartitionsResponse, ListConfigResourcesRequest, MetadataRequest, MetadataResponse,
+    TopicName,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kafkarium_base::config::{ClusterConfig, Timing};
@@ -44,7 +45,8 @@ fn sample() -> (MetadataImage, ClusterConfig) {
     }
     let replicas: Vec<BrokerId> = [1, 2, 3].map(BrokerId).to_vec();
     let state = PartitionState::new(replicas, vec![BrokerId(1), BrokerId(2)]);
-    let led_by_3 = PartitionState { leader: Some(BrokerId(3)), elr: vec![BrokerId(2)], ..state.clone() };
+    let led_by_3 =
+        PartitionState { leader: Some(BrokerId(3)), elr: vec![BrokerId(2)], ..state.clone() };
     let orders = TopicId(Uuid::from_u128(5));
     let payments = TopicId(Uuid::from_u128(6));
     let records = [
@@ -88,7 +90,12 @@ fn handle<R: MetadataBackedRequestHandler>(version: i16, request: &R) -> Respons
 fn request_metadata(version: i16, request: &MetadataRequest) -> MetadataResponse {
     let (image, config) = sample();
     let header = header(ApiKey::Metadata, version);
-    let view = BrokerMetadataContext { image: &image, config: &config, broker: SELF, controller: Some(BrokerId(2)) };
+    let view = BrokerMetadataContext {
+        image: &image,
+        config: &config,
+        broker: SELF,
+        controller: Some(BrokerId(2)),
+    };
     match metadata::build_response(&view, &header, request) {
         Response::Metadata(response) => response,
         other => panic!("Metadata is answered, not {other:?}"),
@@ -96,12 +103,16 @@ fn request_metadata(version: i16, request: &MetadataRequest) -> MetadataResponse
 }
 
 fn topic_by_name(name: &str) -> MetadataRequestTopic {
-    MetadataRequestTopic::default().with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))))
+    MetadataRequestTopic::default()
+        .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))))
 }
 
 #[test]
 fn only_unfenced_brokers_and_leaders_are_listed() {
-    let response = request_metadata(12, &MetadataRequest::default().with_topics(Some(vec![topic_by_name("orders")])));
+    let response = request_metadata(
+        12,
+        &MetadataRequest::default().with_topics(Some(vec![topic_by_name("orders")])),
+    );
     assert_eq!(response.brokers.iter().map(|broker| broker.node_id.0).collect::<Vec<_>>(), [1, 2]);
     assert_eq!((response.controller_id.0, response.cluster_id.as_deref()), (2, Some("a-cluster")));
     let partitions = &response.topics[0].partitions;
@@ -122,9 +133,16 @@ fn no_list_is_all_topics_and_an_empty_one_none_but_for_version_zero() {
 
 #[test]
 fn a_repeated_resource_is_described_once() {
-    let topics =
-        vec![topic_by_name("orders"), topic_by_name("payments"), topic_by_name("orders"), topic_by_name("orders")];
-    assert_eq!(request_metadata(12, &MetadataRequest::default().with_topics(Some(topics))).topics.len(), 2);
+    let topics = vec![
+        topic_by_name("orders"),
+        topic_by_name("payments"),
+        topic_by_name("orders"),
+        topic_by_name("orders"),
+    ];
+    assert_eq!(
+        request_metadata(12, &MetadataRequest::default().with_topics(Some(topics))).topics.len(),
+        2
+    );
     let by_id = MetadataRequestTopic::default().with_name(None).with_topic_id(Uuid::from_u128(5));
     let twice = vec![by_id, topic_by_name("orders")];
     assert_eq!(
@@ -132,21 +150,30 @@ fn a_repeated_resource_is_described_once() {
         1,
         "by id and by name"
     );
-    let itself = || DescribeConfigsResource::default().with_resource_type(4).with_resource_name("1".into());
+    let itself =
+        || DescribeConfigsResource::default().with_resource_type(4).with_resource_name("1".into());
     let request = DescribeConfigsRequest::default().with_resources(vec![itself(), itself()]);
     let described = handle(4, &request);
-    assert!(matches!(described, Response::DescribeConfigs(response) if response.results.len() == 1));
-    assert_eq!(describe(4, "01", None).error_code, ErrorCode::InvalidRequest.code(), "one name for each");
+    assert!(
+        matches!(described, Response::DescribeConfigs(response) if response.results.len() == 1)
+    );
+    assert_eq!(
+        describe(4, "01", None).error_code,
+        ErrorCode::InvalidRequest.code(),
+        "one name for each"
+    );
 }
 
 #[test]
 fn topics_are_found_by_id_and_unknown_ones_get_errors() {
-    let by_id = |id| MetadataRequestTopic::default().with_name(None).with_topic_id(Uuid::from_u128(id));
+    let by_id =
+        |id| MetadataRequestTopic::default().with_name(None).with_topic_id(Uuid::from_u128(id));
     // The Java client leaves the name empty in requests by id.
     let unnamed = by_id(6).with_name(Some(TopicName::default()));
     let topics = vec![by_id(6), by_id(404), topic_by_name("nothing"), topic_by_name("a/b")];
     let response = request_metadata(12, &MetadataRequest::default().with_topics(Some(topics)));
-    let errors: Vec<ErrorCode> = response.topics.iter().map(|topic| ErrorCode::from_code(topic.error_code)).collect();
+    let errors: Vec<ErrorCode> =
+        response.topics.iter().map(|topic| ErrorCode::from_code(topic.error_code)).collect();
     assert_eq!(
         errors,
         [
@@ -156,14 +183,20 @@ fn topics_are_found_by_id_and_unknown_ones_get_errors() {
             ErrorCode::InvalidTopicException,
         ]
     );
-    for topic in [response, request_metadata(12, &MetadataRequest::default().with_topics(Some(vec![unnamed])))] {
+    for topic in [
+        response,
+        request_metadata(12, &MetadataRequest::default().with_topics(Some(vec![unnamed]))),
+    ] {
         assert_eq!(topic.topics[0].name.as_ref().map(|name| name.0.as_str()), Some("payments"));
     }
 }
 
 #[test]
 fn version_zero_omits_unreachable_replicas() {
-    let response = request_metadata(0, &MetadataRequest::default().with_topics(Some(vec![topic_by_name("orders")])));
+    let response = request_metadata(
+        0,
+        &MetadataRequest::default().with_topics(Some(vec![topic_by_name("orders")])),
+    );
     let partition = &response.topics[0].partitions[0];
     assert_eq!(partition.replica_nodes.iter().map(|id| id.0).collect::<Vec<_>>(), [1, 2]);
     assert_eq!(partition.error_code, ErrorCode::ReplicaNotAvailable.code());
@@ -179,7 +212,8 @@ fn authorized_operations_are_returned_on_request() {
     assert_eq!(response.topics[0].topic_authorized_operations, visible::TOPIC_OPERATIONS);
     assert_eq!(response.cluster_authorized_operations, visible::CLUSTER_OPERATIONS);
     assert_eq!(
-        request_metadata(8, &MetadataRequest::default().with_topics(None)).cluster_authorized_operations,
+        request_metadata(8, &MetadataRequest::default().with_topics(None))
+            .cluster_authorized_operations,
         i32::MIN
     );
 }
@@ -190,7 +224,9 @@ fn every_response_can_be_encoded_in_every_version() {
     for version in ApiKey::Metadata.min_version()..=ApiKey::Metadata.max_version() {
         let topics = vec![topic_by_name("orders"), topic_by_name("nothing"), by_id.clone()];
         let request = MetadataRequest::default().with_topics(Some(topics));
-        request_metadata(version, &request).encode(&mut BytesMut::new(), version).expect("encodable");
+        request_metadata(version, &request)
+            .encode(&mut BytesMut::new(), version)
+            .expect("encodable");
     }
     for version in ApiKey::DescribeConfigs.min_version()..=ApiKey::DescribeConfigs.max_version() {
         let resource = DescribeConfigsResource::default()
@@ -217,7 +253,9 @@ fn every_response_can_be_encoded_in_every_version() {
         }
         response.encode(&mut BytesMut::new(), version).expect("encodable");
     }
-    for version in ApiKey::ListConfigResources.min_version()..=ApiKey::ListConfigResources.max_version() {
+    for version in
+        ApiKey::ListConfigResources.min_version()..=ApiKey::ListConfigResources.max_version()
+    {
         let request = ListConfigResourcesRequest::default();
         let Response::ListConfigResources(response) = handle(version, &request) else {
             panic!("ListConfigResources is answered");
@@ -243,7 +281,9 @@ fn describe(kind: i8, name: &str, keys: Option<&[&'static str]>) -> DescribeConf
         .with_resource_type(kind)
         .with_resource_name(StrBytes::from_string(name.to_owned()))
         .with_configuration_keys(keys);
-    let request = DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true);
+    let request = DescribeConfigsRequest::default()
+        .with_resources(vec![resource])
+        .with_include_synonyms(true);
     match handle(4, &request) {
         Response::DescribeConfigs(mut response) => response.results.remove(0),
         other => panic!("DescribeConfigs is answered, not {other:?}"),
@@ -255,8 +295,11 @@ fn a_topic_config_is_described_with_its_synonyms() {
     let result = describe(2, "orders", Some(&["retention.ms"]));
     let config = &result.configs[0];
     assert_eq!((config.value.as_deref(), config.config_source), (Some("1000"), 1));
-    let synonyms: Vec<(&str, Option<&str>, i8)> =
-        config.synonyms.iter().map(|one| (one.name.as_str(), one.value.as_deref(), one.source)).collect();
+    let synonyms: Vec<(&str, Option<&str>, i8)> = config
+        .synonyms
+        .iter()
+        .map(|one| (one.name.as_str(), one.value.as_deref(), one.source))
+        .collect();
     assert_eq!(
         synonyms,
         [
@@ -266,22 +309,39 @@ fn a_topic_config_is_described_with_its_synonyms() {
         ]
     );
     let inherited = |key| describe(2, "payments", Some(&[key])).configs.remove(0).synonyms.len();
-    assert_eq!(["flush.ms", "preallocate", "remote.storage.enable"].map(inherited), [0, 1, 0], "as Kafka reports them");
+    assert_eq!(
+        ["flush.ms", "preallocate", "remote.storage.enable"].map(inherited),
+        [0, 1, 0],
+        "as Kafka reports them"
+    );
     assert!(describe(2, "payments", None).configs.len() > 30);
-    assert_eq!(describe(2, "payments", Some(&[])).configs.len(), describe(2, "payments", None).configs.len());
+    assert_eq!(
+        describe(2, "payments", Some(&[])).configs.len(),
+        describe(2, "payments", None).configs.len()
+    );
 }
 
 #[test]
 fn a_broker_describes_itself_and_the_dynamic_defaults_only() {
     let own = describe(4, "1", Some(&["node.id", "broker.rack", "default.replication.factor"]));
-    let values: Vec<(&str, Option<&str>, i8)> =
-        own.configs.iter().map(|one| (one.name.as_str(), one.value.as_deref(), one.config_source)).collect();
+    let values: Vec<(&str, Option<&str>, i8)> = own
+        .configs
+        .iter()
+        .map(|one| (one.name.as_str(), one.value.as_deref(), one.config_source))
+        .collect();
     assert_eq!(
         values,
-        [("broker.rack", Some("a"), 4), ("default.replication.factor", Some("3"), 4), ("node.id", Some("1"), 4)]
+        [
+            ("broker.rack", Some("a"), 4),
+            ("default.replication.factor", Some("3"), 4),
+            ("node.id", Some("1"), 4)
+        ]
     );
     let defaults = describe(4, "", None);
-    assert_eq!(defaults.configs.iter().map(|one| one.name.as_str()).collect::<Vec<_>>(), ["log.retention.ms"]);
+    assert_eq!(
+        defaults.configs.iter().map(|one| one.name.as_str()).collect::<Vec<_>>(),
+        ["log.retention.ms"]
+    );
     assert_eq!(describe(4, "2", None).error_code, ErrorCode::InvalidRequest.code());
     let loggers = describe(8, "1", None);
     assert_eq!((loggers.error_code, loggers.configs.len()), (0, 0));
@@ -292,9 +352,9 @@ fn a_broker_describes_itself_and_the_dynamic_defaults_only() {
 }
 
 fn page(names: &[&str], limit: i32, cursor: Option<Cursor>) -> DescribeTopicPartitionsResponse {
-    let topics = names
-        .iter()
-        .map(|name| TopicRequest::default().with_name(TopicName(StrBytes::from_string((*name).to_owned()))));
+    let topics = names.iter().map(|name| {
+        TopicRequest::default().with_name(TopicName(StrBytes::from_string((*name).to_owned())))
+    });
     let request = DescribeTopicPartitionsRequest::default()
         .with_topics(topics.collect())
         .with_response_partition_limit(limit)
@@ -315,14 +375,25 @@ fn pages_follow_each_other_without_gap_or_repetition() {
             for topic in &response.topics {
                 let name = topic.name.as_ref().expect("a name").0.to_string();
                 assert!(!topic.partitions.is_empty(), "a page begins with a partition");
-                listed.extend(topic.partitions.iter().map(|partition| (name.clone(), partition.partition_index)));
+                listed.extend(
+                    topic
+                        .partitions
+                        .iter()
+                        .map(|partition| (name.clone(), partition.partition_index)),
+                );
             }
             let Some(next) = response.next_cursor else { break };
-            let next = Cursor::default().with_topic_name(next.topic_name).with_partition_index(next.partition_index);
+            let next = Cursor::default()
+                .with_topic_name(next.topic_name)
+                .with_partition_index(next.partition_index);
             cursor = Some(next);
         }
         let expected = [("orders", 0), ("orders", 1), ("orders", 2), ("payments", 0)];
-        assert_eq!(listed, expected.map(|(name, number)| (name.to_owned(), number)), "limit {limit}");
+        assert_eq!(
+            listed,
+            expected.map(|(name, number)| (name.to_owned(), number)),
+            "limit {limit}"
+        );
     }
 }
 

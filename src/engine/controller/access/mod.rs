@@ -12,10 +12,12 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredent
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_acls_response::AclCreationResult;
-use kafka_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
+use kafka_protocol::messages::delete_acls_response::{
+    DeleteAclsFilterResult, DeleteAclsMatchingAcl,
+};
 use kafka_protocol::messages::{
-    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest, CreateAclsResponse,
-    DeleteAclsRequest, DeleteAclsResponse,
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest,
+    CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
@@ -39,7 +41,9 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
 
 impl ToErrorResponse for CreateAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        build_create_acls_response(self.creations.iter().map(|_| Err((error, error.name().to_owned()))))
+        build_create_acls_response(
+            self.creations.iter().map(|_| Err((error, error.name().to_owned()))),
+        )
     }
 }
 
@@ -75,9 +79,9 @@ impl ControllerAdminRequestHandler for CreateAclsRequest {
 fn build_create_acls_response(results: impl Iterator<Item = Result<(), ApiError>>) -> Response {
     let to_wire = |result: Result<(), ApiError>| match result {
         Ok(()) => AclCreationResult::default(),
-        Err((error, message)) => {
-            AclCreationResult::default().with_error_code(error.code()).with_error_message(Some(to_str_bytes(message)))
-        }
+        Err((error, message)) => AclCreationResult::default()
+            .with_error_code(error.code())
+            .with_error_message(Some(to_str_bytes(message))),
     };
     CreateAclsResponse::default().with_results(results.map(to_wire).collect()).into()
 }
@@ -89,7 +93,9 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
         return invalid_request(format!("Invalid resourceType {}", creation.resource_type));
     };
     if resource == ResourceType::Cluster && name != CLUSTER_NAME {
-        return invalid_request(format!("The only valid name for the CLUSTER resource is {CLUSTER_NAME}"));
+        return invalid_request(format!(
+            "The only valid name for the CLUSTER resource is {CLUSTER_NAME}"
+        ));
     }
     if name.is_empty() {
         return invalid_request("Invalid empty resource name");
@@ -108,7 +114,9 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
     let principal = creation.principal.as_str();
     if !principal.contains(':') {
         let message = "expected a string in format principalType:principalName but got";
-        return invalid_request(format!("Could not parse principal from `{principal}`: {message} {principal}"));
+        return invalid_request(format!(
+            "Could not parse principal from `{principal}`: {message} {principal}"
+        ));
     }
 
     let name = name.to_owned();
@@ -119,7 +127,9 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
 
 impl ToErrorResponse for DeleteAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        build_delete_acls_response(self.filters.iter().map(|_| Err((error, error.name().to_owned()))))
+        build_delete_acls_response(
+            self.filters.iter().map(|_| Err((error, error.name().to_owned()))),
+        )
     }
 }
 
@@ -139,7 +149,8 @@ impl ControllerAdminRequestHandler for DeleteAclsRequest {
                 results.push(invalid_request("Unknown patternFilter."));
                 continue;
             };
-            let matching: Vec<&Acl> = image.access.acls.iter().filter(|acl| filter.matches(acl)).collect();
+            let matching: Vec<&Acl> =
+                image.access.acls.iter().filter(|acl| filter.matches(acl)).collect();
             removed.extend(matching.iter().copied().cloned());
             results.push(Ok(matching));
         }
@@ -151,7 +162,9 @@ impl ControllerAdminRequestHandler for DeleteAclsRequest {
     }
 }
 
-fn build_delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a Acl>, ApiError>>) -> Response {
+fn build_delete_acls_response<'a>(
+    results: impl Iterator<Item = Result<Vec<&'a Acl>, ApiError>>,
+) -> Response {
     let matching_acl = |acl: &Acl| {
         DeleteAclsMatchingAcl::default()
             .with_error_message(None)
@@ -183,7 +196,9 @@ impl ToErrorResponse for AlterUserScramCredentialsRequest {
         let upserted_users = self.upsertions.iter().map(|upsertion| upsertion.name.as_str());
         let users: BTreeSet<&str> = deleted_users.chain(upserted_users).collect();
 
-        let results = users.into_iter().map(|user| credential_result(user, Err((error, error.name().to_owned()))));
+        let results = users
+            .into_iter()
+            .map(|user| credential_result(user, Err((error, error.name().to_owned()))));
         AlterUserScramCredentialsResponse::default().with_results(results.collect()).into()
     }
 }
@@ -197,7 +212,11 @@ impl ControllerAdminRequestHandler for AlterUserScramCredentialsRequest {
             let is_repeated = changes.contains_key(user);
             changes.insert(
                 user,
-                if is_repeated { Err((ErrorCode::DuplicateResource, message.to_owned())) } else { change },
+                if is_repeated {
+                    Err((ErrorCode::DuplicateResource, message.to_owned()))
+                } else {
+                    change
+                },
             );
         };
         for deletion in &self.deletions {
@@ -223,7 +242,9 @@ fn credential_result(user: &str, outcome: Result<(), ApiError>) -> AlterUserScra
     let result = AlterUserScramCredentialsResult::default().with_user(to_str_bytes(user));
     match outcome {
         Ok(()) => result.with_error_code(ErrorCode::None.code()).with_error_message(None),
-        Err((error, message)) => result.with_error_code(error.code()).with_error_message(Some(to_str_bytes(message))),
+        Err((error, message)) => {
+            result.with_error_code(error.code()).with_error_message(Some(to_str_bytes(message)))
+        }
     }
 }
 
@@ -231,7 +252,8 @@ fn validate_user_and_mechanism(user: &str, mechanism: i8) -> Result<SaslMechanis
     if user.is_empty() {
         return Err((ErrorCode::UnacceptableCredential, "Username must not be empty".to_owned()));
     }
-    mechanism_from_code(mechanism).ok_or((ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism".to_owned()))
+    mechanism_from_code(mechanism)
+        .ok_or((ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism".to_owned()))
 }
 
 fn build_credential_deletion(
@@ -240,14 +262,22 @@ fn build_credential_deletion(
     mechanism: i8,
 ) -> Result<MetadataRecord, ApiError> {
     let mechanism = validate_user_and_mechanism(user, mechanism)?;
-    if !draft.image.access.users.get(user).is_some_and(|credentials| credentials.contains_key(&mechanism)) {
+    if !draft
+        .image
+        .access
+        .users
+        .get(user)
+        .is_some_and(|credentials| credentials.contains_key(&mechanism))
+    {
         let message = "Attempt to delete a user credential that does not exist";
         return Err((ErrorCode::ResourceNotFound, message.to_owned()));
     }
     Ok(MetadataRecord::RemoveUserScramCredential { user: user.to_owned(), mechanism })
 }
 
-fn build_credential_upsertion(upsertion: &ScramCredentialUpsertion) -> Result<MetadataRecord, ApiError> {
+fn build_credential_upsertion(
+    upsertion: &ScramCredentialUpsertion,
+) -> Result<MetadataRecord, ApiError> {
     let mechanism = validate_user_and_mechanism(&upsertion.name, upsertion.mechanism)?;
     let hash = mechanism.scram_hash().expect("credentials are kept for SCRAM alone");
 
@@ -259,9 +289,17 @@ fn build_credential_upsertion(upsertion: &ScramCredentialUpsertion) -> Result<Me
         return Err((ErrorCode::UnacceptableCredential, "Too many iterations".to_owned()));
     }
 
-    let credential =
-        ScramCredential::from_salted_password(hash, &upsertion.salted_password, &upsertion.salt, iterations);
-    Ok(MetadataRecord::UserScramCredential { user: upsertion.name.to_string(), mechanism, credential })
+    let credential = ScramCredential::from_salted_password(
+        hash,
+        &upsertion.salted_password,
+        &upsertion.salt,
+        iterations,
+    );
+    Ok(MetadataRecord::UserScramCredential {
+        user: upsertion.name.to_string(),
+        mechanism,
+        credential,
+    })
 }
 
 #[cfg(test)]

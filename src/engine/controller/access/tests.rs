@@ -26,7 +26,8 @@ fn acl_creation(name: &'static str, pattern: PatternType) -> AclCreation {
 
 fn create(cluster: &mut ControllerHarness, creations: Vec<AclCreation>) -> Vec<ErrorCode> {
     let request = CreateAclsRequest::default().with_creations(creations);
-    let Response::CreateAcls(response) = cluster.send_admin_request(ApiKey::CreateAcls, &request) else {
+    let Response::CreateAcls(response) = cluster.send_admin_request(ApiKey::CreateAcls, &request)
+    else {
         panic!("another API's")
     };
     response.results.iter().map(|result| ErrorCode::from_code(result.error_code)).collect()
@@ -34,10 +35,15 @@ fn create(cluster: &mut ControllerHarness, creations: Vec<AclCreation>) -> Vec<E
 
 fn delete(cluster: &mut ControllerHarness, name: Option<&'static str>) -> Vec<usize> {
     let any = DeleteAclsFilter::default().with_resource_type_filter(1).with_pattern_type_filter(1);
-    let any = any.with_principal_filter(None).with_host_filter(None).with_operation(1).with_permission_type(1);
+    let any = any
+        .with_principal_filter(None)
+        .with_host_filter(None)
+        .with_operation(1)
+        .with_permission_type(1);
     let filter = any.with_resource_name_filter(name.map(StrBytes::from_static_str));
     let request = DeleteAclsRequest::default().with_filters(vec![filter.clone(), filter]);
-    let Response::DeleteAcls(response) = cluster.send_admin_request(ApiKey::DeleteAcls, &request) else {
+    let Response::DeleteAcls(response) = cluster.send_admin_request(ApiKey::DeleteAcls, &request)
+    else {
         panic!("another API's")
     };
     response.filter_results.iter().map(|result| result.matching_acls.len()).collect()
@@ -48,8 +54,11 @@ fn acls_are_created_once_and_deleted_by_filter() {
     let mut cluster = cluster();
     let literal = PatternType::Literal;
     let prefixed = PatternType::Prefixed;
-    let creations =
-        vec![acl_creation("orders", literal), acl_creation("orders", literal), acl_creation("ord", prefixed)];
+    let creations = vec![
+        acl_creation("orders", literal),
+        acl_creation("orders", literal),
+        acl_creation("ord", prefixed),
+    ];
     assert_eq!(create(&mut cluster, creations.clone()), [ErrorCode::None; 3]);
     assert_eq!(cluster.last_decision.records.len(), 2);
     assert_eq!(create(&mut cluster, creations), [ErrorCode::None; 3]);
@@ -92,14 +101,18 @@ fn without_an_authorizer_there_are_no_acls() {
     assert!(cluster.last_decision.records.is_empty());
 }
 
-fn alter(cluster: &mut ControllerHarness, request: &AlterUserScramCredentialsRequest) -> Vec<(String, ErrorCode)> {
+fn alter(
+    cluster: &mut ControllerHarness,
+    request: &AlterUserScramCredentialsRequest,
+) -> Vec<(String, ErrorCode)> {
     let Response::AlterUserScramCredentials(response) =
         cluster.send_admin_request(ApiKey::AlterUserScramCredentials, request)
     else {
         panic!("another API's")
     };
-    let result =
-        |result: &AlterUserScramCredentialsResult| (result.user.to_string(), ErrorCode::from_code(result.error_code));
+    let result = |result: &AlterUserScramCredentialsResult| {
+        (result.user.to_string(), ErrorCode::from_code(result.error_code))
+    };
     response.results.iter().map(result).collect()
 }
 
@@ -113,7 +126,9 @@ fn upsertion(user: &'static str, mechanism: i8, iterations: i32) -> ScramCredent
 }
 
 fn deletion(user: &'static str, mechanism: i8) -> ScramCredentialDeletion {
-    ScramCredentialDeletion::default().with_name(StrBytes::from_static_str(user)).with_mechanism(mechanism)
+    ScramCredentialDeletion::default()
+        .with_name(StrBytes::from_static_str(user))
+        .with_mechanism(mechanism)
 }
 
 #[test]
@@ -137,15 +152,26 @@ fn credentials_are_set_and_deleted() {
         ("twice", ErrorCode::DuplicateResource),
         ("weak", ErrorCode::UnacceptableCredential),
     ];
-    assert_eq!(alter(&mut cluster, &request), expected.map(|(user, error)| (user.to_owned(), error)));
+    assert_eq!(
+        alter(&mut cluster, &request),
+        expected.map(|(user, error)| (user.to_owned(), error))
+    );
     assert_eq!(cluster.image().access.users.keys().collect::<Vec<_>>(), ["app"]);
     assert_eq!(cluster.replayed_image(), *cluster.image());
     let snapshot = cluster.image().to_snapshot_bytes();
-    assert_eq!(MetadataImage::from_snapshot_bytes(&snapshot).expect("it was just written"), *cluster.image());
-    let request = AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion("app", 2)]);
+    assert_eq!(
+        MetadataImage::from_snapshot_bytes(&snapshot).expect("it was just written"),
+        *cluster.image()
+    );
+    let request =
+        AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion("app", 2)]);
     assert_eq!(alter(&mut cluster, &request), [("app".to_owned(), ErrorCode::ResourceNotFound)]);
-    let request = AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion("app", 1)]);
+    let request =
+        AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion("app", 1)]);
     assert_eq!(alter(&mut cluster, &request), [("app".to_owned(), ErrorCode::None)]);
     assert!(cluster.image().access.users.is_empty());
-    assert!(!String::from_utf8_lossy(&cluster.image().to_snapshot_bytes()).contains("access"), "a snapshot of before");
+    assert!(
+        !String::from_utf8_lossy(&cluster.image().to_snapshot_bytes()).contains("access"),
+        "a snapshot of before"
+    );
 }

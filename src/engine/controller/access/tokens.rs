@@ -6,7 +6,9 @@ use crate::access::delegation::{DelegationToken, USER_TYPE, find_token_by_hmac, 
 use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
 use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
-use crate::api::{BrokerMetadataContext, ControllerAdminRequestHandler, RequestContext, ToErrorResponse};
+use crate::api::{
+    BrokerMetadataContext, ControllerAdminRequestHandler, RequestContext, ToErrorResponse,
+};
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
@@ -29,7 +31,9 @@ const ERROR_TIMESTAMP: i64 = -1;
 /// The owner of a requested token: another user, or the requester.
 fn token_owner(request: &CreateDelegationTokenRequest, requester: &str) -> String {
     match request.owner_principal_name.as_deref().filter(|name| !name.is_empty()) {
-        Some(name) => format!("{}:{name}", request.owner_principal_type.as_deref().unwrap_or(USER_TYPE)),
+        Some(name) => {
+            format!("{}:{name}", request.owner_principal_type.as_deref().unwrap_or(USER_TYPE))
+        }
         None => requester.to_owned(),
     }
 }
@@ -66,7 +70,11 @@ impl ToErrorResponse for CreateDelegationTokenRequest {
 }
 
 impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
-    fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
+    fn validate_on_broker(
+        &self,
+        view: &BrokerMetadataContext,
+        caller: &RequestContext,
+    ) -> Option<Response> {
         validate_create_token(view, caller, self)
     }
 
@@ -78,13 +86,16 @@ impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
 
         // The token expires after one renewal period. Renewals can extend it up to `max_ms`.
         let now_ms = context.wall_ms;
-        let lifetime_ms = limit_period_ms(self.max_lifetime_ms, config.clients.tokens.max_lifetime_ms);
+        let lifetime_ms =
+            limit_period_ms(self.max_lifetime_ms, config.clients.tokens.max_lifetime_ms);
         let max_ms = now_ms.saturating_add(lifetime_ms);
-        let renewal_period_ms = i64::try_from(config.clients.tokens.expiry_time_ms).unwrap_or(i64::MAX);
+        let renewal_period_ms =
+            i64::try_from(config.clients.tokens.expiry_time_ms).unwrap_or(i64::MAX);
 
         let requester = context.principal.to_owned();
-        let principal_of =
-            |renewer: &CreatableRenewers| format!("{}:{}", renewer.principal_type, renewer.principal_name);
+        let principal_of = |renewer: &CreatableRenewers| {
+            format!("{}:{}", renewer.principal_type, renewer.principal_name)
+        };
         let token = DelegationToken {
             id: config.clients.random_key.generate_uuid(context.rng).to_string(),
             owner: token_owner(self, &requester),
@@ -95,12 +106,13 @@ impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
             max_ms,
         };
 
-        let response = build_create_response(context.version, ErrorCode::None, &token.owner, &token.requester)
-            .with_issue_timestamp_ms(token.issued_ms)
-            .with_expiry_timestamp_ms(token.expires_ms)
-            .with_max_timestamp_ms(token.max_ms)
-            .with_token_id(to_str_bytes(&token.id))
-            .with_hmac(Bytes::from(key.token_hmac(&token.id)));
+        let response =
+            build_create_response(context.version, ErrorCode::None, &token.owner, &token.requester)
+                .with_issue_timestamp_ms(token.issued_ms)
+                .with_expiry_timestamp_ms(token.expires_ms)
+                .with_max_timestamp_ms(token.max_ms)
+                .with_token_id(to_str_bytes(&token.id))
+                .with_hmac(Bytes::from(key.token_hmac(&token.id)));
         context.draft.push_record(MetadataRecord::DelegationToken { token });
         response.into()
     }
@@ -113,28 +125,54 @@ fn limit_period_ms(requested_ms: i64, limit_ms: u64) -> i64 {
 }
 
 /// The token with this HMAC.
-fn find_token(context: &ControllerAdminDecisionContext, hmac: &[u8]) -> Result<DelegationToken, ErrorCode> {
-    let key = context.draft.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
-    let found =
-        find_token_by_hmac(key, &context.draft.image.access.tokens, hmac).ok_or(ErrorCode::DelegationTokenNotFound)?;
+fn find_token(
+    context: &ControllerAdminDecisionContext,
+    hmac: &[u8],
+) -> Result<DelegationToken, ErrorCode> {
+    let key = context
+        .draft
+        .config
+        .clients
+        .tokens
+        .key
+        .as_ref()
+        .ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
+    let found = find_token_by_hmac(key, &context.draft.image.access.tokens, hmac)
+        .ok_or(ErrorCode::DelegationTokenNotFound)?;
     Ok(found.clone())
 }
 
-fn check_owner_or_renewer(context: &ControllerAdminDecisionContext, token: &DelegationToken) -> Result<(), ErrorCode> {
-    if token.is_owner_or_renewer(context.principal) { Ok(()) } else { Err(ErrorCode::DelegationTokenOwnerMismatch) }
+fn check_owner_or_renewer(
+    context: &ControllerAdminDecisionContext,
+    token: &DelegationToken,
+) -> Result<(), ErrorCode> {
+    if token.is_owner_or_renewer(context.principal) {
+        Ok(())
+    } else {
+        Err(ErrorCode::DelegationTokenOwnerMismatch)
+    }
 }
 
 /// Lets a token expire `period_ms` from now, but not after its maximum lifetime. Returns the new expiry time.
-fn set_token_expiry(context: &mut ControllerAdminDecisionContext, token: DelegationToken, period_ms: i64) -> i64 {
+fn set_token_expiry(
+    context: &mut ControllerAdminDecisionContext,
+    token: DelegationToken,
+    period_ms: i64,
+) -> i64 {
     let expires_ms = token.max_ms.min(context.wall_ms.saturating_add(period_ms));
-    context.draft.push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
+    context.draft.push_record(MetadataRecord::DelegationToken {
+        token: DelegationToken { expires_ms, ..token },
+    });
     expires_ms
 }
 
 fn build_renew_response(result: Result<i64, ErrorCode>) -> Response {
     let error = result.err().unwrap_or(ErrorCode::None).code();
     let expires_ms = result.unwrap_or(ERROR_TIMESTAMP);
-    RenewDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
+    RenewDelegationTokenResponse::default()
+        .with_error_code(error)
+        .with_expiry_timestamp_ms(expires_ms)
+        .into()
 }
 
 impl ToErrorResponse for RenewDelegationTokenRequest {
@@ -144,8 +182,14 @@ impl ToErrorResponse for RenewDelegationTokenRequest {
 }
 
 impl ControllerAdminRequestHandler for RenewDelegationTokenRequest {
-    fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
-        check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
+    fn validate_on_broker(
+        &self,
+        view: &BrokerMetadataContext,
+        caller: &RequestContext,
+    ) -> Option<Response> {
+        check_token_requester(view, caller)
+            .err()
+            .map(|error| self.error_response(caller.header.version, error))
     }
 
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
@@ -164,14 +208,20 @@ fn renew_token(
     }
     check_owner_or_renewer(context, &token)?;
 
-    let period_ms = limit_period_ms(request.renew_period_ms, context.draft.config.clients.tokens.expiry_time_ms);
+    let period_ms = limit_period_ms(
+        request.renew_period_ms,
+        context.draft.config.clients.tokens.expiry_time_ms,
+    );
     Ok(set_token_expiry(context, token, period_ms))
 }
 
 fn build_expire_response(result: Result<i64, ErrorCode>) -> Response {
     let error = result.err().unwrap_or(ErrorCode::None).code();
     let expires_ms = result.unwrap_or(ERROR_TIMESTAMP);
-    ExpireDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
+    ExpireDelegationTokenResponse::default()
+        .with_error_code(error)
+        .with_expiry_timestamp_ms(expires_ms)
+        .into()
 }
 
 impl ToErrorResponse for ExpireDelegationTokenRequest {
@@ -181,8 +231,14 @@ impl ToErrorResponse for ExpireDelegationTokenRequest {
 }
 
 impl ControllerAdminRequestHandler for ExpireDelegationTokenRequest {
-    fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
-        check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
+    fn validate_on_broker(
+        &self,
+        view: &BrokerMetadataContext,
+        caller: &RequestContext,
+    ) -> Option<Response> {
+        check_token_requester(view, caller)
+            .err()
+            .map(|error| self.error_response(caller.header.version, error))
     }
 
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
@@ -210,7 +266,10 @@ fn expire_token(
 }
 
 /// Removes the expired tokens (`sweepExpiredDelegationTokens`).
-pub(in crate::controller) fn remove_expired_tokens(draft: &mut ControllerDecisionBuilder, now_ms: i64) {
+pub(in crate::controller) fn remove_expired_tokens(
+    draft: &mut ControllerDecisionBuilder,
+    now_ms: i64,
+) {
     let image = draft.image;
     for token in image.access.tokens.values().filter(|token| token.is_expired(now_ms)) {
         draft.push_record(MetadataRecord::RemoveDelegationToken { id: token.id.clone() });
@@ -227,14 +286,20 @@ fn validate_create_token(
     let client = match check_token_requester(view, caller) {
         Ok((_, client)) => client,
         Err(error) => {
-            let requester = caller.login.as_deref().map_or(ANONYMOUS, |client| client.principal.as_str());
-            return Some(build_create_response(version, error, &token_owner(request, requester), requester).into());
+            let requester =
+                caller.login.as_deref().map_or(ANONYMOUS, |client| client.principal.as_str());
+            return Some(
+                build_create_response(version, error, &token_owner(request, requester), requester)
+                    .into(),
+            );
         }
     };
 
     let owner = token_owner(request, &client.principal);
     let is_for_another = owner != client.principal;
-    let may_create = |authorizer: Authorizer| authorizer.allows(Operation::CreateTokens, ResourceType::User, &owner);
+    let may_create = |authorizer: Authorizer| {
+        authorizer.allows(Operation::CreateTokens, ResourceType::User, &owner)
+    };
     let error = if is_for_another && !authorizer_for(view, caller).is_none_or(may_create) {
         ErrorCode::DelegationTokenAuthorizationFailed
     } else if request.renewers.iter().any(|renewer| renewer.principal_type.as_str() != USER_TYPE) {

@@ -17,8 +17,8 @@ use crate::telemetry::subscriptions;
 use kafka_protocol::messages::alter_configs_request::AlterableConfig as LegacyConfig;
 use kafka_protocol::messages::incremental_alter_configs_request::AlterableConfig as IncrementalConfig;
 use kafka_protocol::messages::{
-    AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    alter_configs_response, incremental_alter_configs_response,
+    AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse, alter_configs_response, incremental_alter_configs_response,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::config_def::{ConfigScope, ConfigType, ConfigUpdateMode};
@@ -76,10 +76,14 @@ pub(super) fn alter_incremental(
     request: &IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let requested = request.resources.iter().map(|resource| RequestedResource {
-        key: ConfigResourceKey { resource_type: resource.resource_type, name: resource.resource_name.clone() },
+        key: ConfigResourceKey {
+            resource_type: resource.resource_type,
+            name: resource.resource_name.clone(),
+        },
         configs: &resource.configs,
     });
-    let results = alter_resources(draft, requested.collect(), request.validate_only, apply_operations);
+    let results =
+        alter_resources(draft, requested.collect(), request.validate_only, apply_operations);
 
     let responses = results.into_iter().map(|result| {
         incremental_alter_configs_response::AlterConfigsResourceResponse::default()
@@ -102,7 +106,10 @@ fn apply_operations(
     for config in configs {
         let name = config.name.as_str();
         if !names.insert(name) {
-            return Err((ErrorCode::InvalidRequest, format!("Error due to duplicate config keys : {name}")));
+            return Err((
+                ErrorCode::InvalidRequest,
+                format!("Error due to duplicate config keys : {name}"),
+            ));
         }
 
         let value = config.value.as_ref().map(StrBytes::as_str);
@@ -117,11 +124,16 @@ pub(super) fn alter_legacy(
     request: &AlterConfigsRequest,
 ) -> AlterConfigsResponse {
     let requested = request.resources.iter().map(|resource| RequestedResource {
-        key: ConfigResourceKey { resource_type: resource.resource_type, name: resource.resource_name.clone() },
+        key: ConfigResourceKey {
+            resource_type: resource.resource_type,
+            name: resource.resource_name.clone(),
+        },
         configs: &resource.configs,
     });
     let results =
-        alter_resources(draft, requested.collect(), request.validate_only, |configs, _, _| replacement_values(configs));
+        alter_resources(draft, requested.collect(), request.validate_only, |configs, _, _| {
+            replacement_values(configs)
+        });
 
     let responses = results.into_iter().map(|result| {
         alter_configs_response::AlterConfigsResourceResponse::default()
@@ -139,10 +151,16 @@ fn replacement_values(configs: &[LegacyConfig]) -> Result<ConfigValues, ApiError
     for config in configs {
         let name = config.name.as_str();
         let Some(value) = &config.value else {
-            return Err((ErrorCode::InvalidRequest, format!("Null value not supported for : {name}")));
+            return Err((
+                ErrorCode::InvalidRequest,
+                format!("Null value not supported for : {name}"),
+            ));
         };
         if values.insert(name.to_owned(), value.as_str().to_owned()).is_some() {
-            return Err((ErrorCode::InvalidRequest, format!("Error due to duplicate config keys : {name}")));
+            return Err((
+                ErrorCode::InvalidRequest,
+                format!("Error due to duplicate config keys : {name}"),
+            ));
         }
     }
     Ok(values)
@@ -156,7 +174,8 @@ fn alter_resources<C>(
     validate_only: bool,
     new_values: impl Fn(&[C], &ConfigResource, &ConfigValues) -> Result<ConfigValues, ApiError>,
 ) -> Vec<AlterConfigResult> {
-    let duplicates = find_duplicate_resources(requested.iter().map(|resource| resource.key.clone()));
+    let duplicates =
+        find_duplicate_resources(requested.iter().map(|resource| resource.key.clone()));
 
     let mut changes = UnwrittenConfigRecords::default();
     let mut results = Vec::with_capacity(requested.len());
@@ -168,7 +187,9 @@ fn alter_resources<C>(
         });
         results.push(match outcome {
             Ok(()) => AlterConfigResult { key, error: ErrorCode::None, message: None },
-            Err((error, message)) => AlterConfigResult { key, error, message: Some(StrBytes::from_string(message)) },
+            Err((error, message)) => {
+                AlterConfigResult { key, error, message: Some(StrBytes::from_string(message)) }
+            }
         });
     }
 
@@ -179,7 +200,9 @@ fn alter_resources<C>(
 }
 
 /// The resources that a request names more than once: it changes none of them.
-fn find_duplicate_resources(named: impl Iterator<Item = ConfigResourceKey>) -> BTreeSet<ConfigResourceKey> {
+fn find_duplicate_resources(
+    named: impl Iterator<Item = ConfigResourceKey>,
+) -> BTreeSet<ConfigResourceKey> {
     let mut seen = BTreeSet::new();
     named.filter(|key| !seen.insert(key.clone())).collect()
 }
@@ -197,9 +220,12 @@ fn resolve_resource(
 
     let name = key.name.as_str();
     match key.resource_type {
-        TOPIC_RESOURCE if name.is_empty() => invalid_request("Default topic resources are not allowed."),
+        TOPIC_RESOURCE if name.is_empty() => {
+            invalid_request("Default topic resources are not allowed.")
+        }
         TOPIC_RESOURCE => {
-            topic_names::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
+            topic_names::validate_name(name)
+                .map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !draft.image.topic_ids.contains_key(name) {
                 let message = format!("The topic '{name}' does not exist.");
                 return Err((ErrorCode::UnknownTopicOrPartition, message));
@@ -212,16 +238,25 @@ fn resolve_resource(
                 return invalid_request(&format!("Node id must be an integer, but it is: {name}"));
             };
             if !draft.image.brokers.contains_key(&BrokerId(id)) {
-                return Err((ErrorCode::BrokerIdNotRegistered, format!("No broker with id {id} found.")));
+                return Err((
+                    ErrorCode::BrokerIdNotRegistered,
+                    format!("No broker with id {id} found."),
+                ));
             }
             Ok(ConfigResource::Broker(BrokerId(id)))
         }
-        GROUP_RESOURCE if name.is_empty() => invalid_request("Default group resources are not allowed."),
+        GROUP_RESOURCE if name.is_empty() => {
+            invalid_request("Default group resources are not allowed.")
+        }
         GROUP_RESOURCE => Ok(ConfigResource::Group(name.to_owned())),
-        CLIENT_METRICS_RESOURCE if name.is_empty() => invalid_request("Subscription name can't be empty"),
+        CLIENT_METRICS_RESOURCE if name.is_empty() => {
+            invalid_request("Subscription name can't be empty")
+        }
         CLIENT_METRICS_RESOURCE => Ok(ConfigResource::ClientMetrics(name.to_owned())),
         // Kafka's message for an unknown logger.
-        BROKER_LOGGER_RESOURCE => Err((ErrorCode::InvalidConfig, format!("Broker {name} has no logger of that name."))),
+        BROKER_LOGGER_RESOURCE => {
+            Err((ErrorCode::InvalidConfig, format!("Broker {name} has no logger of that name.")))
+        }
         other => invalid_request(&format!("Unexpected resource type {other}.")),
     }
 }
@@ -234,8 +269,11 @@ fn apply_operation(
     operation: i8,
     value: Option<&str>,
 ) -> Result<(), ApiError> {
-    let required_value =
-        || value.ok_or_else(|| (ErrorCode::InvalidRequest, format!("Null value not supported for : {name}")));
+    let required_value = || {
+        value.ok_or_else(|| {
+            (ErrorCode::InvalidRequest, format!("Null value not supported for : {name}"))
+        })
+    };
 
     match operation {
         SET => {
@@ -272,7 +310,10 @@ fn apply_operation(
             values.insert(name.to_owned(), joined);
         }
         other => {
-            return Err((ErrorCode::InvalidRequest, format!("Unknown operation type id {other} for config {name}.")));
+            return Err((
+                ErrorCode::InvalidRequest,
+                format!("Unknown operation type id {other} for config {name}."),
+            ));
         }
     }
     Ok(())
@@ -291,7 +332,10 @@ fn config_scope_of(resource: &ConfigResource) -> ConfigScope {
 ///
 /// # Errors
 /// INVALID_CONFIG with Kafka's message.
-pub(super) fn validate_topic_configs(draft: &ControllerDecisionBuilder, values: &ConfigValues) -> Result<(), ApiError> {
+pub(super) fn validate_topic_configs(
+    draft: &ControllerDecisionBuilder,
+    values: &ConfigValues,
+) -> Result<(), ApiError> {
     for (name, value) in values {
         let Some(def) = config_table::find_config_def(ConfigScope::Topic, name) else {
             return Err((ErrorCode::InvalidConfig, format!("Unknown topic config name: {name}")));
@@ -313,9 +357,13 @@ fn validate_configs(
     let invalid_config = |reason| (ErrorCode::InvalidConfig, reason);
     match resource {
         ConfigResource::Topic(_) => validate_topic_configs(draft, after),
-        ConfigResource::Group(_) => configs::validate_group_configs(draft.config, after).map_err(invalid_config),
+        ConfigResource::Group(_) => {
+            configs::validate_group_configs(draft.config, after).map_err(invalid_config)
+        }
         ConfigResource::ClientMetrics(_) => subscriptions::validate(after).map_err(invalid_config),
-        ConfigResource::Broker(_) | ConfigResource::Cluster => validate_broker_configs(draft, resource, before, after),
+        ConfigResource::Broker(_) | ConfigResource::Cluster => {
+            validate_broker_configs(draft, resource, before, after)
+        }
     }
 }
 
@@ -339,11 +387,17 @@ fn validate_broker_configs(
     // With ELR, the controller and every leader have to use the same minimum (KIP-966), so it is set only for the whole
     // cluster or for a topic.
     let has_elr = draft.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1;
-    let refused = |what: &str| Err((ErrorCode::InvalidConfig, format!("{what} while ELR is enabled.")));
-    if has_elr && *resource != ConfigResource::Cluster && before.get(MIN_ISR) != after.get(MIN_ISR) {
+    let refused =
+        |what: &str| Err((ErrorCode::InvalidConfig, format!("{what} while ELR is enabled.")));
+    if has_elr && *resource != ConfigResource::Cluster && before.get(MIN_ISR) != after.get(MIN_ISR)
+    {
         return refused("Broker-level min.insync.replicas cannot be altered");
     }
-    if has_elr && *resource == ConfigResource::Cluster && before.contains_key(MIN_ISR) && !after.contains_key(MIN_ISR) {
+    if has_elr
+        && *resource == ConfigResource::Cluster
+        && before.contains_key(MIN_ISR)
+        && !after.contains_key(MIN_ISR)
+    {
         return refused("Cluster-level min.insync.replicas cannot be removed");
     }
     Ok(())
@@ -368,8 +422,11 @@ impl UnwrittenConfigRecords {
     ) -> Result<(), ApiError> {
         validate_configs(draft, &resource, before, &after)?;
 
-        let record =
-            |key: &String, value| MetadataRecord::Config { resource: resource.clone(), key: key.clone(), value };
+        let record = |key: &String, value| MetadataRecord::Config {
+            resource: resource.clone(),
+            key: key.clone(),
+            value,
+        };
         for (name, value) in &after {
             if before.get(name) != Some(value) {
                 self.records.push(record(name, Some(value.clone())));
@@ -387,8 +444,7 @@ impl UnwrittenConfigRecords {
 
     fn write_records(self, draft: &mut ControllerDecisionBuilder) {
         // The ELR is cleared first: its replicas are only known to be complete under the old minimum (KIP-966).
-        let touches_min_isr =
-            |record: &MetadataRecord| matches!(record, MetadataRecord::Config { key, .. } if key == MIN_ISR);
+        let touches_min_isr = |record: &MetadataRecord| matches!(record, MetadataRecord::Config { key, .. } if key == MIN_ISR);
         if self.records.iter().any(touches_min_isr) {
             let mut dynamic = draft.image.configs.clone();
             dynamic.extend(self.after);

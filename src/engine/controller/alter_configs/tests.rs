@@ -2,9 +2,13 @@
 
 use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::controller::record::{ConfigResource, MetadataRecord};
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
-use kafka_protocol::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequest, alter_configs_request};
+use kafka_protocol::messages::{
+    AlterConfigsRequest, IncrementalAlterConfigsRequest, alter_configs_request,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
@@ -39,11 +43,17 @@ fn alter_all(
     resources: Vec<AlterConfigsResource>,
     validate_only: bool,
 ) -> Vec<ErrorCode> {
-    let request = IncrementalAlterConfigsRequest::default().with_resources(resources).with_validate_only(validate_only);
+    let request = IncrementalAlterConfigsRequest::default()
+        .with_resources(resources)
+        .with_validate_only(validate_only);
     match cluster.send_admin_request(ApiKey::IncrementalAlterConfigs, &request) {
         Response::IncrementalAlterConfigs(response) => {
             let error = |one: &AlterConfigsResourceResponse| {
-                assert_eq!(one.error_message.is_some(), one.error_code != 0, "errors have a message");
+                assert_eq!(
+                    one.error_message.is_some(),
+                    one.error_code != 0,
+                    "errors have a message"
+                );
                 ErrorCode::from_code(one.error_code)
             };
             response.responses.iter().map(error).collect()
@@ -52,12 +62,20 @@ fn alter_all(
     }
 }
 
-fn alter(cluster: &mut ControllerHarness, kind: i8, name: &str, operations: &[Operation]) -> ErrorCode {
+fn alter(
+    cluster: &mut ControllerHarness,
+    kind: i8,
+    name: &str,
+    operations: &[Operation],
+) -> ErrorCode {
     alter_all(cluster, vec![request(kind, name, operations)], false)[0]
 }
 
 fn value(cluster: &ControllerHarness, key: &str) -> Option<String> {
-    cluster.image().config_override(&ConfigResource::Topic("orders".to_owned()), key).map(str::to_owned)
+    cluster
+        .image()
+        .config_override(&ConfigResource::Topic("orders".to_owned()), key)
+        .map(str::to_owned)
 }
 
 fn cluster() -> ControllerHarness {
@@ -69,23 +87,37 @@ fn cluster() -> ControllerHarness {
 #[test]
 fn values_are_set_deleted_appended_and_subtracted() {
     let mut cluster = cluster();
-    let operations = [("retention.ms", SET, Some("1000")), ("cleanup.policy", APPEND, Some("compact"))];
+    let operations =
+        [("retention.ms", SET, Some("1000")), ("cleanup.policy", APPEND, Some("compact"))];
     assert_eq!(alter(&mut cluster, TOPIC, "orders", &operations), ErrorCode::None);
-    assert_eq!(value(&cluster, "cleanup.policy").as_deref(), Some("delete,compact"), "appended to the default");
+    assert_eq!(
+        value(&cluster, "cleanup.policy").as_deref(),
+        Some("delete,compact"),
+        "appended to the default"
+    );
     let operations = [("retention.ms", DELETE, None), ("cleanup.policy", SUBTRACT, Some("delete"))];
     assert_eq!(alter(&mut cluster, TOPIC, "orders", &operations), ErrorCode::None);
     assert_eq!(value(&cluster, "retention.ms"), None);
     assert_eq!(value(&cluster, "cleanup.policy").as_deref(), Some("compact"));
     let operations = [("cleanup.policy", SUBTRACT, Some("compact"))];
     assert_eq!(alter(&mut cluster, TOPIC, "orders", &operations), ErrorCode::None);
-    assert_eq!(value(&cluster, "cleanup.policy").as_deref(), Some(""), "neither deleted nor compacted");
+    assert_eq!(
+        value(&cluster, "cleanup.policy").as_deref(),
+        Some(""),
+        "neither deleted nor compacted"
+    );
 }
 
 #[test]
 fn unchanged_values_write_no_records() {
     let mut cluster = cluster();
     alter(&mut cluster, TOPIC, "orders", &[("retention.ms", SET, Some("1000"))]);
-    alter(&mut cluster, TOPIC, "orders", &[("retention.ms", SET, Some("1000")), ("segment.ms", DELETE, None)]);
+    alter(
+        &mut cluster,
+        TOPIC,
+        "orders",
+        &[("retention.ms", SET, Some("1000")), ("segment.ms", DELETE, None)],
+    );
     assert!(cluster.last_decision.records.is_empty());
 }
 
@@ -113,7 +145,10 @@ fn invalid_changes_get_kafkas_error_codes_and_write_nothing() {
         (
             TOPIC,
             "orders",
-            vec![("min.compaction.lag.ms", SET, Some("10")), ("max.compaction.lag.ms", SET, Some("9"))],
+            vec![
+                ("min.compaction.lag.ms", SET, Some("10")),
+                ("max.compaction.lag.ms", SET, Some("9")),
+            ],
             ErrorCode::InvalidConfig,
         ),
         (
@@ -123,7 +158,12 @@ fn invalid_changes_get_kafkas_error_codes_and_write_nothing() {
             ErrorCode::InvalidRequest,
         ),
         (GROUP, "", set("consumer.session.timeout.ms", "9000").to_vec(), ErrorCode::InvalidRequest),
-        (GROUP, "billing", set("consumer.session.timeout.ms", "999").to_vec(), ErrorCode::InvalidConfig),
+        (
+            GROUP,
+            "billing",
+            set("consumer.session.timeout.ms", "999").to_vec(),
+            ErrorCode::InvalidConfig,
+        ),
         (GROUP, "billing", set("session.timeout.ms", "9000").to_vec(), ErrorCode::InvalidConfig),
         (BROKER, "nobody", set("log.retention.ms", "1").to_vec(), ErrorCode::InvalidRequest),
         (BROKER, "9", set("log.retention.ms", "1").to_vec(), ErrorCode::BrokerIdNotRegistered),
@@ -134,7 +174,11 @@ fn invalid_changes_get_kafkas_error_codes_and_write_nothing() {
         (3, "", set("x", "1").to_vec(), ErrorCode::InvalidRequest),
     ];
     for (kind, name, operations, error) in cases {
-        assert_eq!(alter(&mut cluster, kind, name, &operations), error, "{kind} {name} {operations:?}");
+        assert_eq!(
+            alter(&mut cluster, kind, name, &operations),
+            error,
+            "{kind} {name} {operations:?}"
+        );
         assert!(cluster.last_decision.records.is_empty());
     }
 }
@@ -154,14 +198,25 @@ fn a_resource_named_twice_is_not_changed_but_others_are() {
 #[test]
 fn unknown_names_are_stored_for_brokers_only() {
     let mut cluster = cluster();
-    assert_eq!(alter(&mut cluster, BROKER, "", &[("my.plugin.key", SET, Some("x"))]), ErrorCode::None);
-    assert_eq!(cluster.image().config_override(&ConfigResource::Cluster, "my.plugin.key"), Some("x"));
+    assert_eq!(
+        alter(&mut cluster, BROKER, "", &[("my.plugin.key", SET, Some("x"))]),
+        ErrorCode::None
+    );
+    assert_eq!(
+        cluster.image().config_override(&ConfigResource::Cluster, "my.plugin.key"),
+        Some("x")
+    );
 }
 
 #[test]
 fn legacy_alter_configs_replaces_all_values() {
     let mut cluster = cluster();
-    alter(&mut cluster, TOPIC, "orders", &[("retention.ms", SET, Some("1000")), ("segment.ms", SET, Some("7"))]);
+    alter(
+        &mut cluster,
+        TOPIC,
+        "orders",
+        &[("retention.ms", SET, Some("1000")), ("segment.ms", SET, Some("7"))],
+    );
     let config = alter_configs_request::AlterableConfig::default()
         .with_name(StrBytes::from_static_str("segment.ms"))
         .with_value(Some(StrBytes::from_static_str("8")));
@@ -171,7 +226,10 @@ fn legacy_alter_configs_replaces_all_values() {
         .with_configs(vec![config]);
     let request = AlterConfigsRequest::default().with_resources(vec![resource]);
     cluster.send_admin_request(ApiKey::AlterConfigs, &request);
-    assert_eq!((value(&cluster, "retention.ms"), value(&cluster, "segment.ms")), (None, Some("8".to_owned())));
+    assert_eq!(
+        (value(&cluster, "retention.ms"), value(&cluster, "segment.ms")),
+        (None, Some("8".to_owned()))
+    );
 }
 
 #[test]
@@ -181,7 +239,10 @@ fn a_new_min_isr_clears_the_elr_before_it_applies() {
     cluster.request_isr_change(partition, &[1, 2]);
     cluster.request_isr_change(partition, &[1]);
     assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[2]));
-    assert_eq!(alter(&mut cluster, TOPIC, "payments", &[("min.insync.replicas", SET, Some("1"))]), ErrorCode::None);
+    assert_eq!(
+        alter(&mut cluster, TOPIC, "payments", &[("min.insync.replicas", SET, Some("1"))]),
+        ErrorCode::None
+    );
     assert!(cluster.partition_state(partition).elr.is_empty());
     assert!(matches!(
         &cluster.last_decision.records[..],

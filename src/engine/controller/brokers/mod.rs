@@ -10,7 +10,9 @@
 //! cannot use one. So it is fenced before the session timeout; `RESTART_GRACE_DIVISOR` explains why not at once.
 
 use crate::controller::damaged;
-use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{
+    BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep,
+};
 use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::controller::leaders;
 use crate::controller::record::MetadataRecord;
@@ -64,8 +66,16 @@ pub(super) struct BrokerHeartbeatSessions {
 
 impl BrokerHeartbeatSessions {
     /// A new session for every registered broker.
-    pub(crate) fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerHeartbeatSessions {
-        let mut sessions = BrokerHeartbeatSessions { timeout_ms, by_broker: BTreeMap::new(), restart_grace_until: now };
+    pub(crate) fn from_image(
+        image: &MetadataImage,
+        now: Instant,
+        timeout_ms: u64,
+    ) -> BrokerHeartbeatSessions {
+        let mut sessions = BrokerHeartbeatSessions {
+            timeout_ms,
+            by_broker: BTreeMap::new(),
+            restart_grace_until: now,
+        };
         for (broker, registration) in &image.brokers {
             sessions.renew(*broker, now, UNKNOWN_METADATA_OFFSET).is_fenced = registration.fenced;
         }
@@ -91,7 +101,12 @@ impl BrokerHeartbeatSessions {
     }
 
     /// Gives a broker's session a full timeout from now. A broker without a session gets one, as a fenced broker.
-    fn renew(&mut self, broker: BrokerId, now: Instant, metadata_offset: i64) -> &mut BrokerHeartbeatSession {
+    fn renew(
+        &mut self,
+        broker: BrokerId,
+        now: Instant,
+        metadata_offset: i64,
+    ) -> &mut BrokerHeartbeatSession {
         let expires_at = now.plus_millis(self.timeout_ms);
         let fresh = BrokerHeartbeatSession {
             expires_at,
@@ -111,11 +126,18 @@ impl BrokerHeartbeatSessions {
     /// Whether a broker is unfenced and its session has not expired. Otherwise another process can register with its
     /// id.
     fn is_alive(&self, broker: BrokerId, now: Instant) -> bool {
-        self.by_broker.get(&broker).is_some_and(|session| !session.is_fenced && session.expires_at > now)
+        self.by_broker
+            .get(&broker)
+            .is_some_and(|session| !session.is_fenced && session.expires_at > now)
     }
 
     /// Shortens the session of a broker whose old process has ended.
-    fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: PreviousBrokerShutdown) {
+    fn shorten_after_restart(
+        &mut self,
+        broker: BrokerId,
+        now: Instant,
+        restart: PreviousBrokerShutdown,
+    ) {
         // The first broker that returns starts the grace period, and those that follow share it.
         if self.restart_grace_until <= now {
             self.restart_grace_until = now.plus_millis(self.timeout_ms / RESTART_GRACE_DIVISOR);
@@ -125,7 +147,8 @@ impl BrokerHeartbeatSessions {
         }
 
         // When every unfenced broker has returned, there is none left to wait for.
-        let all_restarted = self.by_broker.values().all(|session| session.is_fenced || session.restart.is_some());
+        let all_restarted =
+            self.by_broker.values().all(|session| session.is_fenced || session.restart.is_some());
         let end = if all_restarted { now } else { self.restart_grace_until };
         for session in self.by_broker.values_mut().filter(|session| session.restart.is_some()) {
             session.expires_at = session.expires_at.min(end);
@@ -134,7 +157,10 @@ impl BrokerHeartbeatSessions {
 
     /// The offset up to which all active brokers but one have applied the log.
     fn lowest_active_offset(&self, draft: &ControllerDecisionBuilder, except: BrokerId) -> i64 {
-        let active = self.by_broker.iter().filter(|(broker, _)| **broker != except && draft.is_broker_active(**broker));
+        let active = self
+            .by_broker
+            .iter()
+            .filter(|(broker, _)| **broker != except && draft.is_broker_active(**broker));
         active.map(|(_, session)| session.metadata_offset).min().unwrap_or(i64::MAX)
     }
 }
@@ -149,7 +175,11 @@ pub(super) fn check_broker_epoch(
     broker_epoch: i64,
 ) -> Result<&BrokerImage, ErrorCode> {
     let registration = image.brokers.get(&broker).ok_or(ErrorCode::StaleBrokerEpoch)?;
-    if registration.broker_epoch == broker_epoch { Ok(registration) } else { Err(ErrorCode::StaleBrokerEpoch) }
+    if registration.broker_epoch == broker_epoch {
+        Ok(registration)
+    } else {
+        Err(ErrorCode::StaleBrokerEpoch)
+    }
 }
 
 /// Registers a broker that has started. It starts fenced, after its previous registration has left all ISRs.
@@ -170,7 +200,10 @@ pub(super) fn register_broker(
         if existing.incarnation == request.incarnation {
             // It missed the response and repeats the request: nothing has changed.
             sessions.renew(broker, now, UNKNOWN_METADATA_OFFSET).is_fenced = existing.fenced;
-            return RegisterBrokerResponse { error: ErrorCode::None, broker_epoch: existing.broker_epoch };
+            return RegisterBrokerResponse {
+                error: ErrorCode::None,
+                broker_epoch: existing.broker_epoch,
+            };
         }
 
         if sessions.is_alive(broker, now) {
@@ -195,7 +228,8 @@ pub(super) fn register_broker(
 
     // The previous registration leaves the ISRs, and after an unclean shutdown the ELRs too.
     let is_wiped = existing.is_some_and(|existing| existing.directory != request.directory);
-    let is_clean = !is_wiped && existing.is_some_and(|existing| is_clean_restart(draft, existing, request));
+    let is_clean =
+        !is_wiped && existing.is_some_and(|existing| is_clean_restart(draft, existing, request));
     damaged::on_broker_registered(draft, broker, &request.damage);
     let cause = if is_clean {
         BulkPartitionChangeCause::BrokerLeft(broker)
@@ -235,7 +269,8 @@ fn is_clean_restart(
     existing: &BrokerImage,
     request: &RegisterBrokerRequest,
 ) -> bool {
-    existing.broker_epoch == request.previous_broker_epoch || draft.config.has_mutant(Mutant::UncleanReplicaKeepsPlace)
+    existing.broker_epoch == request.previous_broker_epoch
+        || draft.config.has_mutant(Mutant::UncleanReplicaKeepsPlace)
 }
 
 /// A broker's states, which heartbeats change (`BrokerControlState`).
@@ -258,7 +293,12 @@ pub(super) fn handle_heartbeat(
     let registration = match check_broker_epoch(draft.image, broker, request.broker_epoch) {
         Ok(registration) => registration,
         Err(error) => {
-            return BrokerHeartbeatResponse { error, is_caught_up: false, is_fenced: true, should_shut_down: false };
+            return BrokerHeartbeatResponse {
+                error,
+                is_caught_up: false,
+                is_fenced: true,
+                should_shut_down: false,
+            };
         }
     };
     let current = match (registration.fenced, registration.in_controlled_shutdown) {
@@ -297,7 +337,8 @@ pub(super) fn handle_heartbeat(
     let has_handed_over = !draft.is_leaving_isrs(broker);
     let last_offset = draft.next_offset() - 1;
     let session = sessions.renew(broker, now, request.current_metadata_offset);
-    session.is_fenced = matches!(next, BrokerControlState::Fenced | BrokerControlState::ShutdownNow);
+    session.is_fenced =
+        matches!(next, BrokerControlState::Fenced | BrokerControlState::ShutdownNow);
     session.shutdown_offset = match next {
         BrokerControlState::ControlledShutdown if has_handed_over => {
             Some(session.shutdown_offset.unwrap_or(last_offset))
@@ -320,23 +361,36 @@ fn next_broker_state(
     current: BrokerControlState,
     request: &BrokerHeartbeatRequest,
 ) -> BrokerControlState {
-    let is_leading = || draft.is_leaving_isrs(request.broker) || has_leaderships(draft, request.broker);
+    let is_leading =
+        || draft.is_leaving_isrs(request.broker) || has_leaderships(draft, request.broker);
     let is_caught_up = request.current_metadata_offset >= request.broker_epoch;
 
     match current {
         BrokerControlState::Fenced if request.want_shut_down => BrokerControlState::ShutdownNow,
-        BrokerControlState::Fenced if !request.want_fence && is_caught_up => BrokerControlState::Unfenced,
-        BrokerControlState::Unfenced if request.want_shut_down && (request.want_fence || !is_leading()) => {
+        BrokerControlState::Fenced if !request.want_fence && is_caught_up => {
+            BrokerControlState::Unfenced
+        }
+        BrokerControlState::Unfenced
+            if request.want_shut_down && (request.want_fence || !is_leading()) =>
+        {
             BrokerControlState::ShutdownNow
         }
-        BrokerControlState::Unfenced if request.want_shut_down => BrokerControlState::ControlledShutdown,
+        BrokerControlState::Unfenced if request.want_shut_down => {
+            BrokerControlState::ControlledShutdown
+        }
         BrokerControlState::Unfenced if request.want_fence => BrokerControlState::Fenced,
         BrokerControlState::ControlledShutdown => {
-            let required_offset = sessions.by_broker.get(&request.broker).and_then(|session| session.shutdown_offset);
+            let required_offset =
+                sessions.by_broker.get(&request.broker).and_then(|session| session.shutdown_offset);
             // A new controller does not know the offset: the others have to reach the end of the log.
             let required_offset = required_offset.unwrap_or(draft.next_offset() - 1);
-            let others_have_applied = required_offset <= sessions.lowest_active_offset(draft, request.broker);
-            if !is_leading() && others_have_applied { BrokerControlState::ShutdownNow } else { current }
+            let others_have_applied =
+                required_offset <= sessions.lowest_active_offset(draft, request.broker);
+            if !is_leading() && others_have_applied {
+                BrokerControlState::ShutdownNow
+            } else {
+                current
+            }
         }
         state => state,
     }
@@ -361,14 +415,20 @@ fn apply_state_transition(
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow if registration.fenced => true,
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
             let is_shutdown = next == BrokerControlState::ShutdownNow;
-            let reason = if is_shutdown { FencingReason::ControlledShutdown } else { FencingReason::Requested };
+            let reason = if is_shutdown {
+                FencingReason::ControlledShutdown
+            } else {
+                FencingReason::Requested
+            };
             draft.emit_event(EventKind::BrokerFenced { broker, reason });
-            LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::BrokerLeft(broker)).run_batch(draft)
+            LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::BrokerLeft(broker))
+                .run_batch(draft)
         }
         BrokerControlState::Unfenced => {
             draft.push_record(change(Some(false), None));
             draft.emit_event(EventKind::BrokerUnfenced { broker });
-            LeaderAndIsrSweep::new(BulkPartitionChangeCause::BrokerUnfenced(broker)).run_batch(draft)
+            LeaderAndIsrSweep::new(BulkPartitionChangeCause::BrokerUnfenced(broker))
+                .run_batch(draft)
         }
         BrokerControlState::ControlledShutdown => {
             draft.push_record(change(None, Some(true)));
@@ -388,7 +448,8 @@ pub(super) fn fence_expired_brokers(
     let mut unclean = Vec::new();
     for (&broker, session) in &mut sessions.by_broker {
         let is_expired = session.expires_at <= now && !session.is_fenced;
-        let is_unfenced = image.brokers.get(&broker).is_some_and(|registration| !registration.fenced);
+        let is_unfenced =
+            image.brokers.get(&broker).is_some_and(|registration| !registration.fenced);
         if !is_expired || !is_unfenced {
             continue;
         }
@@ -400,14 +461,21 @@ pub(super) fn fence_expired_brokers(
             unclean.push(broker);
         }
 
-        let reason = if session.restart.is_some() { FencingReason::Restarted } else { FencingReason::SessionExpired };
+        let reason = if session.restart.is_some() {
+            FencingReason::Restarted
+        } else {
+            FencingReason::SessionExpired
+        };
         draft.emit_event(EventKind::BrokerFenced { broker, reason });
     }
 
     // One sweep removes all of them, so that each partition changes only once.
     if !brokers.is_empty() {
-        LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::SessionsExpired { brokers, unclean })
-            .run_batch(draft);
+        LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::SessionsExpired {
+            brokers,
+            unclean,
+        })
+        .run_batch(draft);
     }
 }
 
@@ -429,7 +497,10 @@ pub(super) fn unregister_broker(
         draft.emit_event(EventKind::BrokerFenced { broker, reason: FencingReason::Unregistered });
     }
     leaders::on_broker_unregistered(draft, broker);
-    draft.push_record(MetadataRecord::UnregisterBroker { broker, broker_epoch: registration.broker_epoch });
+    draft.push_record(MetadataRecord::UnregisterBroker {
+        broker,
+        broker_epoch: registration.broker_epoch,
+    });
     sessions.by_broker.remove(&broker);
     UnregisterBrokerResponse::default()
 }

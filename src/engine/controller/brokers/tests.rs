@@ -10,7 +10,9 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
-use kafkarium_protocol::peer::{BrokerHeartbeatRequest, DamagedReplicas, PeerResponse, RegisterBrokerRequest};
+use kafkarium_protocol::peer::{
+    BrokerHeartbeatRequest, DamagedReplicas, PeerResponse, RegisterBrokerRequest,
+};
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
@@ -32,8 +34,13 @@ fn a_broker_is_unfenced_once_it_has_applied_its_own_registration() {
     assert!(cluster.last_decision.records.is_empty() && cluster.last_decision.responds_at_once);
     let caught_up = cluster.send_heartbeat(1, epoch, false, false);
     assert!(!caught_up.is_fenced && caught_up.is_caught_up);
-    assert!(!cluster.last_decision.responds_at_once, "being unfenced is promised only when it is committed");
-    assert!(cluster.last_decision.events.contains(&EventKind::BrokerUnfenced { broker: BrokerId(1) }));
+    assert!(
+        !cluster.last_decision.responds_at_once,
+        "being unfenced is promised only when it is committed"
+    );
+    assert!(
+        cluster.last_decision.events.contains(&EventKind::BrokerUnfenced { broker: BrokerId(1) })
+    );
 }
 
 #[test]
@@ -81,13 +88,20 @@ fn restarted_brokers_are_fenced_together_before_their_sessions_expire() {
     cluster.advance_time(10);
     assert_eq!(cluster.register_broker(2, epochs[1]).error, ErrorCode::DuplicateBrokerRegistration);
     let other_disk = DirectoryId(Uuid::from_u128(99));
-    assert_eq!(cluster.register_with_directory(3, other_disk, -1).error, ErrorCode::DuplicateBrokerRegistration);
+    assert_eq!(
+        cluster.register_with_directory(3, other_disk, -1).error,
+        ErrorCode::DuplicateBrokerRegistration
+    );
     let before = cluster.partition_state(partition).partition_epoch;
     cluster.advance_time(40);
     let is_fenced = [1, 2, 3].map(|id| cluster.image().brokers[&BrokerId(id)].fenced);
     assert_eq!(is_fenced, [true, true, false], "another disk proves nothing");
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.isr, state.partition_epoch), (&broker_ids(&[3]), before + 1), "one change for both");
+    assert_eq!(
+        (&state.isr, state.partition_epoch),
+        (&broker_ids(&[3]), before + 1),
+        "one change for both"
+    );
     assert_eq!(cluster.register_broker(1, epochs[0]).error, ErrorCode::None);
 }
 
@@ -104,10 +118,16 @@ fn if_all_brokers_restart_they_are_fenced_at_once_with_one_change_per_partition(
                 ErrorCode::DuplicateBrokerRegistration
             );
         }
-        assert!(cluster.image().brokers.values().all(|broker| broker.fenced), "it waits for no other broker");
+        assert!(
+            cluster.image().brokers.values().all(|broker| broker.fenced),
+            "it waits for no other broker"
+        );
         let state = cluster.partition_state(partition).clone();
         let eligible = if was_clean { broker_ids(&[1, 2]) } else { Vec::new() };
-        assert_eq!((state.leader, &state.isr, &state.elr, state.partition_epoch), (None, &Vec::new(), &eligible, 1));
+        assert_eq!(
+            (state.leader, &state.isr, &state.elr, state.partition_epoch),
+            (None, &Vec::new(), &eligible, 1)
+        );
         for id in [1, 2, 3] {
             assert_eq!(cluster.register_broker(id, epochs[id as usize - 1]).error, ErrorCode::None);
         }
@@ -133,7 +153,10 @@ fn changes_of_many_partitions_are_spread_over_steps() {
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "it is in ISRs still");
     assert!(cluster.send_healthy_heartbeat(1).is_fenced, "the response says that it is fenced");
     assert_eq!(cluster.register_broker(1, epoch).error, ErrorCode::OperationNotAttempted);
-    assert_eq!(cluster.request_isr_change(partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica);
+    assert_eq!(
+        cluster.request_isr_change(partition, &[1, 2, 3]).error,
+        ErrorCode::IneligibleReplica
+    );
     for _ in 0..3 {
         let wake = cluster.controller.next_wake().expect("there is more to decide");
         cluster.now = wake.at;
@@ -165,7 +188,10 @@ fn a_new_controller_finishes_the_sweep_of_the_previous_one() {
 #[test]
 fn a_log_directory_belongs_to_one_broker() {
     let mut cluster = ControllerHarness::with_brokers(1);
-    assert_eq!(cluster.register_with_directory(2, directory_id(1), -1).error, ErrorCode::InvalidRegistration);
+    assert_eq!(
+        cluster.register_with_directory(2, directory_id(1), -1).error,
+        ErrorCode::InvalidRegistration
+    );
 }
 
 #[test]
@@ -189,7 +215,11 @@ fn brokers_that_time_out_together_leave_one_after_the_other() {
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, state.isr.len()), (None, 0));
     assert_eq!(state.elr, broker_ids(&[1, 2]), "3 left an ISR that was still large enough");
-    assert_eq!(state.last_known_elr, broker_ids(&[1]), "the last leader has at least the records of the others");
+    assert_eq!(
+        state.last_known_elr,
+        broker_ids(&[1]),
+        "the last leader has at least the records of the others"
+    );
     assert_eq!(&cluster.replayed_image(), cluster.image());
 }
 
@@ -201,9 +231,15 @@ fn a_broker_stays_in_the_elr_after_a_clean_restart() {
     cluster.advance_time(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(2, epoch);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr, &state.elr), (Some(BrokerId(2)), &broker_ids(&[2]), &broker_ids(&[1])));
+    assert_eq!(
+        (state.leader, &state.isr, &state.elr),
+        (Some(BrokerId(2)), &broker_ids(&[2]), &broker_ids(&[1]))
+    );
     let elected = cluster.last_decision.events.iter().any(|event| {
-        matches!(event, EventKind::LeaderElected { reason: PartitionElectionReason::EligibleLeaderReplica, .. })
+        matches!(
+            event,
+            EventKind::LeaderElected { reason: PartitionElectionReason::EligibleLeaderReplica, .. }
+        )
     });
     assert!(elected);
 }
@@ -215,7 +251,11 @@ fn a_broker_leaves_isr_and_elr_after_an_unclean_restart() {
     cluster.advance_time(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(2, -1);
     assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1]));
-    assert_eq!(cluster.partition_state(partition).leader, None, "it may lack what was acknowledged");
+    assert_eq!(
+        cluster.partition_state(partition).leader,
+        None,
+        "it may lack what was acknowledged"
+    );
 }
 
 #[test]
@@ -228,7 +268,10 @@ fn with_every_replica_unclean_the_last_known_leader_is_elected() {
     assert_eq!(cluster.partition_state(partition).leader, None);
     cluster.start_broker(1, -1);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(1)), &broker_ids(&[1]), true));
+    assert_eq!(
+        (state.leader, &state.isr, state.is_recovering),
+        (Some(BrokerId(1)), &broker_ids(&[1]), true)
+    );
 }
 
 #[test]
@@ -280,7 +323,10 @@ fn controlled_shutdown_ends_when_the_other_brokers_have_applied_the_handover() {
     assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &broker_ids(&[2, 3])));
     assert!(cluster.image().brokers[&BrokerId(1)].in_controlled_shutdown);
     let must_pass = cluster.end_offset() - 1;
-    assert!(!cluster.send_heartbeat(1, before, false, true).should_shut_down, "no broker has applied it yet");
+    assert!(
+        !cluster.send_heartbeat(1, before, false, true).should_shut_down,
+        "no broker has applied it yet"
+    );
     cluster.send_heartbeat(2, must_pass, false, false);
     assert!(!cluster.send_heartbeat(1, before, false, true).should_shut_down, "3 has not");
     cluster.send_heartbeat(3, must_pass, false, false);
@@ -309,7 +355,11 @@ fn the_last_broker_of_all_can_stop_too() {
     assert!(cluster.send_heartbeat(1, applied, false, true).should_shut_down);
     let epoch = cluster.broker_epoch_of(1);
     cluster.start_broker(1, epoch);
-    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)), "it stopped cleanly and is eligible");
+    assert_eq!(
+        cluster.partition_state(partition).leader,
+        Some(BrokerId(1)),
+        "it stopped cleanly and is eligible"
+    );
 }
 
 #[test]
@@ -320,14 +370,16 @@ fn an_unregistered_broker_leaves_every_isr_and_elr() {
         let id = kafka_protocol::messages::BrokerId(id);
         UnregisterBrokerRequest::default().with_broker_id(id)
     };
-    let Response::UnregisterBroker(response) = cluster.send_admin_request(ApiKey::UnregisterBroker, &unregister(1))
+    let Response::UnregisterBroker(response) =
+        cluster.send_admin_request(ApiKey::UnregisterBroker, &unregister(1))
     else {
         panic!("UnregisterBroker is answered");
     };
     assert_eq!(response.error_code, 0);
     assert_eq!(cluster.partition_state(partition).isr, broker_ids(&[2, 3]));
     assert!(!cluster.image().brokers.contains_key(&BrokerId(1)));
-    let Response::UnregisterBroker(response) = cluster.send_admin_request(ApiKey::UnregisterBroker, &unregister(1))
+    let Response::UnregisterBroker(response) =
+        cluster.send_admin_request(ApiKey::UnregisterBroker, &unregister(1))
     else {
         panic!("UnregisterBroker is answered");
     };
@@ -342,7 +394,8 @@ fn blocks_of_producer_ids_do_not_overlap_and_need_a_current_broker() {
     let epoch = cluster.broker_epoch_of(1);
     let mut allocate = |broker_epoch| {
         let request = AllocateProducerIdsRequest { broker: BrokerId(1), broker_epoch };
-        match cluster.send_broker_request(&BrokerToControllerRequest::AllocateProducerIds(request)) {
+        match cluster.send_broker_request(&BrokerToControllerRequest::AllocateProducerIds(request))
+        {
             PeerResponse::AllocateProducerIds(response) => response,
             other => panic!("AllocateProducerIds is answered, not {other:?}"),
         }

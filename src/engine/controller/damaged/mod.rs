@@ -20,7 +20,11 @@ use std::collections::{BTreeMap, BTreeSet};
 const NO_RECORDS: i64 = -1;
 
 /// A broker registers and reports all that its store has lost. It already counts as absent.
-pub(super) fn on_broker_registered(draft: &mut ControllerDecisionBuilder, broker: BrokerId, damage: &DamagedReplicas) {
+pub(super) fn on_broker_registered(
+    draft: &mut ControllerDecisionBuilder,
+    broker: BrokerId,
+    damage: &DamagedReplicas,
+) {
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
@@ -30,7 +34,9 @@ pub(super) fn on_broker_registered(draft: &mut ControllerDecisionBuilder, broker
     // The report is complete, so a damaged replica that it does not name counts as undamaged again.
     let unlisted_end_offset = damage.everything.then_some(NO_RECORDS);
     let image = draft.image;
-    for (id, _, state) in image.partitions().filter(|(_, _, state)| state.replicas.contains(&broker)) {
+    for (id, _, state) in
+        image.partitions().filter(|(_, _, state)| state.replicas.contains(&broker))
+    {
         let end_offset = damage.partitions.get(&id).copied().or(unlisted_end_offset);
         if end_offset.is_some() || state.is_replica_damaged(broker) {
             set_replica_damage(draft, broker, id, end_offset, false);
@@ -51,7 +57,9 @@ pub(super) fn on_damage_reported(
     for (id, end_offset) in damaged {
         // The broker repeats this until it has read the new state: the replica restarts only once.
         let reported = DamagedReplica { broker, end_offset: *end_offset };
-        let is_new = |state: &PartitionState| state.replicas.contains(&broker) && !state.damaged.contains(&reported);
+        let is_new = |state: &PartitionState| {
+            state.replicas.contains(&broker) && !state.damaged.contains(&reported)
+        };
         if draft.partition(*id).is_some_and(is_new) {
             set_replica_damage(draft, broker, *id, Some(*end_offset), true);
         }
@@ -89,7 +97,9 @@ pub(super) fn leader_of_last_resort(
     damaged: &[DamagedReplica],
 ) -> Option<BrokerId> {
     let is_damaged = |replica: &BrokerId| damaged.iter().any(|damaged| damaged.broker == *replica);
-    if let Some(complete) = complete.find(|replica| replicas.contains(replica) && !is_damaged(replica)) {
+    if let Some(complete) =
+        complete.find(|replica| replicas.contains(replica) && !is_damaged(replica))
+    {
         return Some(complete);
     }
 
@@ -107,8 +117,10 @@ pub(super) fn leader_after_total_loss(
     damaged: &[DamagedReplica],
     may_lead: &dyn Fn(BrokerId) -> bool,
 ) -> Option<BrokerId> {
-    let has_nothing = |broker: BrokerId| damaged.iter().any(|lost| lost.broker == broker && lost.end_offset < 0);
-    let are_all_complete_lost = complete.next().is_some_and(has_nothing) && complete.all(has_nothing);
+    let has_nothing =
+        |broker: BrokerId| damaged.iter().any(|lost| lost.broker == broker && lost.end_offset < 0);
+    let are_all_complete_lost =
+        complete.next().is_some_and(has_nothing) && complete.all(has_nothing);
     let has_damaged_with_records = damaged.iter().any(|damaged| damaged.end_offset >= 0);
     if !are_all_complete_lost || has_damaged_with_records {
         return None;
@@ -129,7 +141,11 @@ pub(crate) struct OrphanLog {
 
 /// Recreates the topics that the metadata log has lost, if their names are free: otherwise their logs would be deleted. The broker that has the logs leads them
 /// as soon as it is unfenced.
-pub(super) fn recreate_orphan_topics(draft: &mut ControllerDecisionBuilder, broker: BrokerId, orphans: &[OrphanLog]) {
+pub(super) fn recreate_orphan_topics(
+    draft: &mut ControllerDecisionBuilder,
+    broker: BrokerId,
+    orphans: &[OrphanLog],
+) {
     let mut topics: BTreeMap<TopicId, Vec<&OrphanLog>> = BTreeMap::new();
     for log in orphans.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
         topics.entry(log.partition.topic).or_default().push(log);
@@ -153,7 +169,11 @@ pub(super) fn recreate_orphan_topics(draft: &mut ControllerDecisionBuilder, brok
                 leader_epoch: log.leader_epoch + 1,
                 ..PartitionState::new(vec![broker], vec![broker])
             };
-            draft.push_record(MetadataRecord::Partition { topic: id, partition: log.partition.partition, state });
+            draft.push_record(MetadataRecord::Partition {
+                topic: id,
+                partition: log.partition.partition,
+                state,
+            });
         }
         draft.emit_event(EventKind::TopicCreated { topic: name, id, partitions });
     }

@@ -3,7 +3,9 @@
 use super::*;
 use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_protocol::api::ApiKey;
@@ -19,7 +21,9 @@ fn damage(id: PartitionId, end_offset: i64) -> DamagedReplicas {
 const CASES: [(&str, bool); 4] = [("1", false), ("1", true), ("2", false), ("2", true)];
 
 /// Three brokers that were killed together, and a topic on them whose leader is the first, with its own `min.insync.replicas`.
-fn killed_cluster((min_insync_replicas, are_fenced): (&str, bool)) -> (ControllerHarness, PartitionId) {
+fn killed_cluster(
+    (min_insync_replicas, are_fenced): (&str, bool),
+) -> (ControllerHarness, PartitionId) {
     let (mut cluster, id) = cluster(min_insync_replicas);
     if are_fenced {
         cluster.advance_time(cluster.config.broker_session_timeout_ms);
@@ -32,8 +36,9 @@ fn cluster(min_insync_replicas: &str) -> (ControllerHarness, PartitionId) {
     let mut cluster = ControllerHarness::with_brokers(3);
     let id = cluster.create_topic("orders", &[&[1, 2, 3]]);
     let text = |text: &str| StrBytes::from_string(text.to_owned());
-    let config =
-        AlterableConfig::default().with_name(text("min.insync.replicas")).with_value(Some(text(min_insync_replicas)));
+    let config = AlterableConfig::default()
+        .with_name(text("min.insync.replicas"))
+        .with_value(Some(text(min_insync_replicas)));
     let resource = AlterConfigsResource::default()
         .with_resource_type(2)
         .with_resource_name(text("orders"))
@@ -45,12 +50,23 @@ fn cluster(min_insync_replicas: &str) -> (ControllerHarness, PartitionId) {
 }
 
 /// Brokers that were killed together return one after the other, some with damage.
-fn restart_brokers(cluster: &mut ControllerHarness, id: PartitionId, order: &[i32], damaged: &[(i32, i64)]) {
+fn restart_brokers(
+    cluster: &mut ControllerHarness,
+    id: PartitionId,
+    order: &[i32],
+    damaged: &[(i32, i64)],
+) {
     for broker in order {
         let found = damaged.iter().find(|(damaged, _)| damaged == broker);
-        let damage = found.map_or_else(DamagedReplicas::default, |(_, end_offset)| damage(id, *end_offset));
+        let damage =
+            found.map_or_else(DamagedReplicas::default, |(_, end_offset)| damage(id, *end_offset));
         cluster.expire_sessions();
-        assert!(cluster.register_with_damage(*broker, directory_id(*broker), -1, damage).error.is_none());
+        assert!(
+            cluster
+                .register_with_damage(*broker, directory_id(*broker), -1, damage)
+                .error
+                .is_none()
+        );
         assert!(!cluster.send_healthy_heartbeat(*broker).is_fenced);
     }
 }
@@ -63,10 +79,14 @@ fn an_intact_replica_leads_in_every_order_of_registration() {
                 let (mut cluster, id) = killed_cluster(case);
                 restart_brokers(&mut cluster, id, &order, &[(damaged, 7)]);
                 let state = cluster.partition_state(id);
-                let leader =
-                    state.leader.unwrap_or_else(|| panic!("{order:?} without {damaged}, {case:?}: nobody leads"));
+                let leader = state.leader.unwrap_or_else(|| {
+                    panic!("{order:?} without {damaged}, {case:?}: nobody leads")
+                });
                 assert_ne!(leader, BrokerId(damaged), "{order:?}, {case:?}");
-                assert!(state.is_replica_damaged(BrokerId(damaged)) && !state.isr.contains(&BrokerId(damaged)));
+                assert!(
+                    state.is_replica_damaged(BrokerId(damaged))
+                        && !state.isr.contains(&BrokerId(damaged))
+                );
                 assert_eq!(&cluster.replayed_image(), cluster.image());
             }
         }
@@ -79,9 +99,14 @@ fn with_one_complete_copy_left_that_one_leads_in_every_order() {
         for order in ORDERS {
             for intact in 1..=3 {
                 let (mut cluster, id) = killed_cluster(case);
-                let damaged: Vec<(i32, i64)> = (1..=3).filter(|broker| *broker != intact).map(|id| (id, 900)).collect();
+                let damaged: Vec<(i32, i64)> =
+                    (1..=3).filter(|broker| *broker != intact).map(|id| (id, 900)).collect();
                 restart_brokers(&mut cluster, id, &order, &damaged);
-                assert_eq!(cluster.partition_state(id).leader, Some(BrokerId(intact)), "{order:?}, {case:?}");
+                assert_eq!(
+                    cluster.partition_state(id).leader,
+                    Some(BrokerId(intact)),
+                    "{order:?}, {case:?}"
+                );
             }
         }
     }
@@ -89,7 +114,8 @@ fn with_one_complete_copy_left_that_one_leads_in_every_order() {
 
 #[test]
 fn if_all_replicas_are_damaged_the_longest_leads_and_stays_marked() {
-    for (order, are_fenced) in ORDERS.into_iter().flat_map(|order| [(order, false), (order, true)]) {
+    for (order, are_fenced) in ORDERS.into_iter().flat_map(|order| [(order, false), (order, true)])
+    {
         let (mut cluster, id) = killed_cluster(("2", are_fenced));
         restart_brokers(&mut cluster, id, &order, &[(1, 5), (2, 90), (3, -1)]);
         // The order of registration does not matter.
@@ -97,7 +123,10 @@ fn if_all_replicas_are_damaged_the_longest_leads_and_stays_marked() {
         assert!(state.leader == Some(BrokerId(2)), "{order:?}: {state:?}");
         assert!(state.is_replica_damaged(BrokerId(2)), "it stays marked as damaged");
         assert_eq!(cluster.request_isr_change(id, &[2, 1]).isr, broker_ids(&[2, 1]));
-        assert_eq!(cluster.partition_state(id).damaged, [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]);
+        assert_eq!(
+            cluster.partition_state(id).damaged,
+            [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]
+        );
     }
 }
 
@@ -108,7 +137,10 @@ fn the_only_replica_leads_even_without_records() {
         let id = cluster.create_topic("orders", &[&[1]]);
         restart_brokers(&mut cluster, id, &[1], &[(1, end_offset)]);
         let state = cluster.partition_state(id);
-        assert_eq!((state.leader, state.is_replica_damaged(BrokerId(1))), (Some(BrokerId(1)), true));
+        assert_eq!(
+            (state.leader, state.is_replica_damaged(BrokerId(1))),
+            (Some(BrokerId(1)), true)
+        );
     }
 }
 
@@ -117,7 +149,10 @@ fn a_damaged_replica_leaves_the_isr_and_restarts_in_a_new_leader_epoch() {
     let (mut cluster, id) = cluster("2");
     cluster.report_damage(3, BTreeMap::from([(id, 40)]));
     let state = cluster.partition_state(id).clone();
-    assert_eq!((state.leader, state.leader_epoch, &state.isr), (Some(BrokerId(1)), 1, &broker_ids(&[1, 2])));
+    assert_eq!(
+        (state.leader, state.leader_epoch, &state.isr),
+        (Some(BrokerId(1)), 1, &broker_ids(&[1, 2]))
+    );
     let end = cluster.end_offset();
     cluster.report_damage(3, BTreeMap::from([(id, 40)]));
     assert_eq!(cluster.end_offset(), end, "a repeated report changes nothing");
@@ -169,7 +204,8 @@ fn an_election_does_not_wait_for_an_unregistered_broker() {
     let (mut cluster, id) = killed_cluster(("2", true));
     restart_brokers(&mut cluster, id, &[1, 3], &[(1, 5), (3, 7)]);
     assert_eq!(cluster.partition_state(id).leader, None, "2 has everything");
-    let request = kafka_protocol::messages::UnregisterBrokerRequest::default().with_broker_id(2.into());
+    let request =
+        kafka_protocol::messages::UnregisterBrokerRequest::default().with_broker_id(2.into());
     cluster.send_admin_request(ApiKey::UnregisterBroker, &request);
     assert_eq!(cluster.partition_state(id).leader, Some(BrokerId(3)));
 }
@@ -179,7 +215,11 @@ fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
     let mut cluster = ControllerHarness::with_brokers(1);
     cluster.create_topic("orders", &[&[1]]);
     let id = |topic| PartitionId::new(TopicId(uuid::Uuid::from_u128(topic)), 0);
-    let found = |topic, name: &str| OrphanLog { partition: id(topic), topic: name.to_owned(), leader_epoch: 6 };
+    let found = |topic, name: &str| OrphanLog {
+        partition: id(topic),
+        topic: name.to_owned(),
+        leader_epoch: 6,
+    };
     let logs = [found(70, "payments"), found(71, "orders"), found(72, "payments")];
     cluster.recreate_orphan_topics(1, &logs);
     let state = cluster.partition_state(id(70));
@@ -193,7 +233,11 @@ fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
 }
 
 /// Runs a cluster until all brokers are killed. Returns what happened, for messages.
-fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mut Prng) -> Vec<String> {
+fn run_random_history(
+    cluster: &mut ControllerHarness,
+    id: PartitionId,
+    rng: &mut Prng,
+) -> Vec<String> {
     let mut history = Vec::new();
     for _ in 0..rng.next_between(0, 6) {
         let broker = i32::try_from(rng.next_between(1, 3)).expect("one of three");
@@ -210,7 +254,9 @@ fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mu
             }
             (2 | 3, Some(leader)) => {
                 let alive = |id: &i32| !cluster.image().brokers[&BrokerId(*id)].fenced;
-                let isr: Vec<i32> = (1..=3).filter(|id| *id == leader.0 || (alive(id) && rng.chance(1, 2))).collect();
+                let isr: Vec<i32> = (1..=3)
+                    .filter(|id| *id == leader.0 || (alive(id) && rng.chance(1, 2)))
+                    .collect();
                 cluster.request_isr_change(id, &isr);
                 history.push(format!("isr {isr:?}"));
             }
@@ -233,8 +279,13 @@ fn there_is_a_leader_after_all_restart_with_any_damage_on_one_broker() {
             cluster.advance_time(cluster.config.broker_session_timeout_ms);
         }
         let order = ORDERS[usize::try_from(rng.next_between(0, 5)).expect("small")];
-        let damaged = (i32::try_from(rng.next_between(1, 3)).expect("small"), if rng.chance(1, 2) { -1 } else { 7 });
-        history.push(format!("{case:?}: all killed, back in the order {order:?}, damaged: {damaged:?}"));
+        let damaged = (
+            i32::try_from(rng.next_between(1, 3)).expect("small"),
+            if rng.chance(1, 2) { -1 } else { 7 },
+        );
+        history.push(format!(
+            "{case:?}: all killed, back in the order {order:?}, damaged: {damaged:?}"
+        ));
         restart_brokers(&mut cluster, id, &order, &[damaged]);
         let state = cluster.partition_state(id);
         assert!(state.leader.is_some(), "seed {seed}: {history:#?}\n{state:?}");

@@ -63,8 +63,12 @@ fn unknown_type_response(version: i16, request: &ElectLeadersRequest) -> ElectLe
     let error = ErrorCode::InvalidRequest;
     let requested = request.topic_partitions.as_deref().unwrap_or_default();
     let outcome = || Err((error, format!("Unknown election type {}.", request.election_type)));
-    let partitions = |numbers: &[i32]| numbers.iter().map(|number| partition_result(*number, outcome())).collect();
-    let topics = requested.iter().map(|topic| topic_result(topic.topic.clone(), partitions(&topic.partitions)));
+    let partitions = |numbers: &[i32]| {
+        numbers.iter().map(|number| partition_result(*number, outcome())).collect()
+    };
+    let topics = requested
+        .iter()
+        .map(|topic| topic_result(topic.topic.clone(), partitions(&topic.partitions)));
 
     let response = ElectLeadersResponse::default().with_replica_election_results(topics.collect());
     response.with_error_code(if version >= 1 { error.code() } else { 0 })
@@ -107,11 +111,16 @@ fn elect_partition_leader(
     };
 
     let is_needed = match election {
-        LeaderElectionType::Preferred => partition.leader.is_none() || partition.leader != partition.preferred_leader(),
+        LeaderElectionType::Preferred => {
+            partition.leader.is_none() || partition.leader != partition.preferred_leader()
+        }
         _ => partition.leader.is_none(),
     };
     if !is_needed {
-        return Err((ErrorCode::ElectionNotNeeded, "Leader election not needed for topic partition.".to_owned()));
+        return Err((
+            ErrorCode::ElectionNotNeeded,
+            "Leader election not needed for topic partition.".to_owned(),
+        ));
     }
 
     let rules = draft.election_rules(topic);
@@ -119,10 +128,14 @@ fn elect_partition_leader(
         return Ok(());
     }
     Err(match election {
-        LeaderElectionType::Preferred => {
-            (ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.".to_owned())
-        }
-        _ => (ErrorCode::EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.".to_owned()),
+        LeaderElectionType::Preferred => (
+            ErrorCode::PreferredLeaderNotAvailable,
+            "The preferred leader was not available.".to_owned(),
+        ),
+        _ => (
+            ErrorCode::EligibleLeadersNotAvailable,
+            "Eligible topic partition leaders are not available.".to_owned(),
+        ),
     })
 }
 
@@ -130,9 +143,9 @@ fn partition_result(number: i32, outcome: Result<(), ApiError>) -> PartitionResu
     let result = PartitionResult::default().with_partition_id(number);
     match outcome {
         Ok(()) => result,
-        Err((error, message)) => {
-            result.with_error_code(error.code()).with_error_message(Some(StrBytes::from_string(message)))
-        }
+        Err((error, message)) => result
+            .with_error_code(error.code())
+            .with_error_message(Some(StrBytes::from_string(message))),
     }
 }
 
@@ -151,8 +164,9 @@ pub(super) fn elect_preferred_leaders(draft: &mut ControllerDecisionBuilder) -> 
 
             // A preferred leader that is not in sync or not active cannot lead.
             let preferred = partition.preferred_leader();
-            let can_lead =
-                preferred.is_some_and(|replica| partition.isr.contains(&replica) && draft.is_broker_active(replica));
+            let can_lead = preferred.is_some_and(|replica| {
+                partition.isr.contains(&replica) && draft.is_broker_active(replica)
+            });
             if !can_lead || partition.leader == preferred {
                 continue;
             }
@@ -161,7 +175,12 @@ pub(super) fn elect_preferred_leaders(draft: &mut ControllerDecisionBuilder) -> 
                 return false;
             }
             let rules = draft.election_rules(&topic.name);
-            if draft.change_partition(id, rules, |change| change.election = LeaderElectionType::Preferred).is_some() {
+            if draft
+                .change_partition(id, rules, |change| {
+                    change.election = LeaderElectionType::Preferred
+                })
+                .is_some()
+            {
                 elections += 1;
             }
         }

@@ -3,7 +3,9 @@
 use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::observe::{EventKind, PartitionElectionReason};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::{ElectLeadersRequest, IncrementalAlterConfigsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
@@ -17,11 +19,13 @@ const UNCLEAN: i8 = 1;
 fn elect(cluster: &mut ControllerHarness, kind: i8, topic: &str, number: i32) -> ErrorCode {
     let topic = TopicName(StrBytes::from_string(topic.to_owned()));
     let partitions = TopicPartitions::default().with_topic(topic).with_partitions(vec![number]);
-    let request = ElectLeadersRequest::default().with_election_type(kind).with_topic_partitions(Some(vec![partitions]));
+    let request = ElectLeadersRequest::default()
+        .with_election_type(kind)
+        .with_topic_partitions(Some(vec![partitions]));
     match cluster.send_admin_request(ApiKey::ElectLeaders, &request) {
-        Response::ElectLeaders(response) if response.error_code == 0 => {
-            ErrorCode::from_code(response.replica_election_results[0].partition_result[0].error_code)
-        }
+        Response::ElectLeaders(response) if response.error_code == 0 => ErrorCode::from_code(
+            response.replica_election_results[0].partition_result[0].error_code,
+        ),
         Response::ElectLeaders(response) => ErrorCode::from_code(response.error_code),
         other => panic!("ElectLeaders is answered, not {other:?}"),
     }
@@ -63,13 +67,23 @@ fn unknown_partitions_and_kinds_of_election_are_refused() {
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 5), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(elect(&mut cluster, 7, "orders", 0), ErrorCode::InvalidRequest);
     for version in 0..=2 {
-        let request = ElectLeadersRequest::default().with_election_type(7).with_topic_partitions(None);
-        let header =
-            RequestHeader { api: ApiKey::ElectLeaders, version, correlation_id: 1, client_id: None, client_host: None };
-        let Response::ElectLeaders(response) = cluster.send_admin_with_header(&header, &request) else {
+        let request =
+            ElectLeadersRequest::default().with_election_type(7).with_topic_partitions(None);
+        let header = RequestHeader {
+            api: ApiKey::ElectLeaders,
+            version,
+            correlation_id: 1,
+            client_id: None,
+            client_host: None,
+        };
+        let Response::ElectLeaders(response) = cluster.send_admin_with_header(&header, &request)
+        else {
             panic!("another API")
         };
-        assert_eq!(response.error_code, if version == 0 { 0 } else { ErrorCode::InvalidRequest.code() });
+        assert_eq!(
+            response.error_code,
+            if version == 0 { 0 } else { ErrorCode::InvalidRequest.code() }
+        );
     }
 }
 
@@ -78,10 +92,13 @@ fn an_election_for_all_partitions_omits_those_that_need_none() {
     let (mut cluster, partition) = with_moved_leader();
     cluster.create_topic("payments", &[&[2, 3]]);
     let request = ElectLeadersRequest::default().with_topic_partitions(None);
-    let Response::ElectLeaders(response) = cluster.send_admin_request(ApiKey::ElectLeaders, &request) else {
+    let Response::ElectLeaders(response) =
+        cluster.send_admin_request(ApiKey::ElectLeaders, &request)
+    else {
         panic!("ElectLeaders is answered");
     };
-    let count: usize = response.replica_election_results.iter().map(|topic| topic.partition_result.len()).sum();
+    let count: usize =
+        response.replica_election_results.iter().map(|topic| topic.partition_result.len()).sum();
     assert_eq!(count, 1);
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)));
 }
@@ -115,13 +132,14 @@ fn a_requested_unclean_election_picks_an_active_replica() {
     let (mut cluster, partition) = leaderless_cluster();
     assert_eq!(elect(&mut cluster, UNCLEAN, "orders", 0), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(3)), &broker_ids(&[3]), true));
+    assert_eq!(
+        (state.leader, &state.isr, state.is_recovering),
+        (Some(BrokerId(3)), &broker_ids(&[3]), true)
+    );
     assert!(state.elr.is_empty());
-    let has_event = cluster
-        .last_decision
-        .events
-        .iter()
-        .any(|event| matches!(event, EventKind::LeaderElected { reason: PartitionElectionReason::Unclean, .. }));
+    let has_event = cluster.last_decision.events.iter().any(|event| {
+        matches!(event, EventKind::LeaderElected { reason: PartitionElectionReason::Unclean, .. })
+    });
     assert!(has_event);
 }
 

@@ -62,7 +62,10 @@ pub(super) fn bootstrap_cluster(draft: &mut ControllerDecisionBuilder) {
     for feature in FEATURES {
         let is_enabled = feature.name != STREAMS_VERSION || draft.config.streams.is_on;
         if feature.initial > 0 && is_enabled {
-            draft.push_record(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
+            draft.push_record(MetadataRecord::Feature {
+                name: feature.name.to_owned(),
+                level: feature.initial,
+            });
         }
     }
 
@@ -83,7 +86,9 @@ pub(super) fn update_features(
     let updates = &request.feature_updates;
     if let Err((error, reason)) = validate_updates(draft, version, updates) {
         // There is one error for all features, in every version (`QuorumController.updateFeatures`).
-        let message = format!("The update failed for all features since the following feature had an error: {reason}");
+        let message = format!(
+            "The update failed for all features since the following feature had an error: {reason}"
+        );
         return UpdateFeaturesResponse::default()
             .with_error_code(error.code())
             .with_error_message(Some(StrBytes::from_string(message)));
@@ -94,7 +99,10 @@ pub(super) fn update_features(
             update.feature.as_str() == ELIGIBLE_LEADER_REPLICAS && update.max_version_level == 0
         };
         if updates.iter().any(disables_elr) {
-            draft.change_all_partitions(|partition| !partition.elr.is_empty(), |_, change| change.clears_elr = true);
+            draft.change_all_partitions(
+                |partition| !partition.elr.is_empty(),
+                |_, change| change.clears_elr = true,
+            );
         }
         for update in updates {
             let name = update.feature.as_str().to_owned();
@@ -107,7 +115,9 @@ pub(super) fn update_features(
     if version > 1 {
         return response;
     }
-    let results = updates.iter().map(|update| UpdatableFeatureResult::default().with_feature(update.feature.clone()));
+    let results = updates
+        .iter()
+        .map(|update| UpdatableFeatureResult::default().with_feature(update.feature.clone()));
     response.with_results(results.collect())
 }
 
@@ -143,21 +153,31 @@ fn validate_update(
     upgrade_type: i8,
 ) -> Result<(), ApiError> {
     let invalid = |reason: String| {
-        Err((ErrorCode::InvalidUpdateVersion, format!("Invalid update version {level} for feature {name}. {reason}")))
+        Err((
+            ErrorCode::InvalidUpdateVersion,
+            format!("Invalid update version {level} for feature {name}. {reason}"),
+        ))
     };
 
     let Some(feature) = FEATURES.iter().find(|feature| feature.name == name) else {
         return invalid("The controller does not support the given feature.".to_owned());
     };
     if level < feature.min || level > feature.max {
-        return invalid(format!("The controller only supports versions {}-{}", feature.min, feature.max));
+        return invalid(format!(
+            "The controller only supports versions {}-{}",
+            feature.min, feature.max
+        ));
     }
 
     if name == ELIGIBLE_LEADER_REPLICAS && level == 0 {
         // Without ELR, nothing shows which replicas have the committed records.
-        let without_isr = draft.image.partitions().find(|(_, _, partition)| partition.isr.is_empty());
+        let without_isr =
+            draft.image.partitions().find(|(_, _, partition)| partition.isr.is_empty());
         if let Some((id, topic, _)) = without_isr {
-            return invalid(format!("Partition {}-{} has no in-sync replica.", topic.name, id.partition));
+            return invalid(format!(
+                "Partition {}-{} has no in-sync replica.",
+                topic.name, id.partition
+            ));
         }
     }
 
@@ -172,7 +192,9 @@ fn validate_update(
             invalid("Can't downgrade to a newer version.".to_owned())
         }
         UPGRADE | SAFE_DOWNGRADE | UNSAFE_DOWNGRADE => Ok(()),
-        other => invalid(format!("The controller does not support the given upgrade type {other}.")),
+        other => {
+            invalid(format!("The controller does not support the given upgrade type {other}."))
+        }
     }
 }
 

@@ -35,15 +35,24 @@ fn a_new_cluster_has_its_features_and_its_minimum_of_in_sync_replicas() {
         assert_eq!(cluster.image().feature_level(feature.name), initial);
         assert!(feature.min <= feature.initial && feature.initial <= feature.max);
     }
-    assert_eq!(cluster.image().config_override(&ConfigResource::Cluster, "min.insync.replicas"), Some("2"));
+    assert_eq!(
+        cluster.image().config_override(&ConfigResource::Cluster, "min.insync.replicas"),
+        Some("2")
+    );
 }
 
 #[test]
 fn levels_stay_within_their_bounds_and_a_downgrade_is_explicit() {
     let mut cluster = ControllerHarness::new(3);
-    assert_eq!(update(&mut cluster, METADATA_VERSION, 99, UPGRADE), ErrorCode::InvalidUpdateVersion);
+    assert_eq!(
+        update(&mut cluster, METADATA_VERSION, 99, UPGRADE),
+        ErrorCode::InvalidUpdateVersion
+    );
     assert_eq!(update(&mut cluster, "teleport", 1, UPGRADE), ErrorCode::InvalidUpdateVersion);
-    assert_eq!(update(&mut cluster, METADATA_VERSION, 25, UPGRADE), ErrorCode::InvalidUpdateVersion);
+    assert_eq!(
+        update(&mut cluster, METADATA_VERSION, 25, UPGRADE),
+        ErrorCode::InvalidUpdateVersion
+    );
     assert!(cluster.last_decision.records.is_empty());
     assert_eq!(update(&mut cluster, METADATA_VERSION, 25, SAFE_DOWNGRADE), ErrorCode::None);
     assert_eq!(cluster.image().feature_level(METADATA_VERSION), 25);
@@ -65,7 +74,8 @@ fn one_unknown_feature_fails_all_in_every_version() {
         client_id: None,
         client_host: None,
     };
-    let Response::UpdateFeatures(response) = cluster.send_admin_with_header(&header, &request) else {
+    let Response::UpdateFeatures(response) = cluster.send_admin_with_header(&header, &request)
+    else {
         panic!("UpdateFeatures is answered");
     };
     assert_eq!(response.error_code, ErrorCode::InvalidUpdateVersion.code());

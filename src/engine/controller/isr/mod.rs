@@ -24,7 +24,11 @@ pub(super) fn alter_partitions(
     if let Err(error) = check_broker_epoch(draft.image, request.broker, request.broker_epoch) {
         return AlterPartitionResponse { error, partitions: Vec::new() };
     }
-    let partitions = request.partitions.iter().map(|item| alter_partition(draft, request.broker, item)).collect();
+    let partitions = request
+        .partitions
+        .iter()
+        .map(|item| alter_partition(draft, request.broker, item))
+        .collect();
     AlterPartitionResponse { error: ErrorCode::None, partitions }
 }
 
@@ -54,7 +58,8 @@ fn alter_partition(
 
     let after = changed.unwrap_or(&unchanged);
     // The ISR completed a reassignment that removed the leader, which has to learn of the new one.
-    let error = if after.leader == Some(from) { ErrorCode::None } else { ErrorCode::NewLeaderElected };
+    let error =
+        if after.leader == Some(from) { ErrorCode::None } else { ErrorCode::NewLeaderElected };
     AlterPartitionResult {
         partition: item.partition,
         error,
@@ -88,7 +93,9 @@ fn validate_alter_partition(
     let is_stale_allowed = draft.config.has_mutant(Mutant::StaleAlterPartition);
 
     // The leader has seen metadata that this controller lacks, so there is a newer controller.
-    if item.leader_epoch > partition.leader_epoch || item.partition_epoch > partition.partition_epoch {
+    if item.leader_epoch > partition.leader_epoch
+        || item.partition_epoch > partition.partition_epoch
+    {
         return Err(ErrorCode::NotController);
     }
     if item.leader_epoch < partition.leader_epoch && !is_stale_allowed {
@@ -110,15 +117,20 @@ fn validate_alter_partition(
         return Err(ErrorCode::InvalidRequest);
     }
 
-    let are_all_eligible = item.new_isr.iter().all(|&(member, broker_epoch)| may_join_isr(draft, member, broker_epoch));
+    let are_all_eligible = item
+        .new_isr
+        .iter()
+        .all(|&(member, broker_epoch)| may_join_isr(draft, member, broker_epoch));
     if are_all_eligible { Ok(()) } else { Err(ErrorCode::IneligibleReplica) }
 }
 
 /// Whether a broker is active, and has not registered again since the leader saw it with `broker_epoch` (KIP-903).
 fn may_join_isr(draft: &ControllerDecisionBuilder, member: BrokerId, broker_epoch: i64) -> bool {
     let Some(registration) = draft.image.brokers.get(&member) else { return false };
-    let is_active = draft.is_broker_active(member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr);
-    let is_current = broker_epoch == UNKNOWN_BROKER_EPOCH || broker_epoch == registration.broker_epoch;
+    let is_active =
+        draft.is_broker_active(member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr);
+    let is_current =
+        broker_epoch == UNKNOWN_BROKER_EPOCH || broker_epoch == registration.broker_epoch;
     is_active && (is_current || draft.config.has_mutant(Mutant::StaleBrokerEpochJoinsIsr))
 }
 

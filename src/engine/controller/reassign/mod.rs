@@ -17,8 +17,8 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ListPartitionReassignmentsRequest,
-    ListPartitionReassignmentsResponse, TopicName,
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -37,20 +37,32 @@ pub(super) fn alter_reassignments(
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for requested in &topic.partitions {
-            let outcome = reassign_partition(draft, topic.name.0.as_str(), requested, may_change_factor);
-            let response = ReassignablePartitionResponse::default().with_partition_index(requested.partition_index);
+            let outcome =
+                reassign_partition(draft, topic.name.0.as_str(), requested, may_change_factor);
+            let response = ReassignablePartitionResponse::default()
+                .with_partition_index(requested.partition_index);
             partitions.push(match outcome {
                 Ok(()) => response.with_error_message(None),
-                Err((error, message)) => {
-                    response.with_error_code(error.code()).with_error_message(Some(StrBytes::from_string(message)))
-                }
+                Err((error, message)) => response
+                    .with_error_code(error.code())
+                    .with_error_message(Some(StrBytes::from_string(message))),
             });
         }
-        responses.push(ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions));
+        responses.push(
+            ReassignableTopicResponse::default()
+                .with_name(topic.name.clone())
+                .with_partitions(partitions),
+        );
     }
 
-    let response = AlterPartitionReassignmentsResponse::default().with_error_message(None).with_responses(responses);
-    if version < 1 { response } else { response.with_allow_replication_factor_change(may_change_factor) }
+    let response = AlterPartitionReassignmentsResponse::default()
+        .with_error_message(None)
+        .with_responses(responses);
+    if version < 1 {
+        response
+    } else {
+        response.with_allow_replication_factor_change(may_change_factor)
+    }
 }
 
 /// Starts or replaces the reassignment of one partition. A request without replicas cancels it.
@@ -70,20 +82,28 @@ fn reassign_partition(
         return unknown(format!("Unable to find partition {topic}:{number}."));
     };
 
-    let Some(target) = &requested.replicas else { return cancel_reassignment(draft, topic, id, &before) };
+    let Some(target) = &requested.replicas else {
+        return cancel_reassignment(draft, topic, id, &before);
+    };
     let target: Vec<BrokerId> = target.iter().map(|replica| BrokerId::from(*replica)).collect();
     validate_replica_assignment(draft, &target, None)?;
     let original: Vec<BrokerId> = original_replicas(&before);
     if !may_change_factor && target.len() != original.len() {
-        let message = format!("The replication factor is changed from {} to {}", original.len(), target.len());
+        let message = format!(
+            "The replication factor is changed from {} to {}",
+            original.len(),
+            target.len()
+        );
         return Err((ErrorCode::InvalidReplicationFactor, message));
     }
 
     // As on Kafka, this starts no unclean election: it could choose a new replica, which is empty.
     let rules = PartitionElectionRules { unclean_election: false, ..draft.election_rules(topic) };
     draft.change_partition(id, rules, |change| {
-        change.adding = target.iter().copied().filter(|replica| !original.contains(replica)).collect();
-        change.removing = before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
+        change.adding =
+            target.iter().copied().filter(|replica| !original.contains(replica)).collect();
+        change.removing =
+            before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
         change.adding.sort();
         change.removing.sort();
         // The old replicas stay until the new ones are in sync.
@@ -94,7 +114,12 @@ fn reassign_partition(
 
 /// The replicas without those that a reassignment is adding.
 fn original_replicas(partition: &PartitionState) -> Vec<BrokerId> {
-    partition.replicas.iter().copied().filter(|replica| !partition.adding.contains(replica)).collect()
+    partition
+        .replicas
+        .iter()
+        .copied()
+        .filter(|replica| !partition.adding.contains(replica))
+        .collect()
 }
 
 /// Returns a partition to the replicas that it had before its reassignment.
@@ -111,7 +136,8 @@ fn cancel_reassignment(
 
     let rules = draft.election_rules(topic);
     let replicas = original_replicas(before);
-    let isr: Vec<BrokerId> = before.isr.iter().copied().filter(|member| replicas.contains(member)).collect();
+    let isr: Vec<BrokerId> =
+        before.isr.iter().copied().filter(|member| replicas.contains(member)).collect();
     // This also applies if some that stay are eligible but none is in sync: if they turn out to be unclean, the last leader is needed.
     if isr.is_empty() && !rules.unclean_election {
         let number = id.partition;
@@ -139,7 +165,8 @@ pub(super) fn list_reassignments(
     let topics: Vec<OngoingTopicReassignment> = match &request.topics {
         None => {
             let all = image.topic_ids.values().map(|id| &image.topics[id]);
-            all.filter_map(|topic| topic_reassignments(topic, topic.partitions.keys().copied())).collect()
+            all.filter_map(|topic| topic_reassignments(topic, topic.partitions.keys().copied()))
+                .collect()
         }
         Some(requested) => requested
             .iter()
@@ -153,12 +180,19 @@ pub(super) fn list_reassignments(
 }
 
 /// The reassignments in progress among these partitions of a topic; `None` if there is none.
-fn topic_reassignments(topic: &TopicImage, numbers: impl Iterator<Item = i32>) -> Option<OngoingTopicReassignment> {
-    let to_wire = |replicas: &[BrokerId]| replicas.iter().map(|replica| (*replica).into()).collect::<Vec<_>>();
+fn topic_reassignments(
+    topic: &TopicImage,
+    numbers: impl Iterator<Item = i32>,
+) -> Option<OngoingTopicReassignment> {
+    let to_wire = |replicas: &[BrokerId]| {
+        replicas.iter().map(|replica| (*replica).into()).collect::<Vec<_>>()
+    };
 
     let mut partitions = Vec::new();
     for number in numbers {
-        let Some(partition) = topic.partitions.get(&number).filter(|partition| partition.is_reassigning()) else {
+        let Some(partition) =
+            topic.partitions.get(&number).filter(|partition| partition.is_reassigning())
+        else {
             continue;
         };
         let ongoing = OngoingPartitionReassignment::default()

@@ -2,7 +2,9 @@
 
 use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::observe::EventKind;
-use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId as WireBrokerId, ListPartitionReassignmentsRequest,
 };
@@ -20,7 +22,8 @@ fn reassign(
     may_change: bool,
 ) -> ErrorCode {
     let replicas = to.map(|to| to.iter().map(|id| WireBrokerId(*id)).collect());
-    let requested = ReassignablePartition::default().with_partition_index(partition).with_replicas(replicas);
+    let requested =
+        ReassignablePartition::default().with_partition_index(partition).with_replicas(replicas);
     let topic = ReassignableTopic::default()
         .with_name(StrBytes::from_string(topic.to_owned()).into())
         .with_partitions(vec![requested]);
@@ -54,7 +57,10 @@ fn replicas_are_added_first_and_removed_when_all_targets_are_in_sync() {
     let (mut cluster, partition) = cluster();
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, &state.isr), (&broker_ids(&[4, 2, 3, 1]), &broker_ids(&[1, 2, 3])));
+    assert_eq!(
+        (&state.replicas, &state.isr),
+        (&broker_ids(&[4, 2, 3, 1]), &broker_ids(&[1, 2, 3]))
+    );
     assert_eq!((&state.adding, &state.removing), (&broker_ids(&[4]), &broker_ids(&[1])));
     assert_eq!(ongoing(&mut cluster), 1);
     let result = cluster.request_isr_change(partition, &[1, 2, 3, 4]);
@@ -71,7 +77,10 @@ fn another_order_of_the_same_replicas_is_done_at_once() {
     let (mut cluster, partition) = cluster();
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[3, 2, 1]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, state.leader, state.leader_epoch), (&broker_ids(&[3, 2, 1]), Some(BrokerId(1)), 0));
+    assert_eq!(
+        (&state.replicas, state.leader, state.leader_epoch),
+        (&broker_ids(&[3, 2, 1]), Some(BrokerId(1)), 0)
+    );
     assert_eq!(ongoing(&mut cluster), 0);
 }
 
@@ -80,14 +89,20 @@ fn fewer_replicas_are_there_at_once_when_the_rest_is_in_sync() {
     let (mut cluster, partition) = cluster();
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[1]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, &state.isr, &state.elr), (&broker_ids(&[1]), &broker_ids(&[1]), &vec![]));
+    assert_eq!(
+        (&state.replicas, &state.isr, &state.elr),
+        (&broker_ids(&[1]), &broker_ids(&[1]), &vec![])
+    );
     assert_eq!(state.leader_epoch, 1, "replicas went: what they fetch is fenced");
 }
 
 #[test]
 fn cancelling_a_reassignment_removes_the_added_replicas() {
     let (mut cluster, partition) = cluster();
-    assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::NoReassignmentInProgress);
+    assert_eq!(
+        reassign(&mut cluster, "orders", 0, None, true),
+        ErrorCode::NoReassignmentInProgress
+    );
     reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true);
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::None);
     let state = cluster.partition_state(partition);
@@ -106,12 +121,18 @@ fn a_reassignment_cannot_be_cancelled_while_no_original_replica_is_in_sync() {
     cluster.request_isr_change(partition, &[1, 2]);
     cluster.expire_broker_session(1);
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)));
-    assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::InvalidReplicaAssignment);
+    assert_eq!(
+        reassign(&mut cluster, "orders", 0, None, true),
+        ErrorCode::InvalidReplicaAssignment
+    );
     // Broker 1 returns uncleanly, so the partition needs its last leader.
     cluster.expire_broker_session(2);
     cluster.start_broker(1, -1);
     assert_eq!(cluster.partition_state(partition).last_known_elr, broker_ids(&[2]));
-    assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::InvalidReplicaAssignment);
+    assert_eq!(
+        reassign(&mut cluster, "orders", 0, None, true),
+        ErrorCode::InvalidReplicaAssignment
+    );
     cluster.start_broker(2, -1);
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)));
 }
@@ -123,7 +144,10 @@ fn a_second_reassignment_replaces_the_first() {
     reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true);
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[5, 2, 3]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, &state.adding), (&broker_ids(&[5, 2, 3, 1, 4]), &broker_ids(&[5])));
+    assert_eq!(
+        (&state.replicas, &state.adding),
+        (&broker_ids(&[5, 2, 3, 1, 4]), &broker_ids(&[5]))
+    );
     assert_eq!(state.removing, broker_ids(&[1, 4]));
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[1, 2, 3]), true), ErrorCode::None);
     assert_eq!(
@@ -136,7 +160,8 @@ fn a_second_reassignment_replaces_the_first() {
 #[test]
 fn impossible_targets_have_kafkas_errors() {
     let (mut cluster, _) = cluster();
-    let mut error = |topic: &str, number, to: &[i32], may| reassign(&mut cluster, topic, number, Some(to), may);
+    let mut error =
+        |topic: &str, number, to: &[i32], may| reassign(&mut cluster, topic, number, Some(to), may);
     assert_eq!(error("nothing", 0, &[1], true), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(error("orders", 7, &[1], true), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(error("orders", 0, &[], true), ErrorCode::InvalidReplicaAssignment);

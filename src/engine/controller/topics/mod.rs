@@ -17,11 +17,13 @@ use crate::observe::{EventKind, PartitionElectionReason};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
-use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
+use kafka_protocol::messages::create_topics_response::{
+    CreatableTopicConfigs, CreatableTopicResult,
+};
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{
-    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest,
-    DeleteTopicsResponse, TopicName,
+    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
+    DeleteTopicsRequest, DeleteTopicsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::mutant::Mutant;
@@ -68,13 +70,17 @@ pub(super) fn create_topics(
             }
             Err((ErrorCode::InvalidRequest, "Duplicate topic name.".to_owned()))
         } else {
-            plan_topic(draft, rng, &mut used_names, &mut partitions_left, requested).and_then(|plan| {
-                mutation_budget.acquire(plan.partitions.len(), is_quota_strict)?;
-                Ok(plan)
-            })
+            plan_topic(draft, rng, &mut used_names, &mut partitions_left, requested).and_then(
+                |plan| {
+                    mutation_budget.acquire(plan.partitions.len(), is_quota_strict)?;
+                    Ok(plan)
+                },
+            )
         };
 
-        let result = CreatableTopicResult::default().with_name(requested.name.clone()).with_error_message(None);
+        let result = CreatableTopicResult::default()
+            .with_name(requested.name.clone())
+            .with_error_message(None);
         results.push(match outcome {
             Ok(plan) => {
                 let result = plan.to_creatable_topic_result(draft, *version, result);
@@ -110,7 +116,8 @@ struct TopicNameCollisionIndex<'a> {
 impl<'a> TopicNameCollisionIndex<'a> {
     fn new(draft: &ControllerDecisionBuilder<'a>) -> TopicNameCollisionIndex<'a> {
         let names: BTreeSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
-        let normalized = names.iter().map(|name| (name_collision_key(name), (*name).to_owned())).collect();
+        let normalized =
+            names.iter().map(|name| (name_collision_key(name), (*name).to_owned())).collect();
         TopicNameCollisionIndex { names, normalized }
     }
 
@@ -159,10 +166,13 @@ impl NewTopicPlan {
         }
 
         let entries = config_entries::topic_entries(draft.image, draft.config, None, &self.configs);
-        let replication_factor = self.partitions.first().map_or(0, |partition| partition.replicas.len());
+        let replication_factor =
+            self.partitions.first().map_or(0, |partition| partition.replicas.len());
         result
             .with_num_partitions(i32::try_from(self.partitions.len()).expect("bounded"))
-            .with_replication_factor(i16::try_from(replication_factor).expect("as many as there are brokers"))
+            .with_replication_factor(
+                i16::try_from(replication_factor).expect("as many as there are brokers"),
+            )
             .with_configs(Some(entries.into_iter().map(config_to_wire).collect()))
     }
 
@@ -222,7 +232,10 @@ fn plan_topic<'a>(
     for config in &requested.configs {
         let key = config.name.as_str();
         let Some(value) = &config.value else {
-            return Err((ErrorCode::InvalidConfig, format!("Null value not supported for topic configs: {key}")));
+            return Err((
+                ErrorCode::InvalidConfig,
+                format!("Null value not supported for topic configs: {key}"),
+            ));
         };
         configs.insert(key.to_owned(), value.as_str().to_owned());
     }
@@ -261,7 +274,11 @@ fn place_topic(
         (ErrorCode::InvalidReplicationFactor, message.to_owned())
     })?;
 
-    let count = if requested.num_partitions == -1 { draft.config.num_partitions } else { requested.num_partitions };
+    let count = if requested.num_partitions == -1 {
+        draft.config.num_partitions
+    } else {
+        requested.num_partitions
+    };
     let count = usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(|| {
         let message = "Number of partitions was set to an invalid non-positive value.";
         (ErrorCode::InvalidPartitions, message.to_owned())
@@ -295,9 +312,12 @@ fn place_partitions(
     let mut partitions = Vec::with_capacity(count);
     for _ in 0..count {
         let replicas = placer.place(factor);
-        let isr: Vec<BrokerId> = replicas.iter().copied().filter(|replica| draft.is_broker_active(*replica)).collect();
+        let isr: Vec<BrokerId> =
+            replicas.iter().copied().filter(|replica| draft.is_broker_active(*replica)).collect();
         if isr.is_empty() {
-            return Err(refused("All brokers are currently fenced or in controlled shutdown.".to_owned()));
+            return Err(refused(
+                "All brokers are currently fenced or in controlled shutdown.".to_owned(),
+            ));
         }
         partitions.push(PartitionState::new(replicas, isr));
     }
@@ -311,7 +331,8 @@ fn plan_manual_partitions(
     requested: &CreatableTopic,
 ) -> Result<Vec<PartitionState>, ApiError> {
     let conflict_with = |what: &str| {
-        let message = format!("A manual partition assignment was specified, but {what} was not set to -1.");
+        let message =
+            format!("A manual partition assignment was specified, but {what} was not set to -1.");
         Err((ErrorCode::InvalidRequest, message))
     };
     if requested.replication_factor != -1 {
@@ -329,13 +350,15 @@ fn plan_manual_partitions(
     let mut factor = None;
     for assignment in &requested.assignments {
         let number = assignment.partition_index;
-        let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
+        let replicas: Vec<BrokerId> =
+            assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
         validate_replica_assignment(draft, &replicas, factor)?;
         factor = Some(replicas.len());
 
         let partition = plan_manual_partition(draft, number, replicas)?;
         if by_number.insert(number, partition).is_some() {
-            let message = format!("Found multiple manual partition assignments for partition {number}");
+            let message =
+                format!("Found multiple manual partition assignments for partition {number}");
             return Err((ErrorCode::InvalidReplicaAssignment, message));
         }
     }
@@ -354,7 +377,8 @@ fn plan_manual_partition(
     number: i32,
     replicas: Vec<BrokerId>,
 ) -> Result<PartitionState, ApiError> {
-    let isr: Vec<BrokerId> = replicas.iter().copied().filter(|replica| draft.is_broker_active(*replica)).collect();
+    let isr: Vec<BrokerId> =
+        replicas.iter().copied().filter(|replica| draft.is_broker_active(*replica)).collect();
     if isr.is_empty() {
         let message = format!(
             "All brokers specified in the manual partition assignment for partition {number} are fenced or in \
@@ -373,7 +397,9 @@ pub(super) fn validate_replica_assignment(
 ) -> Result<(), ApiError> {
     let refused = |what: String| Err((ErrorCode::InvalidReplicaAssignment, what));
     if replicas.is_empty() {
-        return refused("The manual partition assignment includes an empty replica list.".to_owned());
+        return refused(
+            "The manual partition assignment includes an empty replica list.".to_owned(),
+        );
     }
 
     let mut seen = BTreeSet::new();
@@ -384,7 +410,9 @@ pub(super) fn validate_replica_assignment(
             ));
         }
         if !seen.insert(replica) {
-            return refused(format!("The manual partition assignment includes the broker {replica} more than once."));
+            return refused(format!(
+                "The manual partition assignment includes the broker {replica} more than once."
+            ));
         }
     }
 
@@ -432,9 +460,9 @@ pub(super) fn create_partitions(
                 }
                 result
             }
-            Err((error, message)) => {
-                result.with_error_code(error.code()).with_error_message(Some(StrBytes::from_string(message)))
-            }
+            Err((error, message)) => result
+                .with_error_code(error.code())
+                .with_error_message(Some(StrBytes::from_string(message))),
         });
     }
 
@@ -469,7 +497,10 @@ fn plan_added_partitions(
 
     let current = i32::try_from(topic.partitions.len()).expect("bounded");
     if requested.count == current {
-        return Err((ErrorCode::InvalidPartitions, format!("Topic already has {current} partition(s).")));
+        return Err((
+            ErrorCode::InvalidPartitions,
+            format!("Topic already has {current} partition(s)."),
+        ));
     }
     let Ok(added) = usize::try_from(i64::from(requested.count) - i64::from(current)) else {
         let message = format!(
@@ -483,7 +514,11 @@ fn plan_added_partitions(
     }
 
     // Replicas that a reassignment adds do not count towards the topic's replication factor.
-    let factor = topic.partitions.values().next().map_or(1, |first| first.replicas.len() - first.adding.len());
+    let factor = topic
+        .partitions
+        .values()
+        .next()
+        .map_or(1, |first| first.replicas.len() - first.adding.len());
     let partitions = match &requested.assignments {
         None => place_partitions(draft, rng, added, factor.max(1))?,
         Some(assignments) => {
@@ -497,7 +532,8 @@ fn plan_added_partitions(
 
             let mut partitions = Vec::with_capacity(added);
             for (number, assignment) in (current..).zip(assignments) {
-                let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
+                let replicas: Vec<BrokerId> =
+                    assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
                 validate_replica_assignment(draft, &replicas, Some(factor))?;
                 partitions.push(plan_manual_partition(draft, number, replicas)?);
             }
@@ -555,7 +591,9 @@ pub(super) fn delete_topics(
 
         draft.push_record(MetadataRecord::RemoveTopic { id: topic.id });
         draft.emit_event(EventKind::TopicDeleted { topic: topic.name.clone() });
-        responses.push(DeletableTopicResult::default().with_name(resolved_name).with_topic_id(topic.id.0));
+        responses.push(
+            DeletableTopicResult::default().with_name(resolved_name).with_topic_id(topic.id.0),
+        );
     }
 
     DeleteTopicsResponse::default().with_responses(responses)
@@ -567,7 +605,11 @@ fn resolve_deletions<'a>(
     version: i16,
     request: &DeleteTopicsRequest,
 ) -> Vec<RequestedDeletion<'a>> {
-    let is_enabled = draft.config.properties.get("delete.topic.enable").is_none_or(|value| configs::is_true(value));
+    let is_enabled = draft
+        .config
+        .properties
+        .get("delete.topic.enable")
+        .is_none_or(|value| configs::is_true(value));
     let disabled_error = if version < DELETION_DISABLED_ERROR_FROM {
         ErrorCode::InvalidRequest
     } else {
@@ -583,11 +625,16 @@ fn resolve_deletions<'a>(
     };
 
     let by_name = request.topic_names.iter().map(|name| resolve(Some(name.clone()), TopicId::NONE));
-    let by_name_or_id = request.topics.iter().map(|topic| resolve(topic.name.clone(), TopicId(topic.topic_id)));
+    let by_name_or_id =
+        request.topics.iter().map(|topic| resolve(topic.name.clone(), TopicId(topic.topic_id)));
     by_name.chain(by_name_or_id).collect()
 }
 
-fn refused_deletion(name: Option<TopicName>, id: TopicId, api_error: ApiError) -> DeletableTopicResult {
+fn refused_deletion(
+    name: Option<TopicName>,
+    id: TopicId,
+    api_error: ApiError,
+) -> DeletableTopicResult {
     let (error, message) = api_error;
     DeletableTopicResult::default()
         .with_name(name)
@@ -608,14 +655,19 @@ fn find_topic<'a>(
         Some(_) if !id.is_none() => {
             refused(ErrorCode::InvalidRequest, "You may not specify both topic name and topic id.")
         }
-        None if id.is_none() => refused(ErrorCode::InvalidRequest, "Neither topic name nor id were specified."),
+        None if id.is_none() => {
+            refused(ErrorCode::InvalidRequest, "Neither topic name nor id were specified.")
+        }
         None => match image.topics.get(&id) {
             Some(topic) => Ok(&**topic),
             None => refused(ErrorCode::UnknownTopicId, "This server does not host this topic ID."),
         },
         Some(name) => match image.topic_by_name(name.0.as_str()) {
             Some(topic) => Ok(&**topic),
-            None => refused(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition."),
+            None => refused(
+                ErrorCode::UnknownTopicOrPartition,
+                "This server does not host this topic-partition.",
+            ),
         },
     }
 }

@@ -3,14 +3,17 @@
 use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::observe::EventKind;
-use kafka_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
+use kafka_protocol::messages::create_partitions_request::{
+    CreatePartitionsAssignment, CreatePartitionsTopic,
+};
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::{
-    BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, TopicName,
+    BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
+    TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
@@ -25,7 +28,10 @@ fn name(text: &str) -> TopicName {
 }
 
 fn topic(text: &str, partitions: i32, factor: i16) -> CreatableTopic {
-    CreatableTopic::default().with_name(name(text)).with_num_partitions(partitions).with_replication_factor(factor)
+    CreatableTopic::default()
+        .with_name(name(text))
+        .with_num_partitions(partitions)
+        .with_replication_factor(factor)
 }
 
 fn with_config(topic: CreatableTopic, key: &str, value: Option<&str>) -> CreatableTopic {
@@ -38,12 +44,18 @@ fn with_config(topic: CreatableTopic, key: &str, value: Option<&str>) -> Creatab
 fn assigned(text: &str, partitions: &[(i32, &[i32])]) -> CreatableTopic {
     let assignments = partitions.iter().map(|(number, replicas)| {
         let replicas = replicas.iter().map(|id| WireBrokerId(*id)).collect();
-        CreatableReplicaAssignment::default().with_partition_index(*number).with_broker_ids(replicas)
+        CreatableReplicaAssignment::default()
+            .with_partition_index(*number)
+            .with_broker_ids(replicas)
     });
     topic(text, -1, -1).with_assignments(assignments.collect())
 }
 
-fn create_all(cluster: &mut ControllerHarness, topics: Vec<CreatableTopic>, only: bool) -> Vec<CreatableTopicResult> {
+fn create_all(
+    cluster: &mut ControllerHarness,
+    topics: Vec<CreatableTopic>,
+    only: bool,
+) -> Vec<CreatableTopicResult> {
     let request = CreateTopicsRequest::default().with_topics(topics).with_validate_only(only);
     match cluster.send_admin_request(ApiKey::CreateTopics, &request) {
         Response::CreateTopics(response) => response.topics,
@@ -72,7 +84,10 @@ fn a_topic_is_placed_on_active_brokers_with_the_first_leading() {
     let event = EventKind::TopicCreated { topic: "orders".to_owned(), id: topic.id, partitions: 8 };
     assert!(cluster.last_decision.events.contains(&event));
     let configs = result.configs.expect("from version 5 on");
-    let min_isr = configs.iter().find(|config| config.name.as_str() == "min.insync.replicas").expect("all are told");
+    let min_isr = configs
+        .iter()
+        .find(|config| config.name.as_str() == "min.insync.replicas")
+        .expect("all are told");
     assert_eq!((min_isr.value.as_deref(), min_isr.config_source), (Some("2"), 3));
 }
 
@@ -118,7 +133,11 @@ fn errors_have_kafkas_codes_and_messages() {
     let mut cluster = ControllerHarness::with_brokers(3);
     assert_eq!(create(&mut cluster, topic("web.orders", 1, 1)).0, ErrorCode::None);
     let cases = [
-        (topic("web.orders", 1, 1), ErrorCode::TopicAlreadyExists, "Topic 'web.orders' already exists."),
+        (
+            topic("web.orders", 1, 1),
+            ErrorCode::TopicAlreadyExists,
+            "Topic 'web.orders' already exists.",
+        ),
         (
             topic("web_orders", 1, 1),
             ErrorCode::InvalidTopicException,
@@ -145,7 +164,11 @@ fn errors_have_kafkas_codes_and_messages() {
             "Unable to replicate the partition 4 time(s): The target replication factor of 4 cannot be reached because \
              only 3 broker(s) are registered.",
         ),
-        (topic("b", i32::MAX, 1), ErrorCode::PolicyViolation, "Excessively large number of partitions per request."),
+        (
+            topic("b", i32::MAX, 1),
+            ErrorCode::PolicyViolation,
+            "Excessively large number of partitions per request.",
+        ),
         (
             with_config(topic("b", 1, 1), "no.such", Some("1")),
             ErrorCode::InvalidConfig,
@@ -205,8 +228,10 @@ fn one_request_makes_several_topics_and_refuses_repeated_and_colliding_ones() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let topics = ["a", "b", "a", "c.d", "c_d"].map(|text| topic(text, 1, 1)).to_vec();
     let results = create_all(&mut cluster, topics, false);
-    let errors: Vec<(String, ErrorCode)> =
-        results.iter().map(|one| (one.name.0.to_string(), ErrorCode::from_code(one.error_code))).collect();
+    let errors: Vec<(String, ErrorCode)> = results
+        .iter()
+        .map(|one| (one.name.0.to_string(), ErrorCode::from_code(one.error_code)))
+        .collect();
     let expected = [
         ("a", ErrorCode::InvalidRequest),
         ("b", ErrorCode::None),
@@ -237,7 +262,9 @@ fn configurations_of_a_new_topic_are_written_with_it() {
 fn add_partitions(cluster: &mut ControllerHarness, topic: CreatePartitionsTopic) -> ErrorCode {
     let request = CreatePartitionsRequest::default().with_topics(vec![topic]);
     match cluster.send_admin_request(ApiKey::CreatePartitions, &request) {
-        Response::CreatePartitions(response) => ErrorCode::from_code(response.results[0].error_code),
+        Response::CreatePartitions(response) => {
+            ErrorCode::from_code(response.results[0].error_code)
+        }
         other => panic!("CreatePartitions is answered, not {other:?}"),
     }
 }
@@ -246,12 +273,19 @@ fn add_partitions(cluster: &mut ControllerHarness, topic: CreatePartitionsTopic)
 fn partitions_are_added_at_the_end_with_the_topics_factor() {
     let mut cluster = ControllerHarness::with_brokers(3);
     create(&mut cluster, topic("orders", 2, 2));
-    let to =
-        |count| CreatePartitionsTopic::default().with_name(name("orders")).with_count(count).with_assignments(None);
+    let to = |count| {
+        CreatePartitionsTopic::default()
+            .with_name(name("orders"))
+            .with_count(count)
+            .with_assignments(None)
+    };
     assert_eq!(add_partitions(&mut cluster, to(2)), ErrorCode::InvalidPartitions);
     assert_eq!(add_partitions(&mut cluster, to(1)), ErrorCode::InvalidPartitions);
     assert_eq!(add_partitions(&mut cluster, to(i32::MAX)), ErrorCode::PolicyViolation);
-    assert_eq!(add_partitions(&mut cluster, to(5).with_name(name("nothing"))), ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(
+        add_partitions(&mut cluster, to(5).with_name(name("nothing"))),
+        ErrorCode::UnknownTopicOrPartition
+    );
     let assignment = |replicas: &[i32]| {
         let replicas = replicas.iter().map(|id| WireBrokerId(*id)).collect();
         Some(vec![CreatePartitionsAssignment::default().with_broker_ids(replicas)])
@@ -264,7 +298,10 @@ fn partitions_are_added_at_the_end_with_the_topics_factor() {
         add_partitions(&mut cluster, to(3).with_assignments(assignment(&[1]))),
         ErrorCode::InvalidReplicaAssignment
     );
-    assert_eq!(add_partitions(&mut cluster, to(3).with_assignments(assignment(&[3, 1]))), ErrorCode::None);
+    assert_eq!(
+        add_partitions(&mut cluster, to(3).with_assignments(assignment(&[3, 1]))),
+        ErrorCode::None
+    );
     assert_eq!(add_partitions(&mut cluster, to(4)), ErrorCode::None);
     let topic = cluster.image().topic_by_name("orders").expect("it is there");
     assert_eq!(topic.partitions.keys().copied().collect::<Vec<_>>(), [0, 1, 2, 3]);
@@ -272,9 +309,18 @@ fn partitions_are_added_at_the_end_with_the_topics_factor() {
     assert_eq!(topic.partitions[&3].replicas.len(), 2);
 }
 
-fn delete(cluster: &mut ControllerHarness, version: i16, request: DeleteTopicsRequest) -> Vec<ErrorCode> {
-    let header =
-        RequestHeader { api: ApiKey::DeleteTopics, version, correlation_id: 1, client_id: None, client_host: None };
+fn delete(
+    cluster: &mut ControllerHarness,
+    version: i16,
+    request: DeleteTopicsRequest,
+) -> Vec<ErrorCode> {
+    let header = RequestHeader {
+        api: ApiKey::DeleteTopics,
+        version,
+        correlation_id: 1,
+        client_id: None,
+        client_host: None,
+    };
     match cluster.send_admin_with_header(&header, &request) {
         Response::DeleteTopics(response) => {
             response.responses.iter().map(|one| ErrorCode::from_code(one.error_code)).collect()
@@ -322,7 +368,8 @@ fn a_topic_that_is_named_twice_is_not_deleted_and_gets_one_error() {
     let names = vec![name("a"), name("a"), name("b")];
     let errors = delete(&mut cluster, 5, DeleteTopicsRequest::default().with_topic_names(names));
     assert_eq!(errors, [ErrorCode::InvalidRequest, ErrorCode::None]);
-    let by_id = DeleteTopicState::default().with_name(None).with_topic_id(cluster.image().topic_ids["a"].0);
+    let by_id =
+        DeleteTopicState::default().with_name(None).with_topic_id(cluster.image().topic_ids["a"].0);
     let states = vec![by_id, DeleteTopicState::default().with_name(Some(name("a")))];
     let errors = delete(&mut cluster, 6, DeleteTopicsRequest::default().with_topics(states));
     assert_eq!(errors, [ErrorCode::InvalidRequest]);
@@ -333,8 +380,10 @@ fn a_topic_that_is_named_twice_is_not_deleted_and_gets_one_error() {
 fn an_internal_topic_can_be_deleted_but_not_grown() {
     let mut cluster = ControllerHarness::with_brokers(1);
     create(&mut cluster, topic("__consumer_offsets", 2, 1));
-    let more =
-        CreatePartitionsTopic::default().with_name(name("__consumer_offsets")).with_count(3).with_assignments(None);
+    let more = CreatePartitionsTopic::default()
+        .with_name(name("__consumer_offsets"))
+        .with_count(3)
+        .with_assignments(None);
     assert_eq!(add_partitions(&mut cluster, more), ErrorCode::InvalidTopicException);
     let request = DeleteTopicsRequest::default().with_topic_names(vec![name("__consumer_offsets")]);
     assert_eq!(delete(&mut cluster, 5, request), [ErrorCode::None]);

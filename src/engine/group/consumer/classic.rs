@@ -28,16 +28,24 @@ pub(crate) fn check_join(
     join: &JoinGroupParams,
     config: &ClusterConfig,
 ) -> Result<ConsumerSubscription, ErrorCode> {
-    if image.member(&join.member).is_none() && image.member_count() >= config.group_consumer_max_size {
+    if image.member(&join.member).is_none()
+        && image.member_count() >= config.group_consumer_max_size
+    {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
     let others = || image.members().filter_map(|(_, member)| member.classic.as_ref());
-    let all_support =
-        |name: &Arc<str>| others().all(|classic| classic.protocols.iter().any(|(other, _)| other == name));
-    if *join.protocol_type != *CONSUMER_PROTOCOL_TYPE || !join.protocols.iter().any(|(name, _)| all_support(name)) {
+    let all_support = |name: &Arc<str>| {
+        others().all(|classic| classic.protocols.iter().any(|(other, _)| other == name))
+    };
+    if *join.protocol_type != *CONSUMER_PROTOCOL_TYPE
+        || !join.protocols.iter().any(|(name, _)| all_support(name))
+    {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
-    if join.member.is_empty() && join.instance.is_none() && join.request.version >= MEMBER_ID_REQUIRED_FROM {
+    if join.member.is_empty()
+        && join.instance.is_none()
+        && join.request.version >= MEMBER_ID_REQUIRED_FROM
+    {
         return Err(ErrorCode::MemberIdRequired);
     }
     let first = join.protocols.first().ok_or(ErrorCode::InconsistentGroupProtocol)?;
@@ -124,11 +132,19 @@ pub(crate) fn find_member<'a>(
 ///
 /// # Errors
 /// `INCONSISTENT_GROUP_PROTOCOL`.
-pub(crate) fn check_sync_protocol(classic: &ClassicMemberMetadata, sync: &SyncGroupParams) -> Result<(), ErrorCode> {
+pub(crate) fn check_sync_protocol(
+    classic: &ClassicMemberMetadata,
+    sync: &SyncGroupParams,
+) -> Result<(), ErrorCode> {
     let chosen = classic.protocols.first().map(|(name, _)| name);
-    let has_other_type = sync.protocol_type.as_deref().is_some_and(|kind| *kind != *CONSUMER_PROTOCOL_TYPE);
+    let has_other_type =
+        sync.protocol_type.as_deref().is_some_and(|kind| *kind != *CONSUMER_PROTOCOL_TYPE);
     let has_other_name = sync.protocol.is_some() && sync.protocol.as_ref() != chosen;
-    if has_other_type || has_other_name { Err(ErrorCode::InconsistentGroupProtocol) } else { Ok(()) }
+    if has_other_type || has_other_name {
+        Err(ErrorCode::InconsistentGroupProtocol)
+    } else {
+        Ok(())
+    }
 }
 
 /// Whether a member has to rejoin before SyncGroup. One that revokes partitions has already rejoined.
@@ -142,7 +158,9 @@ pub(crate) fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current_assignment(id);
     let is_waiting = || {
         let missing = super::reconcile::difference(&image.target_assignment(id), &current.assigned);
-        let mut partitions = missing.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
+        let mut partitions = missing
+            .iter()
+            .flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
         partitions.any(|(topic, number)| image.partition_owner(topic, number).is_some())
     };
     current.epoch < image.epoch()

@@ -5,9 +5,13 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, RebalanceStart};
 use crate::group::consumer::heartbeat::{self, ConsumerHeartbeatResult, LEAVE_EPOCH};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
-use crate::group::consumer::record::{ConsumerGroupRecord, MemberReconciliationState, PartitionSet};
+use crate::group::consumer::record::{
+    ConsumerGroupRecord, MemberReconciliationState, PartitionSet,
+};
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
-use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError, GroupUpdateEnv};
+use crate::group::consumer::update::{
+    ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError, GroupUpdateEnv,
+};
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinGroupParams;
 use crate::group::membership::GroupStabilityStatus;
@@ -19,7 +23,9 @@ use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
-use kafka_protocol::messages::{ConsumerGroupHeartbeatResponse, LeaveGroupResponse, SyncGroupResponse};
+use kafka_protocol::messages::{
+    ConsumerGroupHeartbeatResponse, LeaveGroupResponse, SyncGroupResponse,
+};
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
@@ -54,7 +60,11 @@ impl GroupShard {
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
     ) -> ConsumerGroupUpdater<'a> {
-        let env = GroupUpdateEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
+        let env = GroupUpdateEnv {
+            config: context.env.config,
+            metadata: context.env.image,
+            wall_ms: cx.wall.0,
+        };
         let image = match self.appended.group(id) {
             Some(group) => Cow::Borrowed(&group.consumer),
             None => Cow::Owned(ConsumerGroupImage::default()),
@@ -68,7 +78,9 @@ impl GroupShard {
     }
 
     fn has_metadata_changed(&self, context: &CoordinatorContext, id: &str) -> bool {
-        self.consumers.get(id).is_none_or(|group| group.has_metadata_changed(context.env.image.end_offset))
+        self.consumers
+            .get(id)
+            .is_none_or(|group| group.has_metadata_changed(context.env.image.end_offset))
     }
 
     /// Handles a ConsumerGroupHeartbeat.
@@ -81,7 +93,9 @@ impl GroupShard {
         token: RequestToken,
     ) {
         let result = match heartbeat.epoch {
-            LEAVE_EPOCH | STATIC_LEAVE_EPOCH => self.on_consumer_leave(cx, context, id, heartbeat, token),
+            LEAVE_EPOCH | STATIC_LEAVE_EPOCH => {
+                self.on_consumer_leave(cx, context, id, heartbeat, token)
+            }
             _ => self.try_consumer_heartbeat(cx, context, id, heartbeat, token),
         };
         if let Err(error) = result {
@@ -108,10 +122,17 @@ impl GroupShard {
             self.upgrade_or_delete_classic(&mut update, id, heartbeat)?;
         }
         let before = group_stability_status(update.image());
-        let has_waited =
-            self.consumers.get(id).is_some_and(|group| group.is_assignment_unacknowledged(&heartbeat.member));
-        let mut result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
-        if self.consumers.get(id).is_some_and(|group| group.has_reconnected(&heartbeat.member, heartbeat.connection)) {
+        let has_waited = self
+            .consumers
+            .get(id)
+            .is_some_and(|group| group.is_assignment_unacknowledged(&heartbeat.member));
+        let mut result =
+            heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
+        if self
+            .consumers
+            .get(id)
+            .is_some_and(|group| group.has_reconnected(&heartbeat.member, heartbeat.connection))
+        {
             // librdkafka waits one heartbeat interval for a response, and then repeats the request unchanged on a new connection.
             // Kafka sends an assignment only once, but its interval is ten times ours.
             result.assignment = Some(result.current.assigned.clone());
@@ -123,14 +144,24 @@ impl GroupShard {
         };
         let after = group_stability_status(update.image());
         let response = heartbeat_response(context, id, heartbeat, &result);
-        let mut outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
+        let mut outcome =
+            GroupOperationResult::respond_after_commit(update.into_records(), token, response);
         outcome.events = after.change_events_from(before, id, &cause);
-        if let Some(waiting) = self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
+        if let Some(waiting) =
+            self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty())
+        {
             // The group becomes a consumer group: classic members with waiting requests have to rejoin.
             waiting.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut outcome);
         }
         self.apply_operation_result(cx, context, outcome);
-        self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, Some(heartbeat));
+        self.record_epoch_change(
+            cx,
+            context,
+            id,
+            (before.epoch, after.epoch),
+            cause,
+            Some(heartbeat),
+        );
         self.reset_member_timers(cx, context, id, heartbeat, &result);
         Ok(())
     }
@@ -145,8 +176,12 @@ impl GroupShard {
         let group = self.classic_groups.get(id);
         let is_streams = self.streams.contains_key(id);
         if heartbeat.epoch != 0 || is_streams {
-            let reason = if group.is_some() || is_streams { "is not a consumer group" } else { "not found" };
-            return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
+            let reason =
+                if group.is_some() || is_streams { "is not a consumer group" } else { "not found" };
+            return Err(GroupCoordinatorError::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Group {id} {reason}."),
+            ));
         }
         match group {
             Some(group) if group.members().next().is_some() => {
@@ -170,7 +205,8 @@ impl GroupShard {
         heartbeat: &ConsumerHeartbeat,
         result: &ConsumerHeartbeatResult,
     ) {
-        let found = self.appended.group(id).and_then(|group| group.consumer.member(&heartbeat.member));
+        let found =
+            self.appended.group(id).and_then(|group| group.consumer.member(&heartbeat.member));
         let Some(member) = found.cloned() else { return };
         let Some(group) = self.consumers.get_mut(id) else { return };
         group.set_timer(
@@ -188,7 +224,11 @@ impl GroupShard {
                 // Each new revocation restarts the rebalance timeout.
                 group.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
             }
-            group.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, cx.now.plus_millis(timeout_ms));
+            group.set_timer_if_absent(
+                &heartbeat.member,
+                MemberTimer::Revocation,
+                cx.now.plus_millis(timeout_ms),
+            );
         } else {
             group.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
         }
@@ -204,7 +244,10 @@ impl GroupShard {
         token: RequestToken,
     ) -> Result<(), GroupCoordinatorError> {
         let Some(image) = self.consumer_group(id) else {
-            return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
+            return Err(GroupCoordinatorError::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Group {id} not found."),
+            ));
         };
         let member = heartbeat::find_leaving_member_id(image, heartbeat)?;
         let response = ConsumerGroupHeartbeatResponse::default()
@@ -250,7 +293,9 @@ impl GroupShard {
                 GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
             );
             let cause = format!("{cause}, the last member of the consumer protocol");
-            self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
+            self.with_classic_group(cx, context, id, |group, at, out| {
+                group.prepare_rebalance(at, cause, out)
+            });
             return;
         }
         heartbeat::fence_members(&mut update, members);
@@ -262,7 +307,14 @@ impl GroupShard {
             context,
             GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
         );
-        self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause.to_owned(), None);
+        self.record_epoch_change(
+            cx,
+            context,
+            id,
+            (before.epoch, after.epoch),
+            cause.to_owned(),
+            None,
+        );
         self.cancel_removed_member_timers(ModernGroupKind::Consumer, id, members);
     }
 
@@ -301,13 +353,18 @@ impl GroupShard {
         let before = group_stability_status(update.image());
         let member = if join.member.is_empty() { &join.new_member } else { &join.member };
         let is_new = update.image().member(member).is_none();
-        let joined = classic::check_join(update.image(), join, context.env.config)
-            .and_then(|subscription| classic::join(&mut update, member, join, &subscription, has_new_topics));
+        let joined = classic::check_join(update.image(), join, context.env.config).and_then(
+            |subscription| classic::join(&mut update, member, join, &subscription, has_new_topics),
+        );
         let current = match joined {
             Ok(current) => current,
             Err(error) => {
-                let member_id = if error == ErrorCode::MemberIdRequired { member } else { &join.member };
-                return cx.respond(join.request.token, join_error_response(join.request, member_id, error));
+                let member_id =
+                    if error == ErrorCode::MemberIdRequired { member } else { &join.member };
+                return cx.respond(
+                    join.request.token,
+                    join_error_response(join.request, member_id, error),
+                );
             }
         };
         let response = responses::join_response(
@@ -320,34 +377,56 @@ impl GroupShard {
                 ..JoinGroupResult::default()
             },
         );
-        if migration::should_downgrade(update.image(), &[], context.env.config) && self.has_consumer_protocol_member(id)
+        if migration::should_downgrade(update.image(), &[], context.env.config)
+            && self.has_consumer_protocol_member(id)
         {
             // A static member rejoined with the classic protocol, and was the last one with the consumer protocol.
             let records = migration::downgrade_records(id, update, &[]);
-            let follow_ups = vec![GroupWriteFollowUp::Respond { token: join.request.token, response: response.into() }];
+            let follow_ups = vec![GroupWriteFollowUp::Respond {
+                token: join.request.token,
+                response: response.into(),
+            }];
             self.apply_operation_result(
                 cx,
                 context,
                 GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
             );
-            let cause = format!("{member} joined, and no member uses the consumer protocol any more");
-            self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
+            let cause =
+                format!("{member} joined, and no member uses the consumer protocol any more");
+            self.with_classic_group(cx, context, id, |group, at, out| {
+                group.prepare_rebalance(at, cause, out)
+            });
             return;
         }
         let after = group_stability_status(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
-        let outcome = GroupOperationResult::respond_after_commit(update.into_records(), join.request.token, response);
+        let outcome = GroupOperationResult::respond_after_commit(
+            update.into_records(),
+            join.request.token,
+            response,
+        );
         self.apply_operation_result(
             cx,
             context,
-            GroupOperationResult { events: after.change_events_from(before, id, &cause), ..outcome },
+            GroupOperationResult {
+                events: after.change_events_from(before, id, &cause),
+                ..outcome
+            },
         );
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, None);
         if let Some(group) = self.consumers.get_mut(id) {
             group.cancel_timer(member, MemberTimer::Join);
             group.cancel_timer(member, MemberTimer::Revocation);
-            group.set_timer(member, MemberTimer::Session, cx.now.plus_millis(join.session_timeout_ms));
-            group.set_timer(member, MemberTimer::Sync, cx.now.plus_millis(join.rebalance_timeout_ms));
+            group.set_timer(
+                member,
+                MemberTimer::Session,
+                cx.now.plus_millis(join.session_timeout_ms),
+            );
+            group.set_timer(
+                member,
+                MemberTimer::Sync,
+                cx.now.plus_millis(join.rebalance_timeout_ms),
+            );
         }
         self.reschedule_group_timer(id);
     }
@@ -364,8 +443,12 @@ impl GroupShard {
         sync: &SyncGroupParams,
     ) -> Result<(), ErrorCode> {
         let image = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId)?;
-        let (member, classic_member) =
-            classic::find_classic_member(image, &sync.member, sync.instance.as_deref(), sync.generation)?;
+        let (member, classic_member) = classic::find_classic_member(
+            image,
+            &sync.member,
+            sync.instance.as_deref(),
+            sync.generation,
+        )?;
         classic::check_sync_protocol(classic_member, sync)?;
         let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
         if classic::must_rejoin_before_sync(image, &sync.member) {
@@ -408,7 +491,8 @@ impl GroupShard {
         generation: i32,
     ) -> Result<(), ErrorCode> {
         let image = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId)?;
-        let (consumer_member, classic_member) = classic::find_classic_member(image, member, instance, generation)?;
+        let (consumer_member, classic_member) =
+            classic::find_classic_member(image, member, instance, generation)?;
         let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
         let until = cx.now.plus_millis(non_negative_ms(consumer_member.rebalance_timeout_ms));
         let must_rejoin = classic::must_rejoin(image, member);
@@ -422,7 +506,13 @@ impl GroupShard {
         if must_rejoin { Err(ErrorCode::RebalanceInProgress) } else { Ok(()) }
     }
 
-    fn set_member_timer_if_absent(&mut self, id: &Arc<str>, member: &Arc<str>, timer: MemberTimer, until: Instant) {
+    fn set_member_timer_if_absent(
+        &mut self,
+        id: &Arc<str>,
+        member: &Arc<str>,
+        timer: MemberTimer,
+        until: Instant,
+    ) {
         if let Some(group) = self.consumers.get_mut(id) {
             group.set_timer_if_absent(member, timer, until);
         }
@@ -441,11 +531,15 @@ impl GroupShard {
         let mut removed: Vec<Arc<str>> = Vec::new();
         let mut errors = Vec::new();
         for (member, instance) in members {
-            let found = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId).and_then(|image| {
-                let holder = instance.as_deref().filter(|_| member.is_empty());
-                let named = holder.and_then(|instance| image.static_member_id(instance)).unwrap_or(member);
-                classic::find_member(image, named, instance.as_deref()).map(|_| Arc::clone(named))
-            });
+            let found =
+                self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId).and_then(|image| {
+                    let holder = instance.as_deref().filter(|_| member.is_empty());
+                    let named = holder
+                        .and_then(|instance| image.static_member_id(instance))
+                        .unwrap_or(member);
+                    classic::find_member(image, named, instance.as_deref())
+                        .map(|_| Arc::clone(named))
+                });
             errors.push(found.as_ref().err().copied().unwrap_or(ErrorCode::None));
             removed.extend(found.ok().filter(|found| !removed.contains(found)));
         }
@@ -458,15 +552,28 @@ impl GroupShard {
                 GroupOperationResult { follow_ups, ..GroupOperationResult::default() },
             );
         }
-        let cause = format!("{} left", removed.iter().map(|member| &**member).collect::<Vec<_>>().join(", "));
+        let cause = format!(
+            "{} left",
+            removed.iter().map(|member| &**member).collect::<Vec<_>>().join(", ")
+        );
         self.remove_members(cx, context, id, &removed, &cause, follow_ups);
     }
 
     /// The tombstones of an empty consumer group that a classic one replaces.
     pub(in crate::group) fn consumer_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
-        let image = self.appended.group(id).map(|group| &group.consumer).filter(|image| !image.has_no_records());
-        let consumer = |record: ConsumerGroupRecord| GroupRecord::Consumer { group: Arc::clone(id), record };
-        image.map(ConsumerGroupImage::tombstones).unwrap_or_default().into_iter().map(consumer).collect()
+        let image = self
+            .appended
+            .group(id)
+            .map(|group| &group.consumer)
+            .filter(|image| !image.has_no_records());
+        let consumer =
+            |record: ConsumerGroupRecord| GroupRecord::Consumer { group: Arc::clone(id), record };
+        image
+            .map(ConsumerGroupImage::tombstones)
+            .unwrap_or_default()
+            .into_iter()
+            .map(consumer)
+            .collect()
     }
 }
 
@@ -490,16 +597,22 @@ fn heartbeat_response(
 
 fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
     let topics = partitions.iter().map(|(topic, numbers)| {
-        TopicPartitions::default().with_topic_id(topic.0).with_partitions(numbers.iter().copied().collect())
+        TopicPartitions::default()
+            .with_topic_id(topic.0)
+            .with_partitions(numbers.iter().copied().collect())
     });
     Assignment::default().with_topic_partitions(topics.collect())
 }
 
 /// The response to a rejected heartbeat.
-pub(crate) fn heartbeat_error_response(error: &GroupCoordinatorError) -> ConsumerGroupHeartbeatResponse {
+pub(crate) fn heartbeat_error_response(
+    error: &GroupCoordinatorError,
+) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
-        .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))
+        .with_error_message(
+            Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),
+        )
 }
 
 /// The response to a rejected SyncGroup.

@@ -10,10 +10,12 @@
 use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::reconcile::difference;
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, MemberReconciliationState, PartitionSet,
-    iter_partitions,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, MemberReconciliationState,
+    PartitionSet, iter_partitions,
 };
-use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError};
+use crate::group::consumer::update::{
+    ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError,
+};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
@@ -46,30 +48,47 @@ pub(crate) fn handle_heartbeat(
 ) -> Result<ConsumerHeartbeatResult, GroupCoordinatorError> {
     let config = update.env().config;
     let is_known = update.image().member(&heartbeat.member).is_some();
-    if heartbeat.epoch == 0 && !is_known && update.image().member_count() >= config.group_consumer_max_size {
+    if heartbeat.epoch == 0
+        && !is_known
+        && update.image().member_count() >= config.group_consumer_max_size
+    {
         let max_size = config.group_consumer_max_size;
-        let message = format!("The consumer group has reached its maximum capacity of {max_size} members.");
+        let message =
+            format!("The consumer group has reached its maximum capacity of {max_size} members.");
         return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
     }
     validate_member(update, heartbeat)?;
     let before = update.image().current_assignment(&heartbeat.member);
-    let has_changed = update.update_member(&heartbeat.member, updated_member(update.image(), heartbeat));
+    let has_changed =
+        update.update_member(&heartbeat.member, updated_member(update.image(), heartbeat));
     if has_changed || has_new_topics {
         update.refresh_subscriptions(has_changed, Some(heartbeat))?;
     }
     update.update_target_assignment();
-    let lacks =
-        |owned| is_assignment_unacknowledged(&before, &update.image().target_assignment(&heartbeat.member), owned);
+    let lacks = |owned| {
+        is_assignment_unacknowledged(
+            &before,
+            &update.image().target_assignment(&heartbeat.member),
+            owned,
+        )
+    };
     let is_acquiring = !has_waited && heartbeat.acknowledged_partitions().is_some_and(lacks);
     let current = if is_acquiring {
         before.clone()
     } else {
         update.reconcile_member(&heartbeat.member, heartbeat.owned.as_ref())
     };
-    let sends_assignment = heartbeat.epoch == 0 || heartbeat.has_all_fields() || current.assigned != before.assigned;
+    let sends_assignment =
+        heartbeat.epoch == 0 || heartbeat.has_all_fields() || current.assigned != before.assigned;
     let assignment = sends_assignment.then(|| current.assigned.clone());
     let has_state_changed = current != before;
-    Ok(ConsumerHeartbeatResult { epoch: current.epoch, assignment, current, has_state_changed, is_acquiring })
+    Ok(ConsumerHeartbeatResult {
+        epoch: current.epoch,
+        assignment,
+        current,
+        has_state_changed,
+        is_acquiring,
+    })
 }
 
 /// Whether partitions to revoke are missing only because the member has not taken them over yet. The Java client first
@@ -111,7 +130,8 @@ fn validate_member(
         None => Err(unknown_instance_error(instance)),
         Some(holder) if holder == heartbeat.member && joins => Ok(()),
         Some(holder) if joins => {
-            let is_classic = update.image().member(&holder).is_some_and(|member| member.classic.is_some());
+            let is_classic =
+                update.image().member(&holder).is_some_and(|member| member.classic.is_some());
             if !is_classic && !may_be_replaced(&update.image().current_assignment(&holder)) {
                 return Err(unreleased_instance_error(&holder, &heartbeat.member, instance));
             }
@@ -120,7 +140,11 @@ fn validate_member(
         }
         Some(holder) => {
             check_instance_owner(&holder, &heartbeat.member, instance)?;
-            check_epoch(&update.image().current_assignment(&holder), heartbeat.epoch, heartbeat.owned.as_ref())
+            check_epoch(
+                &update.image().current_assignment(&holder),
+                heartbeat.epoch,
+                heartbeat.owned.as_ref(),
+            )
         }
     }
 }
@@ -131,10 +155,17 @@ fn may_be_replaced(holder: &ConsumerMemberAssignment) -> bool {
 }
 
 fn unknown_member_error(member: &str) -> GroupCoordinatorError {
-    GroupCoordinatorError::new(ErrorCode::UnknownMemberId, format!("Member {member} is not a member of the group."))
+    GroupCoordinatorError::new(
+        ErrorCode::UnknownMemberId,
+        format!("Member {member} is not a member of the group."),
+    )
 }
 
-pub(in crate::group) fn unreleased_instance_error(holder: &str, member: &str, instance: &str) -> GroupCoordinatorError {
+pub(in crate::group) fn unreleased_instance_error(
+    holder: &str,
+    member: &str,
+    instance: &str,
+) -> GroupCoordinatorError {
     let message = format!(
         "Static member {member} with instance id {instance} cannot join the group because the instance id is owned by \
          {holder} member."
@@ -143,7 +174,10 @@ pub(in crate::group) fn unreleased_instance_error(holder: &str, member: &str, in
 }
 
 pub(in crate::group) fn unknown_instance_error(instance: &str) -> GroupCoordinatorError {
-    GroupCoordinatorError::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown."))
+    GroupCoordinatorError::new(
+        ErrorCode::UnknownMemberId,
+        format!("Instance id {instance} is unknown."),
+    )
 }
 
 pub(in crate::group) fn check_instance_owner(
@@ -154,7 +188,9 @@ pub(in crate::group) fn check_instance_owner(
     if holder == member {
         return Ok(());
     }
-    let message = format!("Static member {member} with instance id {instance} was fenced by member {holder}.");
+    let message = format!(
+        "Static member {member} with instance id {instance} was fenced by member {holder}."
+    );
     Err(GroupCoordinatorError::new(ErrorCode::FencedInstanceId, message))
 }
 
@@ -177,7 +213,8 @@ fn check_epoch(
         return fenced("greater");
     }
     let has_lost_response = || {
-        epoch == current.previous_epoch && owned.is_some_and(|owned| difference(owned, &current.assigned).is_empty())
+        epoch == current.previous_epoch
+            && owned.is_some_and(|owned| difference(owned, &current.assigned).is_empty())
     };
     if epoch < current.epoch && !has_lost_response() {
         return fenced("smaller");
@@ -186,8 +223,12 @@ fn check_epoch(
 }
 
 /// The member with the changes of a heartbeat.
-fn updated_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat) -> ConsumerGroupMember {
-    let mut member = image.member(&heartbeat.member).map(|member| (**member).clone()).unwrap_or_default();
+fn updated_member(
+    image: &ConsumerGroupImage,
+    heartbeat: &ConsumerHeartbeat,
+) -> ConsumerGroupMember {
+    let mut member =
+        image.member(&heartbeat.member).map(|member| (**member).clone()).unwrap_or_default();
     if image.member(&heartbeat.member).is_none() {
         member.rebalance_timeout_ms = -1;
     }
@@ -227,7 +268,8 @@ pub(crate) fn find_leaving_member_id(
         None if image.member(&heartbeat.member).is_some() => Ok(Arc::clone(&heartbeat.member)),
         None => Err(unknown_member_error(&heartbeat.member)),
         Some(instance) => {
-            let holder = image.static_member_id(instance).ok_or_else(|| unknown_instance_error(instance))?;
+            let holder =
+                image.static_member_id(instance).ok_or_else(|| unknown_instance_error(instance))?;
             check_instance_owner(holder, &heartbeat.member, instance)?;
             Ok(Arc::clone(holder))
         }
@@ -238,7 +280,8 @@ pub(crate) fn find_leaving_member_id(
 pub(crate) fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
     let current = update.image().current_assignment(id);
     // When it rejoins it may commit with any epoch, so its partitions count as assigned since epoch 0.
-    let assignment_epochs = iter_partitions(&current.assigned).map(|partition| (partition, 0)).collect();
+    let assignment_epochs =
+        iter_partitions(&current.assigned).map(|partition| (partition, 0)).collect();
     let current = ConsumerMemberAssignment {
         epoch: STATIC_LEAVE_EPOCH,
         pending_revocation: PartitionSet::new(),

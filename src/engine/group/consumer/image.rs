@@ -5,8 +5,8 @@
 //! partition counts. In an image from decisions no partition has two owners.
 
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch, MemberReconciliationState,
-    PartitionSet, ResolvedRegex, iter_partitions,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch,
+    MemberReconciliationState, PartitionSet, ResolvedRegex, iter_partitions,
 };
 use crate::group::insert_or_remove;
 use kafkarium_protocol::ids::TopicId;
@@ -95,7 +95,8 @@ impl ConsumerGroupImage {
 
     /// The static member of a `group.instance.id`.
     pub(crate) fn static_member_id(&self, instance: &str) -> Option<&Arc<str>> {
-        let found = self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance));
+        let found =
+            self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance));
         found.map(|(id, _)| id)
     }
 
@@ -119,7 +120,11 @@ impl ConsumerGroupImage {
     }
 
     /// The epoch in which a member got a partition that it owns or has to revoke.
-    pub(crate) fn partition_assignment_epoch(&self, member: &str, partition: (TopicId, i32)) -> Option<i32> {
+    pub(crate) fn partition_assignment_epoch(
+        &self,
+        member: &str,
+        partition: (TopicId, i32),
+    ) -> Option<i32> {
         self.assignments.get(member)?.assignment_epochs.get(&partition).copied()
     }
 
@@ -129,7 +134,9 @@ impl ConsumerGroupImage {
     }
 
     /// The regular expressions that members subscribe to, and their topics.
-    pub(crate) fn resolved_regexes(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<ResolvedRegex>)> {
+    pub(crate) fn resolved_regexes(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<str>, &Arc<ResolvedRegex>)> {
         self.regexes.iter()
     }
 
@@ -141,7 +148,8 @@ impl ConsumerGroupImage {
     /// Whether a member has its target assignment.
     pub(crate) fn is_member_reconciled(&self, member: &str) -> bool {
         self.assignments.get(member).is_some_and(|current| {
-            current.state == MemberReconciliationState::Stable && current.epoch == self.target_epoch()
+            current.state == MemberReconciliationState::Stable
+                && current.epoch == self.target_epoch()
         })
     }
 
@@ -165,11 +173,15 @@ impl ConsumerGroupImage {
 
     fn is_member_subscribed(&self, member: &ConsumerGroupMember, topic: &str) -> bool {
         let by_regex = || member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
-        member.topics.contains(topic) || by_regex().is_some_and(|resolved| resolved.topics.contains(topic))
+        member.topics.contains(topic)
+            || by_regex().is_some_and(|resolved| resolved.topics.contains(topic))
     }
 
     /// The names of all topics that a member subscribes to.
-    pub(crate) fn member_topics<'a>(&'a self, member: &'a ConsumerGroupMember) -> impl Iterator<Item = &'a Arc<str>> {
+    pub(crate) fn member_topics<'a>(
+        &'a self,
+        member: &'a ConsumerGroupMember,
+    ) -> impl Iterator<Item = &'a Arc<str>> {
         let by_regex = member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
         member.topics.iter().chain(by_regex.into_iter().flat_map(|resolved| &resolved.topics))
     }
@@ -177,10 +189,20 @@ impl ConsumerGroupImage {
     /// The tombstones of all its records.
     pub(crate) fn tombstones(&self) -> Vec<ConsumerGroupRecord> {
         let mut records = Vec::new();
-        records.extend(self.assignments.keys().map(|member| ConsumerGroupRecord::Current(Arc::clone(member), None)));
-        records.extend(self.targets.keys().map(|member| ConsumerGroupRecord::Target(Arc::clone(member), None)));
-        records.extend(self.members.keys().map(|member| ConsumerGroupRecord::Member(Arc::clone(member), None)));
-        records.extend(self.regexes.keys().map(|regex| ConsumerGroupRecord::Regex(Arc::clone(regex), None)));
+        records.extend(
+            self.assignments
+                .keys()
+                .map(|member| ConsumerGroupRecord::Current(Arc::clone(member), None)),
+        );
+        records.extend(
+            self.targets.keys().map(|member| ConsumerGroupRecord::Target(Arc::clone(member), None)),
+        );
+        records.extend(
+            self.members.keys().map(|member| ConsumerGroupRecord::Member(Arc::clone(member), None)),
+        );
+        records.extend(
+            self.regexes.keys().map(|regex| ConsumerGroupRecord::Regex(Arc::clone(regex), None)),
+        );
         records.push(ConsumerGroupRecord::TargetEpoch(None));
         records.push(ConsumerGroupRecord::Epoch(None));
         records
@@ -192,9 +214,15 @@ impl ConsumerGroupImage {
             ConsumerGroupRecord::Epoch(epoch) => self.epoch = *epoch,
             ConsumerGroupRecord::TopicPartitions => {}
             ConsumerGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ConsumerGroupRecord::Member(member, value) => insert_or_remove(&mut self.members, member, value.as_ref()),
-            ConsumerGroupRecord::Target(member, value) => insert_or_remove(&mut self.targets, member, value.as_ref()),
-            ConsumerGroupRecord::Regex(regex, value) => insert_or_remove(&mut self.regexes, regex, value.as_ref()),
+            ConsumerGroupRecord::Member(member, value) => {
+                insert_or_remove(&mut self.members, member, value.as_ref())
+            }
+            ConsumerGroupRecord::Target(member, value) => {
+                insert_or_remove(&mut self.targets, member, value.as_ref())
+            }
+            ConsumerGroupRecord::Regex(regex, value) => {
+                insert_or_remove(&mut self.regexes, regex, value.as_ref())
+            }
             ConsumerGroupRecord::Current(member, value) => {
                 let before = self.assignments.get(member).cloned();
                 for key in before.iter().flat_map(|current| held_partitions(current)) {
@@ -226,10 +254,15 @@ mod tests {
     const TOPIC: TopicId = TopicId(Uuid::from_u128(1));
 
     fn assignment_record(member: &str, numbers: &[i32]) -> ConsumerGroupRecord {
-        let assigned = PartitionSet::from([(TOPIC, numbers.iter().copied().collect::<BTreeSet<i32>>())]);
+        let assigned =
+            PartitionSet::from([(TOPIC, numbers.iter().copied().collect::<BTreeSet<i32>>())]);
         ConsumerGroupRecord::Current(
             Arc::from(member),
-            Some(ConsumerMemberAssignment { epoch: 1, assigned, ..ConsumerMemberAssignment::default() }),
+            Some(ConsumerMemberAssignment {
+                epoch: 1,
+                assigned,
+                ..ConsumerMemberAssignment::default()
+            }),
         )
     }
 

@@ -8,8 +8,8 @@ use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
 use crate::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{
-    ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch,
-    MemberReconciliationState, iter_partitions,
+    ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment,
+    GroupEpoch, MemberReconciliationState, iter_partitions,
 };
 use crate::group::consumer::update::{ConsumerGroupUpdater, GroupCoordinatorError};
 use crate::group::member::ClassicGroupMember;
@@ -29,11 +29,15 @@ const ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-stic
 ///
 /// # Errors
 /// `GROUP_ID_NOT_FOUND`: no consumer group has that name.
-pub(crate) fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), GroupCoordinatorError> {
+pub(crate) fn check_upgrade(
+    group: &ClassicGroup,
+    config: &ClusterConfig,
+) -> Result<(), GroupCoordinatorError> {
     let policy = config.group_consumer_migration_policy;
-    let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Upgrade)
-        && group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE)
-        && group.members().count() <= config.group_consumer_max_size;
+    let is_allowed =
+        matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Upgrade)
+            && group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE)
+            && group.members().count() <= config.group_consumer_max_size;
     if is_allowed {
         return Ok(());
     }
@@ -48,7 +52,10 @@ pub(crate) fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Res
 /// # Errors
 /// `GROUP_ID_NOT_FOUND` if a member's subscription cannot be read, or if a custom assignor gave it data, which the
 /// coordinator's assignors ignore (`ConsumerGroup.fromClassicGroup`).
-pub(crate) fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Result<(), GroupCoordinatorError> {
+pub(crate) fn upgrade(
+    update: &mut ConsumerGroupUpdater,
+    group: &ClassicGroup,
+) -> Result<(), GroupCoordinatorError> {
     // librdkafka sends data with `cooperative-sticky`, too.
     let is_custom = group.protocol().is_none_or(|name| !ASSIGNORS.contains(&&**name));
     if is_custom && group.members().any(|member| has_user_data(member.assignment.clone())) {
@@ -62,14 +69,19 @@ pub(crate) fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -
     update.delete_classic_group();
     let epoch = group.generation();
     update.push_record(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
-    let assignments = group.members().map(|member| read_assignment(&member.assignment, update.env().metadata));
-    let mut taken: BTreeSet<(TopicId, i32)> =
-        assignments.flat_map(|assignments| iter_partitions(&assignments).collect::<Vec<_>>()).collect();
+    let assignments =
+        group.members().map(|member| read_assignment(&member.assignment, update.env().metadata));
+    let mut taken: BTreeSet<(TopicId, i32)> = assignments
+        .flat_map(|assignments| iter_partitions(&assignments).collect::<Vec<_>>())
+        .collect();
     for member in group.members() {
-        let metadata =
-            group.protocol().map(|protocol| member.protocol_metadata(protocol)).filter(|metadata| !metadata.is_empty());
-        let metadata =
-            metadata.or_else(|| member.protocols.first().map(|(_, metadata)| metadata.clone())).unwrap_or_default();
+        let metadata = group
+            .protocol()
+            .map(|protocol| member.protocol_metadata(protocol))
+            .filter(|metadata| !metadata.is_empty());
+        let metadata = metadata
+            .or_else(|| member.protocols.first().map(|(_, metadata)| metadata.clone()))
+            .unwrap_or_default();
         let subscription = decode_subscription(metadata).ok_or_else(|| {
             let message = format!(
                 "Cannot upgrade the classic group {} to consumer group because the embedded consumer protocol is \
@@ -80,7 +92,9 @@ pub(crate) fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -
         })?;
         let mut assigned = read_assignment(&member.assignment, update.env().metadata);
         // A cooperative member reads the partitions that it owned until it rejoins, whatever its new assignment is.
-        for (topic, number) in iter_partitions(&to_topic_ids(&subscription.owned, update.env().metadata)) {
+        for (topic, number) in
+            iter_partitions(&to_topic_ids(&subscription.owned, update.env().metadata))
+        {
             if taken.insert((topic, number)) {
                 assigned.entry(topic).or_default().insert(number);
             }
@@ -89,7 +103,9 @@ pub(crate) fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -
             epoch,
             previous_epoch: epoch,
             state: MemberReconciliationState::Stable,
-            assignment_epochs: iter_partitions(&assigned).map(|partition| (partition, epoch)).collect(),
+            assignment_epochs: iter_partitions(&assigned)
+                .map(|partition| (partition, epoch))
+                .collect(),
             assigned: assigned.clone(),
             ..ConsumerMemberAssignment::default()
         };
@@ -125,10 +141,15 @@ fn classic_member_metadata(member: &ClassicGroupMember) -> ClassicMemberMetadata
 
 /// Whether a consumer group becomes a classic one without some of its members: others are left, and all of them use the
 /// classic protocol.
-pub(crate) fn should_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
+pub(crate) fn should_downgrade(
+    image: &ConsumerGroupImage,
+    without: &[Arc<str>],
+    config: &ClusterConfig,
+) -> bool {
     let policy = config.group_consumer_migration_policy;
     let mut left = image.members().filter(|(id, _)| !without.contains(id)).peekable();
-    let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Downgrade);
+    let is_allowed =
+        matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Downgrade);
     is_allowed
         && left.peek().is_some()
         && image.member_count() - without.len() <= config.group_max_size
@@ -152,20 +173,22 @@ pub(crate) fn downgrade_records(
         .filter_map(|(id, member)| Some((id, &**member, member.classic.as_ref()?)))
         .collect();
     let protocol = common_protocol(&left);
-    let member = |(id, member, classic): &(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)| {
-        let supported = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
-        let subscription = supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
-        ClassicGroupMemberRecord {
-            member: Arc::clone(id),
-            instance: member.instance.clone(),
-            client_id: Arc::clone(&member.client_id),
-            client_host: Arc::clone(&member.client_host),
-            rebalance_timeout_ms: member.rebalance_timeout_ms,
-            session_timeout_ms: classic.session_timeout_ms,
-            subscription,
-            assignment: write_assignment(&image.current_assignment(id).assigned, env.metadata),
-        }
-    };
+    let member =
+        |(id, member, classic): &(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)| {
+            let supported =
+                classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
+            let subscription = supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
+            ClassicGroupMemberRecord {
+                member: Arc::clone(id),
+                instance: member.instance.clone(),
+                client_id: Arc::clone(&member.client_id),
+                client_host: Arc::clone(&member.client_host),
+                rebalance_timeout_ms: member.rebalance_timeout_ms,
+                session_timeout_ms: classic.session_timeout_ms,
+                subscription,
+                assignment: write_assignment(&image.current_assignment(id).assigned, env.metadata),
+            }
+        };
     let value = ClassicGroupMetadata {
         protocol_type: Arc::from(CONSUMER_PROTOCOL_TYPE),
         generation: image.epoch(),
@@ -179,10 +202,16 @@ pub(crate) fn downgrade_records(
 }
 
 /// The first protocol of the first member that all members support.
-fn common_protocol(members: &[(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)]) -> Option<Arc<str>> {
-    let supports =
-        |classic: &ClassicMemberMetadata, name: &Arc<str>| classic.protocols.iter().any(|(other, _)| other == name);
+fn common_protocol(
+    members: &[(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)],
+) -> Option<Arc<str>> {
+    let supports = |classic: &ClassicMemberMetadata, name: &Arc<str>| {
+        classic.protocols.iter().any(|(other, _)| other == name)
+    };
     let (_, _, first) = members.first()?;
     let names = first.protocols.iter().map(|(name, _): &(Arc<str>, Bytes)| name);
-    names.into_iter().find(|name| members.iter().all(|(_, _, classic)| supports(classic, name))).cloned()
+    names
+        .into_iter()
+        .find(|name| members.iter().all(|(_, _, classic)| supports(classic, name)))
+        .cloned()
 }

@@ -5,7 +5,8 @@
 //! partition has two owners.
 
 use crate::group::consumer::record::{
-    AssignmentEpochs, ConsumerMemberAssignment, MemberReconciliationState, PartitionSet, iter_partitions,
+    AssignmentEpochs, ConsumerMemberAssignment, MemberReconciliationState, PartitionSet,
+    iter_partitions,
 };
 use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeSet;
@@ -25,13 +26,19 @@ impl AssignmentReconciler<'_> {
     /// The member's state after the step; unchanged if it has to wait.
     pub(crate) fn reconcile(&self, current: &ConsumerMemberAssignment) -> ConsumerMemberAssignment {
         match current.state {
-            MemberReconciliationState::Stable if current.epoch == self.target_epoch => current.clone(),
-            MemberReconciliationState::UnrevokedPartitions if self.still_owns(&current.pending_revocation) => {
+            MemberReconciliationState::Stable if current.epoch == self.target_epoch => {
+                current.clone()
+            }
+            MemberReconciliationState::UnrevokedPartitions
+                if self.still_owns(&current.pending_revocation) =>
+            {
                 current.clone()
             }
             MemberReconciliationState::Stable
             | MemberReconciliationState::UnreleasedPartitions
-            | MemberReconciliationState::UnrevokedPartitions => self.next_assignment(current, current.epoch),
+            | MemberReconciliationState::UnrevokedPartitions => {
+                self.next_assignment(current, current.epoch)
+            }
             MemberReconciliationState::Unknown => self.next_assignment(current, self.target_epoch),
         }
     }
@@ -39,15 +46,23 @@ impl AssignmentReconciler<'_> {
     /// Whether the member still owns any of these. If it did not report its partitions, it may.
     fn still_owns(&self, partitions: &PartitionSet) -> bool {
         let Some(owned) = self.owned else { return true };
-        partitions.iter().any(|(topic, numbers)| owned.get(topic).is_some_and(|has| !has.is_disjoint(numbers)))
+        partitions
+            .iter()
+            .any(|(topic, numbers)| owned.get(topic).is_some_and(|has| !has.is_disjoint(numbers)))
     }
 
-    fn next_assignment(&self, current: &ConsumerMemberAssignment, epoch: i32) -> ConsumerMemberAssignment {
+    fn next_assignment(
+        &self,
+        current: &ConsumerMemberAssignment,
+        epoch: i32,
+    ) -> ConsumerMemberAssignment {
         let retained = intersection(&current.assigned, self.target);
         let to_revoke = difference(&current.assigned, self.target);
         if !to_revoke.is_empty() && self.still_owns(&to_revoke) {
-            let assignment_epochs =
-                self.assignment_epochs(current, iter_partitions(&retained).chain(iter_partitions(&to_revoke)));
+            let assignment_epochs = self.assignment_epochs(
+                current,
+                iter_partitions(&retained).chain(iter_partitions(&to_revoke)),
+            );
             return ConsumerMemberAssignment {
                 epoch,
                 previous_epoch: current.epoch,
@@ -57,8 +72,8 @@ impl AssignmentReconciler<'_> {
                 assignment_epochs,
             };
         }
-        let (free, is_waiting) =
-            self.unowned_partitions(&difference(self.target, &retained), &current.pending_revocation);
+        let (free, is_waiting) = self
+            .unowned_partitions(&difference(self.target, &retained), &current.pending_revocation);
         let mut assigned = retained;
         for (topic, numbers) in free {
             assigned.entry(topic).or_default().extend(numbers);
@@ -84,20 +99,29 @@ impl AssignmentReconciler<'_> {
         partitions: impl Iterator<Item = (TopicId, i32)>,
     ) -> AssignmentEpochs {
         let had = |(topic, number): (TopicId, i32)| {
-            let is_retained = current.assigned.get(&topic).is_some_and(|numbers| numbers.contains(&number));
+            let is_retained =
+                current.assigned.get(&topic).is_some_and(|numbers| numbers.contains(&number));
             current.assignment_epochs.get(&(topic, number)).copied().filter(|_| is_retained)
         };
-        partitions.map(|partition| (partition, had(partition).unwrap_or(self.target_epoch))).collect()
+        partitions
+            .map(|partition| (partition, had(partition).unwrap_or(self.target_epoch)))
+            .collect()
     }
 
     /// The missing partitions that no other member owns, and whether there are others.
-    fn unowned_partitions(&self, missing: &PartitionSet, revoked: &PartitionSet) -> (PartitionSet, bool) {
+    fn unowned_partitions(
+        &self,
+        missing: &PartitionSet,
+        revoked: &PartitionSet,
+    ) -> (PartitionSet, bool) {
         let mut free = PartitionSet::new();
         let mut is_waiting = false;
         for (topic, numbers) in missing {
-            let is_revoked = |number| revoked.get(topic).is_some_and(|numbers| numbers.contains(number));
-            let (held, found): (BTreeSet<i32>, BTreeSet<i32>) =
-                numbers.iter().partition(|number| (self.is_held)(*topic, **number) && !is_revoked(number));
+            let is_revoked =
+                |number| revoked.get(topic).is_some_and(|numbers| numbers.contains(number));
+            let (held, found): (BTreeSet<i32>, BTreeSet<i32>) = numbers
+                .iter()
+                .partition(|number| (self.is_held)(*topic, **number) && !is_revoked(number));
             is_waiting |= !held.is_empty();
             if !found.is_empty() {
                 free.insert(*topic, found);
@@ -136,7 +160,11 @@ mod tests {
 
     fn partition_set(numbers: &[i32]) -> PartitionSet {
         let numbers: BTreeSet<i32> = numbers.iter().copied().collect();
-        if numbers.is_empty() { PartitionSet::new() } else { PartitionSet::from([(TOPIC, numbers)]) }
+        if numbers.is_empty() {
+            PartitionSet::new()
+        } else {
+            PartitionSet::from([(TOPIC, numbers)])
+        }
     }
 
     fn stable(epoch: i32, numbers: &[i32]) -> ConsumerMemberAssignment {
@@ -164,16 +192,28 @@ mod tests {
         let owned = owned.map(partition_set);
         let is_held = |_: TopicId, number: i32| held.contains(&number);
         let target = partition_set(target);
-        AssignmentReconciler { target_epoch, target: &target, owned: owned.as_ref(), is_held: &is_held }
-            .reconcile(current)
+        AssignmentReconciler {
+            target_epoch,
+            target: &target,
+            owned: owned.as_ref(),
+            is_held: &is_held,
+        }
+        .reconcile(current)
     }
 
     #[test]
     fn a_new_member_gets_free_partitions_and_waits_for_the_rest() {
         let joined = step(&ConsumerMemberAssignment::default(), 3, &[0, 1], Some(&[]), &[1]);
-        assert_eq!((joined.epoch, joined.state), (3, MemberReconciliationState::UnreleasedPartitions));
+        assert_eq!(
+            (joined.epoch, joined.state),
+            (3, MemberReconciliationState::UnreleasedPartitions)
+        );
         assert_eq!(joined.assigned, partition_set(&[0]));
-        assert_eq!(step(&joined, 3, &[0, 1], None, &[0, 1]).assigned, partition_set(&[0]), "still not free");
+        assert_eq!(
+            step(&joined, 3, &[0, 1], None, &[0, 1]).assigned,
+            partition_set(&[0]),
+            "still not free"
+        );
         let done = step(&joined, 3, &[0, 1], None, &[0]);
         assert_eq!(
             (done.epoch, done.state, done.assigned),
@@ -184,14 +224,26 @@ mod tests {
     #[test]
     fn revocation_comes_first_and_keeps_the_epoch() {
         let revoking = step(&stable(3, &[0, 1]), 4, &[0, 2], None, &[0, 1]);
-        assert_eq!((revoking.epoch, revoking.state), (3, MemberReconciliationState::UnrevokedPartitions));
-        assert_eq!((&revoking.assigned, &revoking.pending_revocation), (&partition_set(&[0]), &partition_set(&[1])));
+        assert_eq!(
+            (revoking.epoch, revoking.state),
+            (3, MemberReconciliationState::UnrevokedPartitions)
+        );
+        assert_eq!(
+            (&revoking.assigned, &revoking.pending_revocation),
+            (&partition_set(&[0]), &partition_set(&[1]))
+        );
         // It did not report its partitions, or still owns it.
         assert_eq!(step(&revoking, 4, &[0, 2], None, &[0, 1]), revoking);
         assert_eq!(step(&revoking, 4, &[0, 2], Some(&[0, 1]), &[0, 1]), revoking);
         let done = step(&revoking, 4, &[0, 2], Some(&[0]), &[0, 1]);
-        assert_eq!((done.epoch, done.previous_epoch, done.state), (4, 3, MemberReconciliationState::Stable));
-        assert_eq!((done.assigned, done.pending_revocation), (partition_set(&[0, 2]), partition_set(&[])));
+        assert_eq!(
+            (done.epoch, done.previous_epoch, done.state),
+            (4, 3, MemberReconciliationState::Stable)
+        );
+        assert_eq!(
+            (done.assigned, done.pending_revocation),
+            (partition_set(&[0, 2]), partition_set(&[]))
+        );
         assert_eq!(
             (revoking.assignment_epochs, done.assignment_epochs),
             (epoch_map(&[(0, 3), (1, 3)]), epoch_map(&[(0, 3), (2, 4)]))
@@ -206,7 +258,11 @@ mod tests {
             (done.epoch, done.state, done.assigned),
             (5, MemberReconciliationState::Stable, partition_set(&[0, 1]))
         );
-        assert_eq!(done.assignment_epochs, epoch_map(&[(0, 3), (1, 5)]), "what it read before is over");
+        assert_eq!(
+            done.assignment_epochs,
+            epoch_map(&[(0, 3), (1, 5)]),
+            "what it read before is over"
+        );
     }
 
     #[test]

@@ -5,8 +5,8 @@
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length, put_compact_string,
-    put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length,
+    put_compact_string, put_varint,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
@@ -154,8 +154,15 @@ pub enum ConsumerGroupRecord {
 
 impl ConsumerGroupRecord {
     /// The record types, with which keys begin.
-    pub const KINDS: [i16; 7] =
-        [EPOCH_KEY, PARTITIONS_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, REGEX_KEY];
+    pub const KINDS: [i16; 7] = [
+        EPOCH_KEY,
+        PARTITIONS_KEY,
+        MEMBER_KEY,
+        TARGET_EPOCH_KEY,
+        TARGET_KEY,
+        CURRENT_KEY,
+        REGEX_KEY,
+    ];
 
     pub(crate) fn encode_key(&self, group: &str) -> Bytes {
         let (kind, name) = match self {
@@ -186,7 +193,9 @@ impl ConsumerGroupRecord {
                 write_partitions(&mut to, value.as_ref()?, None);
                 put_varint(&mut to, 0);
             }
-            ConsumerGroupRecord::Current(_, value) => write_current_assignment(&mut to, value.as_ref()?),
+            ConsumerGroupRecord::Current(_, value) => {
+                write_current_assignment(&mut to, value.as_ref()?)
+            }
             ConsumerGroupRecord::Regex(_, value) => {
                 let value = value.as_ref()?;
                 write_names(&mut to, &value.topics);
@@ -207,21 +216,32 @@ impl ConsumerGroupRecord {
         key: &mut CoordinatorRecordFieldReader,
         value: Option<&[u8]>,
     ) -> Result<ConsumerGroupRecord, CoordinatorDecodeError> {
-        let mut value =
-            value.map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+        let mut value = value
+            .map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0))
+            .transpose()?
+            .map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => ConsumerGroupRecord::Epoch(from.map(read_epoch).transpose()?),
             PARTITIONS_KEY => ConsumerGroupRecord::TopicPartitions,
-            MEMBER_KEY => ConsumerGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
-            TARGET_EPOCH_KEY => ConsumerGroupRecord::TargetEpoch(from.map(read_target_epoch).transpose()?),
-            TARGET_KEY => {
-                ConsumerGroupRecord::Target(key.read_string()?, from.map(read_target_assignment).transpose()?)
+            MEMBER_KEY => {
+                ConsumerGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?)
             }
-            CURRENT_KEY => {
-                ConsumerGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
+            TARGET_EPOCH_KEY => {
+                ConsumerGroupRecord::TargetEpoch(from.map(read_target_epoch).transpose()?)
             }
-            REGEX_KEY => ConsumerGroupRecord::Regex(key.read_string()?, from.map(read_resolved_regex).transpose()?),
+            TARGET_KEY => ConsumerGroupRecord::Target(
+                key.read_string()?,
+                from.map(read_target_assignment).transpose()?,
+            ),
+            CURRENT_KEY => ConsumerGroupRecord::Current(
+                key.read_string()?,
+                from.map(read_current_assignment).transpose()?,
+            ),
+            REGEX_KEY => ConsumerGroupRecord::Regex(
+                key.read_string()?,
+                from.map(read_resolved_regex).transpose()?,
+            ),
             _ => return Err(CoordinatorDecodeError),
         })
     }
@@ -314,7 +334,9 @@ fn write_current_assignment(to: &mut BytesMut, value: &ConsumerMemberAssignment)
     put_varint(to, 0);
 }
 
-fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
+fn read_epoch(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<GroupEpoch, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     let mut metadata_hash = 0;
     for (tag, bytes) in from.read_tagged_fields()? {
@@ -328,10 +350,14 @@ fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<GroupEpoch, Coo
 pub(in crate::group) fn read_names(
     from: &mut CoordinatorRecordFieldReader,
 ) -> Result<BTreeSet<Arc<str>>, CoordinatorDecodeError> {
-    (0..from.read_array_length()?.ok_or(CoordinatorDecodeError)?).map(|_| from.read_string()).collect()
+    (0..from.read_array_length()?.ok_or(CoordinatorDecodeError)?)
+        .map(|_| from.read_string())
+        .collect()
 }
 
-fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<ConsumerGroupMember, CoordinatorDecodeError> {
+fn read_member(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<ConsumerGroupMember, CoordinatorDecodeError> {
     let mut member = ConsumerGroupMember {
         instance: from.read_nullable_string()?,
         rack: from.read_nullable_string()?,
@@ -345,7 +371,8 @@ fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<ConsumerGroupM
     };
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
-            member.classic = read_classic_metadata(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
+            member.classic =
+                read_classic_metadata(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
         }
     }
     Ok(member)
@@ -374,13 +401,16 @@ pub(in crate::group) fn read_partitions(
 ) -> Result<PartitionSet, CoordinatorDecodeError> {
     let mut partitions = PartitionSet::new();
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
-        let id = TopicId(Uuid::from_slice(from.take_slice(16)?).map_err(|_| CoordinatorDecodeError)?);
+        let id =
+            TopicId(Uuid::from_slice(from.take_slice(16)?).map_err(|_| CoordinatorDecodeError)?);
         let numbers = read_numbers(from)?;
         for (tag, bytes) in from.read_tagged_fields()? {
             if tag == 0 {
-                let epochs = read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
+                let epochs =
+                    read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
                 if epochs.len() == numbers.len() {
-                    assignment_epochs.extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
+                    assignment_epochs
+                        .extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
                 }
             }
         }
@@ -397,13 +427,17 @@ pub(in crate::group) fn read_numbers(
     (0..from.read_array_length()?.ok_or(CoordinatorDecodeError)?).map(|_| from.read_i32()).collect()
 }
 
-fn read_target_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<i32, CoordinatorDecodeError> {
+fn read_target_epoch(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<i32, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     from.skip_tagged_fields()?;
     Ok(epoch)
 }
 
-fn read_target_assignment(from: &mut CoordinatorRecordFieldReader) -> Result<PartitionSet, CoordinatorDecodeError> {
+fn read_target_assignment(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<PartitionSet, CoordinatorDecodeError> {
     let partitions = read_partitions(from, &mut AssignmentEpochs::new())?;
     from.skip_tagged_fields()?;
     Ok(partitions)
@@ -423,14 +457,22 @@ fn read_current_assignment(
     };
     from.skip_tagged_fields()?;
     // Releases before 4.3 did not write them.
-    for partition in iter_partitions(&current.assigned).chain(iter_partitions(&current.pending_revocation)) {
+    for partition in
+        iter_partitions(&current.assigned).chain(iter_partitions(&current.pending_revocation))
+    {
         current.assignment_epochs.entry(partition).or_insert(current.epoch.max(0));
     }
     Ok(current)
 }
 
-fn read_resolved_regex(from: &mut CoordinatorRecordFieldReader) -> Result<ResolvedRegex, CoordinatorDecodeError> {
-    let regex = ResolvedRegex { topics: read_names(from)?, version: from.read_i64()?, at_ms: from.read_i64()? };
+fn read_resolved_regex(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<ResolvedRegex, CoordinatorDecodeError> {
+    let regex = ResolvedRegex {
+        topics: read_names(from)?,
+        version: from.read_i64()?,
+        at_ms: from.read_i64()?,
+    };
     from.skip_tagged_fields()?;
     Ok(regex)
 }
@@ -461,7 +503,10 @@ mod tests {
     fn sample_records() -> Vec<ConsumerGroupRecord> {
         let classic = ClassicMemberMetadata {
             session_timeout_ms: 10_000,
-            protocols: vec![(Arc::from("range"), Bytes::from(vec![7; 200])), (Arc::from("other"), Bytes::new())],
+            protocols: vec![
+                (Arc::from("range"), Bytes::from(vec![7; 200])),
+                (Arc::from("other"), Bytes::new()),
+            ],
         };
         let current = ConsumerMemberAssignment {
             epoch: 5,
@@ -474,7 +519,8 @@ mod tests {
                 ((TopicId(Uuid::from_u128(7)), 300), 5),
             ]),
         };
-        let regex = ResolvedRegex { topics: BTreeSet::from([Arc::from("t")]), version: 12, at_ms: 99 };
+        let regex =
+            ResolvedRegex { topics: BTreeSet::from([Arc::from("t")]), version: 12, at_ms: 99 };
         let name = || Arc::from("m-1");
         vec![
             ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 0 })),
@@ -511,7 +557,11 @@ mod tests {
             }
             for cut in 0..value.as_ref().map_or(0, Bytes::len) {
                 let cut_value = value.as_ref().map(|value| &value[..cut]);
-                assert_eq!(GroupRecord::decode(&key, cut_value), Err(CoordinatorDecodeError), "{record:?} at {cut}");
+                assert_eq!(
+                    GroupRecord::decode(&key, cut_value),
+                    Err(CoordinatorDecodeError),
+                    "{record:?} at {cut}"
+                );
             }
         }
     }
@@ -520,7 +570,10 @@ mod tests {
     fn the_bytes_are_kafkas() {
         let epoch = ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 2 }));
         assert_eq!(epoch.encode_key("g")[..], [0, 3, 0, 1, b'g']);
-        assert_eq!(epoch.encode_value().expect("a value")[..], [0, 0, 0, 0, 0, 10, 1, 0, 8, 0, 0, 0, 0, 0, 0, 0, 2]);
+        assert_eq!(
+            epoch.encode_value().expect("a value")[..],
+            [0, 0, 0, 0, 0, 10, 1, 0, 8, 0, 0, 0, 0, 0, 0, 0, 2]
+        );
         let target = ConsumerGroupRecord::Target(Arc::from("m"), Some(partitions()));
         assert_eq!(target.encode_key("g")[..], [0, 7, 0, 1, b'g', 0, 1, b'm']);
         let mut value = vec![0, 0, 2];
@@ -532,7 +585,10 @@ mod tests {
             Some(ConsumerMemberAssignment { epoch: -2, ..ConsumerMemberAssignment::default() }),
         );
         assert_eq!(current.encode_key("g")[..2], [0, 8]);
-        assert_eq!(current.encode_value().expect("a value")[..], [0, 0, 255, 255, 255, 254, 0, 0, 0, 0, 0, 1, 1, 0]);
+        assert_eq!(
+            current.encode_value().expect("a value")[..],
+            [0, 0, 255, 255, 255, 254, 0, 0, 0, 0, 0, 1, 1, 0]
+        );
         let topic = TopicId(Uuid::from_u128(7));
         let with_epochs = ConsumerMemberAssignment {
             epoch: 5,
@@ -548,12 +604,20 @@ mod tests {
         assert_eq!(with_epochs.encode_value().expect("a value")[..], value);
         // Releases before 4.3 have no assignment epochs: the member's epoch counts.
         let read = GroupRecord::decode(&with_epochs.encode_key("g"), Some(&without_epochs));
-        let Ok(Some(GroupRecord::Consumer { record: ConsumerGroupRecord::Current(_, Some(read)), .. })) = read else {
+        let Ok(Some(GroupRecord::Consumer {
+            record: ConsumerGroupRecord::Current(_, Some(read)),
+            ..
+        })) = read
+        else {
             panic!("{read:?}")
         };
         assert_eq!(read.assignment_epochs, AssignmentEpochs::from([((topic, 2), 5)]));
-        let value = ConsumerGroupRecord::Member(Arc::from("m"), Some(member(None))).encode_value().expect("a value");
-        let mut expected = vec![0, 0, 2, b'i', 0, 2, b'c', 3, b'/', b'h', 3, 2, b'a', 2, b'b', 4, b'x', b'.', b'*'];
+        let value = ConsumerGroupRecord::Member(Arc::from("m"), Some(member(None)))
+            .encode_value()
+            .expect("a value");
+        let mut expected = vec![
+            0, 0, 2, b'i', 0, 2, b'c', 3, b'/', b'h', 3, 2, b'a', 2, b'b', 4, b'x', b'.', b'*',
+        ];
         expected.extend(300_000_i32.to_be_bytes());
         expected.extend([0, 0]);
         assert_eq!(value[..], expected);

@@ -12,7 +12,10 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// The error message.
-pub(crate) fn matching_topics(expression: &str, metadata: &MetadataImage) -> Result<BTreeSet<Arc<str>>, String> {
+pub(crate) fn matching_topics(
+    expression: &str,
+    metadata: &MetadataImage,
+) -> Result<BTreeSet<Arc<str>>, String> {
     let compiled = pattern::compile_full_match(expression)?;
     let is_match = |name: &&String| !is_internal(name) && compiled.is_match(name);
     Ok(metadata.topic_ids.keys().filter(is_match).map(|name| Arc::from(name.as_str())).collect())
@@ -30,7 +33,8 @@ mod tests {
         for (name, number) in ["orders", "orders-eu", "bills", OFFSETS_TOPIC].iter().zip(1..) {
             metadata.topic_ids.insert((*name).to_owned(), TopicId(Uuid::from_u128(number)));
         }
-        matching_topics(expression, &metadata).map(|names| names.iter().map(|name| name.to_string()).collect())
+        matching_topics(expression, &metadata)
+            .map(|names| names.iter().map(|name| name.to_string()).collect())
     }
 
     #[test]

@@ -53,11 +53,22 @@ pub(crate) struct InMemoryGroupState {
 
 impl InMemoryGroupState {
     /// The timers of a loaded group: its members' sessions start now.
-    pub(crate) fn load(image: &ConsumerGroupImage, now: Instant, session_timeout_ms: u64) -> InMemoryGroupState {
+    pub(crate) fn load(
+        image: &ConsumerGroupImage,
+        now: Instant,
+        session_timeout_ms: u64,
+    ) -> InMemoryGroupState {
         let mut group = InMemoryGroupState::default();
         for (id, member) in image.members() {
-            let classic = member.classic.as_ref().and_then(|classic| u64::try_from(classic.session_timeout_ms).ok());
-            group.set_timer(id, MemberTimer::Session, now.plus_millis(classic.unwrap_or(session_timeout_ms)));
+            let classic = member
+                .classic
+                .as_ref()
+                .and_then(|classic| u64::try_from(classic.session_timeout_ms).ok());
+            group.set_timer(
+                id,
+                MemberTimer::Session,
+                now.plus_millis(classic.unwrap_or(session_timeout_ms)),
+            );
             if image.current_assignment(id).state == MemberReconciliationState::UnrevokedPartitions
                 && member.classic.is_none()
             {
@@ -112,7 +123,9 @@ impl InMemoryGroupState {
 
     /// Cancels all timers of a removed member.
     pub(crate) fn remove_member(&mut self, id: &Arc<str>) {
-        for timer in [MemberTimer::Session, MemberTimer::Revocation, MemberTimer::Join, MemberTimer::Sync] {
+        for timer in
+            [MemberTimer::Session, MemberTimer::Revocation, MemberTimer::Join, MemberTimer::Sync]
+        {
             self.cancel_timer(id, timer);
         }
         self.acquiring.remove(id);

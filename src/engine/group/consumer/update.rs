@@ -11,7 +11,8 @@ use crate::group::consumer::assignor::{ConsumerGroupAssignorMember, assign_parti
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::reconcile::AssignmentReconciler;
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch, PartitionSet, ResolvedRegex,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch, PartitionSet,
+    ResolvedRegex,
 };
 use crate::group::consumer::regex;
 use crate::group::image::metadata_hash;
@@ -53,7 +54,9 @@ pub(crate) struct ConsumerHeartbeat {
 impl ConsumerHeartbeat {
     /// Whether all fields are set, as when a member joins or a response may have been lost.
     pub(super) fn has_all_fields(&self) -> bool {
-        self.rebalance_timeout_ms.is_some() && (self.topics.is_some() || self.regex.is_some()) && self.owned.is_some()
+        self.rebalance_timeout_ms.is_some()
+            && (self.topics.is_some() || self.regex.is_some())
+            && self.owned.is_some()
     }
 
     /// The owned partitions, if they are sent because they changed: then the member has received its assignment.
@@ -140,7 +143,8 @@ impl<'a> ConsumerGroupUpdater<'a> {
         if before.is_some_and(|before| **before == member) {
             return false;
         }
-        let has_changed = before.is_none_or(|before| before.topics != member.topics || before.regex != member.regex);
+        let has_changed = before
+            .is_none_or(|before| before.topics != member.topics || before.regex != member.regex);
         self.push_record(ConsumerGroupRecord::Member(Arc::clone(id), Some(member)));
         has_changed
     }
@@ -186,9 +190,16 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Resolves expressions in use, and removes others.
-    fn resolve_regexes(&mut self, heartbeat: Option<&ConsumerHeartbeat>) -> Result<(), GroupCoordinatorError> {
-        let used: BTreeSet<Arc<str>> =
-            self.image.members().filter_map(|(_, member)| member.regex.as_ref()).map(Arc::clone).collect();
+    fn resolve_regexes(
+        &mut self,
+        heartbeat: Option<&ConsumerHeartbeat>,
+    ) -> Result<(), GroupCoordinatorError> {
+        let used: BTreeSet<Arc<str>> = self
+            .image
+            .members()
+            .filter_map(|(_, member)| member.regex.as_ref())
+            .map(Arc::clone)
+            .collect();
         let unused: Vec<Arc<str>> = self
             .image
             .resolved_regexes()
@@ -231,7 +242,9 @@ impl<'a> ConsumerGroupUpdater<'a> {
         let names: BTreeSet<&Arc<str>> =
             self.image.members().flat_map(|(_, member)| self.image.member_topics(member)).collect();
         let topics = names.into_iter().filter_map(|name| self.env.metadata.topic_by_name(name));
-        topics.map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))).collect()
+        topics
+            .map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)))
+            .collect()
     }
 
     /// A hash of the topics and their numbers of partitions; 0 for none.
@@ -241,7 +254,9 @@ impl<'a> ConsumerGroupUpdater<'a> {
             return 0;
         }
         metadata_hash(
-            counts.iter().flat_map(|(topic, count)| topic.0.into_bytes().into_iter().chain(count.to_be_bytes())),
+            counts.iter().flat_map(|(topic, count)| {
+                topic.0.into_bytes().into_iter().chain(count.to_be_bytes())
+            }),
         )
     }
 
@@ -252,7 +267,10 @@ impl<'a> ConsumerGroupUpdater<'a> {
             return;
         }
         let candidate = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
-            let topics = self.image.member_topics(member).filter_map(|name| self.env.metadata.topic_by_name(name));
+            let topics = self
+                .image
+                .member_topics(member)
+                .filter_map(|name| self.env.metadata.topic_by_name(name));
             ConsumerGroupAssignorMember {
                 member: Arc::clone(id),
                 instance: member.instance.clone(),
@@ -260,11 +278,15 @@ impl<'a> ConsumerGroupUpdater<'a> {
                 target: self.image.target_assignment(id),
             }
         };
-        let candidates: Vec<ConsumerGroupAssignorMember> = self.image.members().map(candidate).collect();
+        let candidates: Vec<ConsumerGroupAssignorMember> =
+            self.image.members().map(candidate).collect();
         let assignor = select_assignor(&self.image, self.env.config);
         let targets = assign_partitions(assignor, &candidates, &self.partition_counts());
-        let before: BTreeMap<Arc<str>, PartitionSet> =
-            self.image.target_assignments().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
+        let before: BTreeMap<Arc<str>, PartitionSet> = self
+            .image
+            .target_assignments()
+            .map(|(id, target)| (Arc::clone(id), target.clone()))
+            .collect();
         for (id, target) in targets {
             if before.get(&id) != Some(&target) {
                 self.push_record(ConsumerGroupRecord::Target(id, Some(target)));
@@ -274,13 +296,22 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Moves a member one step towards its target.
-    pub(crate) fn reconcile_member(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> ConsumerMemberAssignment {
+    pub(crate) fn reconcile_member(
+        &mut self,
+        id: &Arc<str>,
+        owned: Option<&PartitionSet>,
+    ) -> ConsumerMemberAssignment {
         let before = self.image.current_assignment(id);
         let target = self.image.target_assignment(id);
         let gives_at_once = self.env.config.has_mutant(Mutant::AssignedBeforeRevoked);
-        let is_held = |topic, number| self.image.partition_owner(topic, number).is_some() && !gives_at_once;
-        let step =
-            AssignmentReconciler { target_epoch: self.image.target_epoch(), target: &target, owned, is_held: &is_held };
+        let is_held =
+            |topic, number| self.image.partition_owner(topic, number).is_some() && !gives_at_once;
+        let step = AssignmentReconciler {
+            target_epoch: self.image.target_epoch(),
+            target: &target,
+            owned,
+            is_held: &is_held,
+        };
         let after = step.reconcile(&before);
         if after != before {
             self.push_record(ConsumerGroupRecord::Current(Arc::clone(id), Some(after.clone())));
@@ -290,7 +321,10 @@ impl<'a> ConsumerGroupUpdater<'a> {
 }
 
 /// The supported assignor that most members request, or the first supported one (`group.consumer.assignors`).
-pub(crate) fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> ServerSideAssignor {
+pub(crate) fn select_assignor(
+    image: &ConsumerGroupImage,
+    config: &ClusterConfig,
+) -> ServerSideAssignor {
     let supported = &config.group_consumer_assignors;
     let mut votes: BTreeMap<ServerSideAssignor, usize> = BTreeMap::new();
     for (_, member) in image.members() {

@@ -24,16 +24,24 @@ pub(crate) struct ShareAssignorMember {
 type TopicIdPartition = (TopicId, i32);
 
 /// Computes each member's target from the partitions that can be assigned.
-pub(crate) fn assign(members: &[ShareAssignorMember], partitions: &PartitionSet) -> BTreeMap<Arc<str>, PartitionSet> {
+pub(crate) fn assign(
+    members: &[ShareAssignorMember],
+    partitions: &PartitionSet,
+) -> BTreeMap<Arc<str>, PartitionSet> {
     let mut assigned: Vec<BTreeSet<TopicIdPartition>> = vec![BTreeSet::new(); members.len()];
     let is_uniform = members.windows(2).all(|pair| pair[0].topics == pair[1].topics);
     // With different subscriptions, each topic is shared separately.
     let sets: Vec<Vec<TopicIdPartition>> = match is_uniform {
         true => vec![iter_partitions(partitions).collect()],
-        false => partitions.iter().map(|(id, of)| of.iter().map(|number| (*id, *number)).collect()).collect(),
+        false => partitions
+            .iter()
+            .map(|(id, of)| of.iter().map(|number| (*id, *number)).collect())
+            .collect(),
     };
     for ids in sets {
-        let reads = |member: &ShareAssignorMember| ids.iter().all(|(topic, _)| member.topics.contains(topic));
+        let reads = |member: &ShareAssignorMember| {
+            ids.iter().all(|(topic, _)| member.topics.contains(topic))
+        };
         let subscribed: Vec<TopicIdPartition> = match is_uniform {
             true => ids
                 .iter()
@@ -42,7 +50,8 @@ pub(crate) fn assign(members: &[ShareAssignorMember], partitions: &PartitionSet)
                 .collect(),
             false => ids.clone(),
         };
-        let readers: Vec<usize> = (0..members.len()).filter(|index| is_uniform || reads(&members[*index])).collect();
+        let readers: Vec<usize> =
+            (0..members.len()).filter(|index| is_uniform || reads(&members[*index])).collect();
         distribute_partitions(members, &readers, &subscribed, &mut assigned);
     }
     let gather = |ids: BTreeSet<TopicIdPartition>| {
@@ -52,7 +61,11 @@ pub(crate) fn assign(members: &[ShareAssignorMember], partitions: &PartitionSet)
         }
         partitions
     };
-    members.iter().zip(assigned).map(|(member, ids)| (Arc::clone(&member.member), gather(ids))).collect()
+    members
+        .iter()
+        .zip(assigned)
+        .map(|(member, ids)| (Arc::clone(&member.member), gather(ids)))
+        .collect()
 }
 
 /// Shares partitions among some members.
@@ -67,13 +80,17 @@ fn distribute_partitions(
     }
     let sharing = readers.len().div_ceil(ids.len());
     let total = sharing * ids.len();
-    let quota = |rank: usize| (total * (rank + 1)).div_ceil(readers.len()) - (total * rank).div_ceil(readers.len());
+    let quota = |rank: usize| {
+        (total * (rank + 1)).div_ceil(readers.len()) - (total * rank).div_ceil(readers.len())
+    };
     let mut holders: BTreeMap<TopicIdPartition, BTreeSet<usize>> =
         ids.iter().map(|partition| (*partition, BTreeSet::new())).collect();
     let mut loads = vec![0_usize; readers.len()];
     for (rank, index) in readers.iter().enumerate() {
         for partition in iter_partitions(&members[*index].target) {
-            let Some(of) = holders.get_mut(&partition).filter(|of| of.len() < sharing) else { continue };
+            let Some(of) = holders.get_mut(&partition).filter(|of| of.len() < sharing) else {
+                continue;
+            };
             if loads[rank] < quota(rank) && of.insert(rank) {
                 loads[rank] += 1;
             }
@@ -83,7 +100,11 @@ fn distribute_partitions(
         while of.len() < sharing {
             let free = (0..readers.len()).filter(|rank| !of.contains(rank));
             // The member below its quota with the fewest partitions is next; of equal ones the first.
-            let Some(next) = free.min_by_key(|rank| (loads[*rank] >= quota(*rank), loads[*rank], *rank)) else { break };
+            let Some(next) =
+                free.min_by_key(|rank| (loads[*rank] >= quota(*rank), loads[*rank], *rank))
+            else {
+                break;
+            };
             of.insert(next);
             loads[next] += 1;
         }
@@ -137,7 +158,8 @@ mod tests {
                 (0..members).map(|number| candidate(&number.to_string(), &[1], &none)).collect();
             let assigned = assign(&all, &partitions(&[(1, count)]));
             assert_eq!(loads(&assigned), expected, "{members} members, {count} partitions");
-            let read: BTreeSet<TopicIdPartition> = assigned.values().flat_map(iter_partitions).collect();
+            let read: BTreeSet<TopicIdPartition> =
+                assigned.values().flat_map(iter_partitions).collect();
             assert_eq!(i32::try_from(read.len()), Ok(count));
         }
     }
@@ -145,7 +167,10 @@ mod tests {
     #[test]
     fn members_keep_their_partitions_and_get_only_subscribed_topics() {
         let none = PartitionSet::new();
-        let first = assign(&[candidate("a", &[1], &none), candidate("b", &[1], &none)], &partitions(&[(1, 4)]));
+        let first = assign(
+            &[candidate("a", &[1], &none), candidate("b", &[1], &none)],
+            &partitions(&[(1, 4)]),
+        );
         let again: Vec<ShareAssignorMember> =
             first.iter().map(|(name, target)| candidate(name, &[1], target)).collect();
         assert_eq!(assign(&again, &partitions(&[(1, 4)])), first);

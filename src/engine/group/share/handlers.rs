@@ -21,7 +21,11 @@ use kafkarium_protocol::messages::to_str_bytes;
 use std::sync::Arc;
 
 fn group_stability_status(image: &ShareGroupImage) -> GroupStabilityStatus {
-    GroupStabilityStatus { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }
+    GroupStabilityStatus {
+        epoch: image.epoch(),
+        is_stable: image.members().len() > 0,
+        members: image.members().len(),
+    }
 }
 
 impl GroupShard {
@@ -79,7 +83,10 @@ impl GroupShard {
             let is_taken = self.has_non_share_group(id);
             if is_taken || heartbeat.epoch != 0 {
                 let reason = if is_taken { "is not a share group" } else { "not found" };
-                return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
+                return Err(GroupCoordinatorError::new(
+                    ErrorCode::GroupIdNotFound,
+                    format!("Group {id} {reason}."),
+                ));
             }
             if self.classic_groups.contains_key(id) {
                 update.delete_classic_group();
@@ -87,9 +94,13 @@ impl GroupShard {
         }
         let before = group_stability_status(update.image());
         let is_new = update.image().member(&heartbeat.member).is_none();
-        let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
-        let missing =
-            if self.is_initializing_share_states(id) { Vec::new() } else { update.mark_partitions_initializing() };
+        let (current, sends_assignment) =
+            update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
+        let missing = if self.is_initializing_share_states(id) {
+            Vec::new()
+        } else {
+            update.mark_partitions_initializing()
+        };
         let after = group_stability_status(update.image());
         let cause = match is_new {
             true => format!("{} joined", heartbeat.member),
@@ -101,11 +112,15 @@ impl GroupShard {
             .with_member_epoch(current.epoch)
             .with_heartbeat_interval_ms(heartbeat_ms)
             .with_assignment(sends_assignment.then(|| assignment_to_wire(&current.assigned)));
-        let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
+        let outcome =
+            GroupOperationResult::respond_after_commit(update.into_records(), token, response);
         self.apply_operation_result(
             cx,
             context,
-            GroupOperationResult { events: after.change_events_from(before, id, &cause), ..outcome },
+            GroupOperationResult {
+                events: after.change_events_from(before, id, &cause),
+                ..outcome
+            },
         );
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause);
         self.initialize_share_states(cx, context, id, missing);
@@ -145,7 +160,10 @@ impl GroupShard {
         token: RequestToken,
     ) -> Result<(), GroupCoordinatorError> {
         let Some(image) = self.share_group(id) else {
-            return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
+            return Err(GroupCoordinatorError::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Group {id} not found."),
+            ));
         };
         if image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of the group.", heartbeat.member);
@@ -156,7 +174,14 @@ impl GroupShard {
             .with_member_epoch(LEAVE_EPOCH);
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
-        self.remove_share_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
+        self.remove_share_members(
+            cx,
+            context,
+            id,
+            &[Arc::clone(&heartbeat.member)],
+            &cause,
+            follow_ups,
+        );
         Ok(())
     }
 
@@ -184,7 +209,13 @@ impl GroupShard {
         self.cancel_removed_member_timers(ModernGroupKind::Share, id, members);
     }
 
-    fn record_share_rebalance(&mut self, cx: &Ctx, id: &str, (before, after): (i32, i32), cause: String) {
+    fn record_share_rebalance(
+        &mut self,
+        cx: &Ctx,
+        id: &str,
+        (before, after): (i32, i32),
+        cause: String,
+    ) {
         let is_written = self.share_group(id).is_some_and(|image| image.epoch() == after);
         if let Some(group) = self.shares.get_mut(id).filter(|_| is_written && after > before) {
             group.timers.record_rebalance(RebalanceStart { at: cx.now, generation: before, cause });
@@ -194,14 +225,18 @@ impl GroupShard {
 
 fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
     let topics = partitions.iter().map(|(topic, numbers)| {
-        TopicPartitions::default().with_topic_id(topic.0).with_partitions(numbers.iter().copied().collect())
+        TopicPartitions::default()
+            .with_topic_id(topic.0)
+            .with_partitions(numbers.iter().copied().collect())
     });
     Assignment::default().with_topic_partitions(topics.collect())
 }
 
 /// The response to a rejected heartbeat.
-pub(crate) fn heartbeat_error_response(error: &GroupCoordinatorError) -> ShareGroupHeartbeatResponse {
-    ShareGroupHeartbeatResponse::default()
-        .with_error_code(error.error.code())
-        .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))
+pub(crate) fn heartbeat_error_response(
+    error: &GroupCoordinatorError,
+) -> ShareGroupHeartbeatResponse {
+    ShareGroupHeartbeatResponse::default().with_error_code(error.error.code()).with_error_message(
+        Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),
+    )
 }

@@ -3,7 +3,9 @@
 
 use crate::group::consumer::record::{GroupEpoch, PartitionSet};
 use crate::group::insert_or_remove;
-use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareGroupStatePartitions, ShareMember};
+use crate::group::share::record::{
+    ShareAssignment, ShareGroupRecord, ShareGroupStatePartitions, ShareMember,
+};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,8 +75,9 @@ impl ShareGroupImage {
     pub(crate) fn partitions_with_state(&self) -> Vec<PartitionId> {
         let Some(states) = &self.state_metadata else { return Vec::new() };
         let topics = states.initialized.iter().chain(&states.initializing);
-        let mut all: Vec<PartitionId> =
-            topics.flat_map(|(id, of)| of.partitions.iter().map(|number| PartitionId::new(*id, *number))).collect();
+        let mut all: Vec<PartitionId> = topics
+            .flat_map(|(id, of)| of.partitions.iter().map(|number| PartitionId::new(*id, *number)))
+            .collect();
         all.sort();
         all.dedup();
         all
@@ -88,9 +91,17 @@ impl ShareGroupImage {
     /// The tombstones of all its records.
     pub(crate) fn tombstones(&self) -> Vec<ShareGroupRecord> {
         let mut records = Vec::new();
-        records.extend(self.assignments.keys().map(|member| ShareGroupRecord::Current(Arc::clone(member), None)));
-        records.extend(self.targets.keys().map(|member| ShareGroupRecord::Target(Arc::clone(member), None)));
-        records.extend(self.members.keys().map(|member| ShareGroupRecord::Member(Arc::clone(member), None)));
+        records.extend(
+            self.assignments
+                .keys()
+                .map(|member| ShareGroupRecord::Current(Arc::clone(member), None)),
+        );
+        records.extend(
+            self.targets.keys().map(|member| ShareGroupRecord::Target(Arc::clone(member), None)),
+        );
+        records.extend(
+            self.members.keys().map(|member| ShareGroupRecord::Member(Arc::clone(member), None)),
+        );
         records.extend([
             ShareGroupRecord::States(None),
             ShareGroupRecord::TargetEpoch(None),
@@ -102,11 +113,17 @@ impl ShareGroupImage {
     /// Applies a record.
     pub fn apply(&mut self, record: &ShareGroupRecord) {
         match record {
-            ShareGroupRecord::Member(member, value) => insert_or_remove(&mut self.members, member, value.as_ref()),
+            ShareGroupRecord::Member(member, value) => {
+                insert_or_remove(&mut self.members, member, value.as_ref())
+            }
             ShareGroupRecord::Epoch(epoch) => self.epoch = *epoch,
             ShareGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ShareGroupRecord::Target(member, value) => insert_or_remove(&mut self.targets, member, value.as_ref()),
-            ShareGroupRecord::Current(member, value) => insert_or_remove(&mut self.assignments, member, value.as_ref()),
+            ShareGroupRecord::Target(member, value) => {
+                insert_or_remove(&mut self.targets, member, value.as_ref())
+            }
+            ShareGroupRecord::Current(member, value) => {
+                insert_or_remove(&mut self.assignments, member, value.as_ref())
+            }
             ShareGroupRecord::States(states) => self.state_metadata = states.clone().map(Arc::new),
         }
     }

@@ -31,7 +31,11 @@ pub(crate) struct ShareGroupRuntime {
 
 impl ShareGroupRuntime {
     /// The group of an image: its members' sessions start now.
-    pub(crate) fn load(image: &ShareGroupImage, now: Instant, session_timeout_ms: u64) -> ShareGroupRuntime {
+    pub(crate) fn load(
+        image: &ShareGroupImage,
+        now: Instant,
+        session_timeout_ms: u64,
+    ) -> ShareGroupRuntime {
         let mut group = ShareGroupRuntime::default();
         for (id, _) in image.members() {
             group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));

@@ -2,12 +2,12 @@
 //! keys have the old encoding, their values are flexible from version 0 on.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length, put_compact_string,
-    put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length,
+    put_compact_string, put_varint,
 };
 use crate::group::consumer::record::{
-    AssignmentEpochs, GroupEpoch, PartitionSet, put_nullable, read_names, read_numbers, read_partitions, write_names,
-    write_partitions,
+    AssignmentEpochs, GroupEpoch, PartitionSet, put_nullable, read_names, read_numbers,
+    read_partitions, write_names, write_partitions,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
@@ -84,7 +84,8 @@ pub enum ShareGroupRecord {
 
 impl ShareGroupRecord {
     /// The record types, with which keys begin.
-    pub const KINDS: [i16; 6] = [MEMBER_KEY, EPOCH_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, STATES_KEY];
+    pub const KINDS: [i16; 6] =
+        [MEMBER_KEY, EPOCH_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, STATES_KEY];
 
     pub(crate) fn encode_key(&self, group: &str) -> Bytes {
         let (kind, member) = match self {
@@ -149,22 +150,30 @@ impl ShareGroupRecord {
         key: &mut CoordinatorRecordFieldReader,
         value: Option<&[u8]>,
     ) -> Result<ShareGroupRecord, CoordinatorDecodeError> {
-        let mut value =
-            value.map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+        let mut value = value
+            .map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0))
+            .transpose()?
+            .map(|(_, from)| from);
         let from = value.as_mut();
         let record = match kind {
-            MEMBER_KEY => ShareGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
+            MEMBER_KEY => {
+                ShareGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?)
+            }
             EPOCH_KEY => ShareGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            TARGET_EPOCH_KEY => {
-                ShareGroupRecord::TargetEpoch(from.map(CoordinatorRecordFieldReader::read_i32).transpose()?)
+            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(
+                from.map(CoordinatorRecordFieldReader::read_i32).transpose()?,
+            ),
+            TARGET_KEY => ShareGroupRecord::Target(
+                key.read_string()?,
+                from.map(read_partitions_without_epochs).transpose()?,
+            ),
+            CURRENT_KEY => ShareGroupRecord::Current(
+                key.read_string()?,
+                from.map(read_current_assignment).transpose()?,
+            ),
+            STATES_KEY => {
+                ShareGroupRecord::States(from.map(read_state_partition_metadata).transpose()?)
             }
-            TARGET_KEY => {
-                ShareGroupRecord::Target(key.read_string()?, from.map(read_partitions_without_epochs).transpose()?)
-            }
-            CURRENT_KEY => {
-                ShareGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
-            }
-            STATES_KEY => ShareGroupRecord::States(from.map(read_state_partition_metadata).transpose()?),
             _ => return Err(CoordinatorDecodeError),
         };
         if let Some(from) = &mut value {
@@ -187,7 +196,9 @@ fn write_topics(to: &mut BytesMut, topics: &ShareStateTopics) {
     }
 }
 
-fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<ShareMember, CoordinatorDecodeError> {
+fn read_member(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<ShareMember, CoordinatorDecodeError> {
     Ok(ShareMember {
         rack: from.read_nullable_string()?,
         client_id: from.read_string()?,
@@ -196,7 +207,9 @@ fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<ShareMember, C
     })
 }
 
-fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
+fn read_epoch(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<GroupEpoch, CoordinatorDecodeError> {
     Ok(GroupEpoch { epoch: from.read_i32()?, metadata_hash: from.read_i64()? })
 }
 
@@ -206,18 +219,24 @@ fn read_partitions_without_epochs(
     read_partitions(from, &mut AssignmentEpochs::new())
 }
 
-fn read_current_assignment(from: &mut CoordinatorRecordFieldReader) -> Result<ShareAssignment, CoordinatorDecodeError> {
+fn read_current_assignment(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<ShareAssignment, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     let previous_epoch = from.read_i32()?;
     from.read_i8()?;
     Ok(ShareAssignment { epoch, previous_epoch, assigned: read_partitions_without_epochs(from)? })
 }
 
-fn read_topic_id(from: &mut CoordinatorRecordFieldReader) -> Result<TopicId, CoordinatorDecodeError> {
+fn read_topic_id(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<TopicId, CoordinatorDecodeError> {
     Uuid::from_slice(from.take_slice(16)?).map(TopicId).map_err(|_| CoordinatorDecodeError)
 }
 
-fn read_topics(from: &mut CoordinatorRecordFieldReader) -> Result<ShareStateTopics, CoordinatorDecodeError> {
+fn read_topics(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<ShareStateTopics, CoordinatorDecodeError> {
     let mut topics = ShareStateTopics::new();
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
         let id = read_topic_id(from)?;

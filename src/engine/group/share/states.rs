@@ -34,7 +34,12 @@ impl GroupShard {
         self.apply_operation_result(
             cx,
             context,
-            GroupOperationResult { records, follow_ups, waits_for_earlier: true, ..GroupOperationResult::default() },
+            GroupOperationResult {
+                records,
+                follow_ups,
+                waits_for_earlier: true,
+                ..GroupOperationResult::default()
+            },
         );
     }
 
@@ -50,9 +55,17 @@ impl GroupShard {
         let Some(group) = self.shares.get_mut(id).filter(|_| !missing.is_empty()) else { return };
         group.is_initializing = true;
         let op = ShareStateOperation::Initialize { state_epoch, start_offset: NO_START_OFFSET };
-        let requests = missing.into_iter().map(|partition| share_state_request(id, partition, op.clone())).collect();
+        let requests = missing
+            .into_iter()
+            .map(|partition| share_state_request(id, partition, op.clone()))
+            .collect();
         let kind = ShareStateOperationPurpose::Initialize { group: Arc::clone(id) };
-        self.queue_share_operation(cx, context, Vec::new(), ShareStateRequestBatch { kind, requests });
+        self.queue_share_operation(
+            cx,
+            context,
+            Vec::new(),
+            ShareStateRequestBatch { kind, requests },
+        );
     }
 
     /// States were initialized, or their coordinators refused: the next heartbeat requests missing ones again.
@@ -76,15 +89,20 @@ impl GroupShard {
             if let Some(of) = states.initializing.get_mut(&id.topic) {
                 of.partitions.remove(&id.partition);
             }
-            let name =
-                || ShareGroupTopicPartitions { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
+            let name = || ShareGroupTopicPartitions {
+                name: Arc::from(topic.name.as_str()),
+                partitions: BTreeSet::new(),
+            };
             states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
         update.set_state_partition_metadata(states);
         self.apply_operation_result(
             cx,
             context,
-            GroupOperationResult { records: update.into_records(), ..GroupOperationResult::default() },
+            GroupOperationResult {
+                records: update.into_records(),
+                ..GroupOperationResult::default()
+            },
         );
     }
 
@@ -108,7 +126,10 @@ impl GroupShard {
         self.apply_operation_result(
             cx,
             context,
-            GroupOperationResult { records: update.into_records(), ..GroupOperationResult::default() },
+            GroupOperationResult {
+                records: update.into_records(),
+                ..GroupOperationResult::default()
+            },
         );
     }
 
@@ -156,9 +177,16 @@ impl GroupShard {
         let mut states = update.image().state_partition_metadata();
         for (id, _) in offsets {
             let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
-            let name =
-                || ShareGroupTopicPartitions { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
-            states.initializing.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
+            let name = || ShareGroupTopicPartitions {
+                name: Arc::from(topic.name.as_str()),
+                partitions: BTreeSet::new(),
+            };
+            states
+                .initializing
+                .entry(id.topic)
+                .or_insert_with(name)
+                .partitions
+                .insert(id.partition);
         }
         update.set_state_partition_metadata(states);
         update.remove_members(&[]);
@@ -171,7 +199,12 @@ impl GroupShard {
             )
         };
         let requests = offsets.iter().map(op).collect();
-        self.queue_share_operation(cx, context, update.into_records(), ShareStateRequestBatch { kind, requests });
+        self.queue_share_operation(
+            cx,
+            context,
+            update.into_records(),
+            ShareStateRequestBatch { kind, requests },
+        );
     }
 
     /// Deletes the states of a share group in some topics. Writes its record about states again, which only a coordinator
@@ -185,11 +218,14 @@ impl GroupShard {
         kind: ShareStateOperationPurpose,
     ) {
         let Some(image) = self.share_group(id) else { return };
-        let states = image.partitions_with_state().into_iter().filter(|state| is_selected(state.topic));
-        let requests: Vec<ShareStateRequest> =
-            states.map(|state| share_state_request(id, state, ShareStateOperation::Delete)).collect();
+        let states =
+            image.partitions_with_state().into_iter().filter(|state| is_selected(state.topic));
+        let requests: Vec<ShareStateRequest> = states
+            .map(|state| share_state_request(id, state, ShareStateOperation::Delete))
+            .collect();
         let record = ShareGroupRecord::States(Some(image.state_partition_metadata()));
-        let record = (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
+        let record =
+            (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
         self.queue_share_operation(
             cx,
             context,
@@ -223,7 +259,11 @@ impl GroupShard {
     }
 
     /// Removes the states of deleted topics.
-    pub(in crate::group) fn remove_deleted_topic_states(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    pub(in crate::group) fn remove_deleted_topic_states(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+    ) {
         let ids: Vec<Arc<str>> = self.shares.keys().cloned().collect();
         for id in ids {
             let Some(image) = self.share_group(&id) else { continue };
@@ -239,6 +279,10 @@ impl GroupShard {
     }
 }
 
-fn share_state_request(group: &Arc<str>, partition: PartitionId, op: ShareStateOperation) -> ShareStateRequest {
+fn share_state_request(
+    group: &Arc<str>,
+    partition: PartitionId,
+    op: ShareStateOperation,
+) -> ShareStateRequest {
     ShareStateRequest { group: Arc::clone(group), partition, op }
 }

@@ -9,7 +9,8 @@ use crate::group::record::GroupRecord;
 use crate::group::share::assignor::{self, ShareAssignorMember};
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::{
-    ShareAssignment, ShareGroupRecord, ShareGroupStatePartitions, ShareGroupTopicPartitions, ShareMember,
+    ShareAssignment, ShareGroupRecord, ShareGroupStatePartitions, ShareGroupTopicPartitions,
+    ShareMember,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
@@ -40,7 +41,11 @@ pub(crate) struct ShareGroupUpdater<'a> {
 
 impl<'a> ShareGroupUpdater<'a> {
     /// An update without changes.
-    pub(crate) fn new(group: &Arc<str>, metadata: &'a MetadataImage, image: ShareGroupImage) -> ShareGroupUpdater<'a> {
+    pub(crate) fn new(
+        group: &Arc<str>,
+        metadata: &'a MetadataImage,
+        image: ShareGroupImage,
+    ) -> ShareGroupUpdater<'a> {
         ShareGroupUpdater { group: Arc::clone(group), metadata, image, records: Vec::new() }
     }
 
@@ -78,7 +83,8 @@ impl<'a> ShareGroupUpdater<'a> {
         if heartbeat.epoch > 0 {
             self.check_member_epoch(heartbeat)?;
         } else if existing.is_none() && self.image.members().len() >= max_size {
-            let message = format!("The share group has reached its maximum capacity of {max_size} members.");
+            let message =
+                format!("The share group has reached its maximum capacity of {max_size} members.");
             return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
         }
         let mut member = existing.as_deref().cloned().unwrap_or_default();
@@ -90,7 +96,8 @@ impl<'a> ShareGroupUpdater<'a> {
         if let Some(topics) = &heartbeat.topics {
             member.topics.clone_from(topics);
         }
-        let has_changed = existing.as_deref().is_none_or(|existing| existing.topics != member.topics);
+        let has_changed =
+            existing.as_deref().is_none_or(|existing| existing.topics != member.topics);
         if existing.as_deref() != Some(&member) {
             self.push_record(ShareGroupRecord::Member(Arc::clone(&heartbeat.member), Some(member)));
         }
@@ -100,10 +107,14 @@ impl<'a> ShareGroupUpdater<'a> {
         let assigned = self.image.target_assignment(&heartbeat.member);
         // A member with an older epoch has not received the response with the new one.
         let is_behind = heartbeat.epoch == 0 || heartbeat.epoch != before.epoch;
-        let sends_assignment = is_behind || heartbeat.topics.is_some() || before.assigned != assigned;
+        let sends_assignment =
+            is_behind || heartbeat.topics.is_some() || before.assigned != assigned;
         if before.epoch != epoch || before.assigned != assigned {
             let current = ShareAssignment { epoch, previous_epoch: before.epoch, assigned };
-            self.push_record(ShareGroupRecord::Current(Arc::clone(&heartbeat.member), Some(current)));
+            self.push_record(ShareGroupRecord::Current(
+                Arc::clone(&heartbeat.member),
+                Some(current),
+            ));
         }
         Ok((self.image.current_assignment(&heartbeat.member), sends_assignment))
     }
@@ -139,19 +150,34 @@ impl<'a> ShareGroupUpdater<'a> {
     /// The subscribed partitions that have a state.
     fn assignable_partitions(&self) -> PartitionSet {
         let states = self.image.state_partition_metadata();
-        let exists = |id: &TopicId, number: &i32| self.metadata.partition(PartitionId::new(*id, *number)).is_some();
+        let exists = |id: &TopicId, number: &i32| {
+            self.metadata.partition(PartitionId::new(*id, *number)).is_some()
+        };
         let subscribed = self.subscribed_topics();
         let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
         let of = |(id, topic): (&TopicId, &ShareGroupTopicPartitions)| {
-            (*id, topic.partitions.iter().copied().filter(|number| exists(id, number)).collect::<BTreeSet<i32>>())
+            (
+                *id,
+                topic
+                    .partitions
+                    .iter()
+                    .copied()
+                    .filter(|number| exists(id, number))
+                    .collect::<BTreeSet<i32>>(),
+            )
         };
         topics.map(of).filter(|(_, partitions)| !partitions.is_empty()).collect()
     }
 
     /// The existing topics that members subscribe to.
     fn subscribed_topics(&self) -> BTreeSet<TopicId> {
-        let names: BTreeSet<&Arc<str>> = self.image.members().flat_map(|(_, member)| &member.topics).collect();
-        names.into_iter().filter_map(|name| self.metadata.topic_by_name(name)).map(|topic| topic.id).collect()
+        let names: BTreeSet<&Arc<str>> =
+            self.image.members().flat_map(|(_, member)| &member.topics).collect();
+        names
+            .into_iter()
+            .filter_map(|name| self.metadata.topic_by_name(name))
+            .map(|topic| topic.id)
+            .collect()
     }
 
     /// Raises the group epoch if the group `has_changed` or other partitions can be assigned. Then all members get new
@@ -189,7 +215,8 @@ impl<'a> ShareGroupUpdater<'a> {
         for id in self.subscribed_topics() {
             let topic = &self.metadata.topics[&id];
             for number in topic.partitions.keys() {
-                let is_there = states.initialized.get(&id).is_some_and(|of| of.partitions.contains(number));
+                let is_there =
+                    states.initialized.get(&id).is_some_and(|of| of.partitions.contains(number));
                 if !is_there && !states.deleting.contains_key(&id) {
                     let name = || ShareGroupTopicPartitions {
                         name: Arc::from(topic.name.as_str()),
@@ -220,6 +247,10 @@ fn hash_partitions(partitions: &PartitionSet) -> i64 {
         return 0;
     }
     metadata_hash(partitions.iter().flat_map(|(topic, numbers)| {
-        topic.0.into_bytes().into_iter().chain(numbers.iter().flat_map(|number| number.to_be_bytes()))
+        topic
+            .0
+            .into_bytes()
+            .into_iter()
+            .chain(numbers.iter().flat_map(|number| number.to_be_bytes()))
     }))
 }

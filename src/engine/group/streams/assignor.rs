@@ -65,10 +65,14 @@ impl<'a> StreamsAssignorState<'a> {
 
     fn assign_task(&mut self, index: usize, task: &TaskId, is_active: bool) -> usize {
         let tasks = &mut self.assigned[index];
-        let to: &mut SubtopologyTasks = if is_active { &mut tasks.active } else { &mut tasks.standby };
+        let to: &mut SubtopologyTasks =
+            if is_active { &mut tasks.active } else { &mut tasks.standby };
         to.entry(Arc::clone(&task.0)).or_default().insert(task.1);
         self.counts[index] += 1;
-        let process = self.processes.get_mut(&*self.candidates[index].process).expect("every process is there");
+        let process = self
+            .processes
+            .get_mut(&*self.candidates[index].process)
+            .expect("every process is there");
         process.1 += 1;
         process.2.insert(task.clone());
         self.counts[index]
@@ -76,7 +80,8 @@ impl<'a> StreamsAssignorState<'a> {
 
     /// The member with the fewest tasks of the process that has the fewest for its size, among those that do not have the task.
     fn least_loaded_member(&self, task: &TaskId) -> Option<usize> {
-        let free = |index: &usize| !self.processes[&*self.candidates[*index].process].2.contains(task);
+        let free =
+            |index: &usize| !self.processes[&*self.candidates[*index].process].2.contains(task);
         let load = |index: &usize| {
             let (members, tasks, _) = &self.processes[&*self.candidates[*index].process];
             // The average number of tasks per member of a process, in millionths, to avoid fractions.
@@ -101,7 +106,10 @@ pub(crate) fn assign(
     standbys: usize,
 ) -> BTreeMap<Arc<str>, TasksByRole> {
     let mut state = StreamsAssignorState::new(candidates);
-    let tasks = topology.tasks.iter().flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number)));
+    let tasks = topology
+        .tasks
+        .iter()
+        .flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number)));
     let mut tasks: Vec<TaskId> = tasks.collect();
     // In this order a member that has too many tasks keeps some of each subtopology.
     tasks.sort_by_key(|(_, number)| *number);
@@ -118,12 +126,14 @@ fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId]) {
     let holds: [fn(&TaskAssignorMember, &TaskId) -> bool; 2] = [
         |candidate, task| contains_task(&candidate.target.active, task),
         |candidate, task| {
-            contains_task(&candidate.target.standby, task) || contains_task(&candidate.target.warmup, task)
+            contains_task(&candidate.target.standby, task)
+                || contains_task(&candidate.target.warmup, task)
         },
     ];
     for holds in holds {
         left.retain(|task| {
-            let known = (0..state.candidates.len()).filter(|index| holds(&state.candidates[*index], task));
+            let known =
+                (0..state.candidates.len()).filter(|index| holds(&state.candidates[*index], task));
             let known = known
                 .filter(|index| state.counts[*index] < quota.per_member())
                 .min_by_key(|index| state.counts[*index]);
@@ -148,12 +158,17 @@ fn assign_standby(state: &mut StreamsAssignorState, tasks: &[TaskId], standbys: 
     // All members with state keep it before any gets a new standby, which could use up its quota.
     let mut left = Vec::new();
     for task in tasks.iter().rev().flat_map(|task| std::iter::repeat_n(task, standbys)) {
-        let was_active = |index: &usize| contains_task(&state.candidates[*index].target.active, task);
-        let has_state =
-            |index: &usize| was_active(index) || contains_task(&state.candidates[*index].target.standby, task);
+        let was_active =
+            |index: &usize| contains_task(&state.candidates[*index].target.active, task);
+        let has_state = |index: &usize| {
+            was_active(index) || contains_task(&state.candidates[*index].target.standby, task)
+        };
         let known = (0..state.candidates.len())
             .filter(has_state)
-            .filter(|index| !state.member_process_has_task(*index, task) && state.counts[*index] < quota.per_member())
+            .filter(|index| {
+                !state.member_process_has_task(*index, task)
+                    && state.counts[*index] < quota.per_member()
+            })
             .min_by_key(|index| (!was_active(index), state.counts[*index]));
         match known {
             Some(index) => quota.track_task_count(state.assign_task(index, task, false)),
@@ -198,7 +213,10 @@ mod tests {
     #[test]
     fn members_keep_their_quota_and_a_new_member_gets_the_rest() {
         let four = topology(&[("0", 4)], &["0"]);
-        let old = [candidate("a", "p", active(&[("0", &[0, 1])])), candidate("b", "q", active(&[("0", &[2, 3])]))];
+        let old = [
+            candidate("a", "p", active(&[("0", &[0, 1])])),
+            candidate("b", "q", active(&[("0", &[2, 3])])),
+        ];
         let same = assign(&old, &four, 0);
         assert_eq!((&same["a"], &same["b"]), (&old[0].target, &old[1].target));
         let with_third = [&old[..], &[candidate("c", "r", TasksByRole::default())]].concat();
@@ -213,10 +231,16 @@ mod tests {
     #[test]
     fn tasks_with_state_and_without_are_balanced_on_their_own() {
         let both = topology(&[("0", 2), ("1", 2)], &["1"]);
-        let members = [candidate("a", "p", TasksByRole::default()), candidate("b", "q", TasksByRole::default())];
+        let members = [
+            candidate("a", "p", TasksByRole::default()),
+            candidate("b", "q", TasksByRole::default()),
+        ];
         let shared = assign(&members, &both, 0);
         for member in ["a", "b"] {
-            assert_eq!((shared[member].active["0"].len(), shared[member].active["1"].len()), (1, 1));
+            assert_eq!(
+                (shared[member].active["0"].len(), shared[member].active["1"].len()),
+                (1, 1)
+            );
         }
     }
 
@@ -230,7 +254,8 @@ mod tests {
             let of = members.iter().filter(|member| *member.process == *process);
             let id = (Arc::from("0"), number);
             of.filter(|one| {
-                contains_task(&shared[&one.member].active, &id) || contains_task(&shared[&one.member].standby, &id)
+                contains_task(&shared[&one.member].active, &id)
+                    || contains_task(&shared[&one.member].standby, &id)
             })
             .count()
         };
@@ -240,7 +265,8 @@ mod tests {
         let target = |member: &str| shared[member].clone();
         let left = [candidate("c", "q", target("c"))];
         assert_eq!(count(&assign(&left, &two, 1)["c"]), (2, 0), "there is no other process");
-        let with_new = [candidate("c", "q", target("c")), candidate("d", "r", TasksByRole::default())];
+        let with_new =
+            [candidate("c", "q", target("c")), candidate("d", "r", TasksByRole::default())];
         let taken = assign(&with_new, &two, 0);
         assert_eq!((count(&taken["c"]).0, count(&taken["d"]).0), (1, 1));
     }
@@ -249,14 +275,21 @@ mod tests {
     fn a_member_that_has_all_tasks_keeps_some_of_each_subtopology() {
         let both = topology(&[("0", 4), ("1", 4)], &[]);
         let all = active(&[("0", &[0, 1, 2, 3]), ("1", &[0, 1, 2, 3])]);
-        let shared = assign(&[candidate("a", "p", all), candidate("b", "q", TasksByRole::default())], &both, 0);
+        let shared = assign(
+            &[candidate("a", "p", all), candidate("b", "q", TasksByRole::default())],
+            &both,
+            0,
+        );
         assert_eq!(shared["a"], active(&[("0", &[0, 1]), ("1", &[0, 1])]));
     }
 
     #[test]
     fn a_balanced_assignment_stays_whichever_tasks_have_state() {
         let both = topology(&[("0", 2), ("1", 2)], &["1"]);
-        let old = [candidate("a", "p", active(&[("0", &[0, 1])])), candidate("b", "q", active(&[("1", &[0, 1])]))];
+        let old = [
+            candidate("a", "p", active(&[("0", &[0, 1])])),
+            candidate("b", "q", active(&[("1", &[0, 1])])),
+        ];
         let same = assign(&old, &both, 0);
         assert_eq!((&same["a"], &same["b"]), (&old[0].target, &old[1].target));
     }
@@ -266,11 +299,16 @@ mod tests {
         for (members, count, standbys) in [(2, 3, 1), (3, 7, 1), (4, 6, 2), (5, 12, 2)] {
             let topology = topology(&[("0", count), ("1", count)], &["1"]);
             let names = &["a", "b", "c", "d", "e"][..members];
-            let fresh: Vec<_> = names.iter().map(|name| candidate(name, name, TasksByRole::default())).collect();
+            let fresh: Vec<_> =
+                names.iter().map(|name| candidate(name, name, TasksByRole::default())).collect();
             let first = assign(&fresh, &topology, standbys);
-            let again: Vec<_> = names.iter().map(|name| candidate(name, name, first[*name].clone())).collect();
+            let again: Vec<_> =
+                names.iter().map(|name| candidate(name, name, first[*name].clone())).collect();
             let second = assign(&again, &topology, standbys);
-            assert!(names.iter().all(|name| first[*name].active == second[*name].active), "{members} members");
+            assert!(
+                names.iter().all(|name| first[*name].active == second[*name].active),
+                "{members} members"
+            );
             let copies: usize = second.values().map(|set| self::count(set).1).sum();
             assert_eq!(copies, usize::try_from(count).expect("small") * standbys);
         }

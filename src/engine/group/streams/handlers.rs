@@ -13,15 +13,21 @@ use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::rebalance_timeout_ms;
-use crate::group::streams::record::{StreamsGroupRecord, StreamsMember, SubtopologyTasks, TasksByRole};
+use crate::group::streams::record::{
+    StreamsGroupRecord, StreamsMember, SubtopologyTasks, TasksByRole,
+};
 use crate::group::streams::topics::{ConfiguredTopology, summarize};
-use crate::group::streams::update::{StreamsGroupUpdater, StreamsHeartbeat, StreamsHeartbeatResult};
+use crate::group::streams::update::{
+    StreamsGroupUpdater, StreamsHeartbeat, StreamsHeartbeatResult,
+};
 use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::streams::{Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
+use kafkarium_protocol::messages::streams::{
+    Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition,
+};
 use kafkarium_protocol::messages::{StreamsGroupHeartbeatResponse, to_str_bytes};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,7 +68,11 @@ impl GroupShard {
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
     ) -> StreamsGroupUpdater<'a> {
-        let env = GroupUpdateEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
+        let env = GroupUpdateEnv {
+            config: context.env.config,
+            metadata: context.env.image,
+            wall_ms: cx.wall.0,
+        };
         let image = match self.appended.group(id) {
             Some(group) => Cow::Borrowed(&group.streams),
             None => Cow::Owned(StreamsGroupImage::default()),
@@ -92,8 +102,17 @@ impl GroupShard {
     }
 
     /// Until when a new group assigns no tasks, so that more members can join (`group.streams.initial.rebalance.delay.ms`).
-    fn streams_initial_delay_end(&self, cx: &Ctx, context: &CoordinatorContext, id: &Arc<str>) -> Option<Instant> {
-        let known = self.streams.get(id).and_then(|group| group.initial_delay_until).filter(|until| *until > cx.now);
+    fn streams_initial_delay_end(
+        &self,
+        cx: &Ctx,
+        context: &CoordinatorContext,
+        id: &Arc<str>,
+    ) -> Option<Instant> {
+        let known = self
+            .streams
+            .get(id)
+            .and_then(|group| group.initial_delay_until)
+            .filter(|until| *until > cx.now);
         let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
         let delay_ms = group_settings(context, id).initial_delay_ms;
         known.or_else(|| (is_empty && delay_ms > 0).then(|| cx.now.plus_millis(delay_ms)))
@@ -124,12 +143,16 @@ impl GroupShard {
         }
         let max_size = context.env.config.streams.max_size;
         let is_known = |image: &StreamsGroupImage| {
-            let instance = heartbeat.instance.as_ref().and_then(|instance| image.static_member_id(instance));
+            let instance =
+                heartbeat.instance.as_ref().and_then(|instance| image.static_member_id(instance));
             instance.is_some() || image.member(&heartbeat.member).is_some()
         };
-        let is_full = image.is_some_and(|image| image.members().len() >= max_size && !is_known(image));
+        let is_full =
+            image.is_some_and(|image| image.members().len() >= max_size && !is_known(image));
         if heartbeat.epoch == 0 && is_full {
-            let message = format!("The streams group has reached its maximum capacity of {max_size} members.");
+            let message = format!(
+                "The streams group has reached its maximum capacity of {max_size} members."
+            );
             return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
         }
         Ok(())
@@ -145,7 +168,8 @@ impl GroupShard {
     ) -> Result<Vec<CreatableTopic>, GroupCoordinatorError> {
         self.check_streams_group(context, id, heartbeat)?;
         let metadata_end = context.env.image.end_offset;
-        let known = self.streams.get(id).filter(|group| !group.timers.has_metadata_changed(metadata_end));
+        let known =
+            self.streams.get(id).filter(|group| !group.timers.has_metadata_changed(metadata_end));
         let known = known.and_then(|group| group.topology.clone());
         let initial_delay_until = self.streams_initial_delay_end(cx, context, id);
         let mut update = self.streams_group_updater(cx, context, id);
@@ -159,9 +183,12 @@ impl GroupShard {
         let result = update.handle_heartbeat(heartbeat, known)?;
         let after = group_stability_status(update.image());
         let settings = group_settings(context, id);
-        let response = self.streams_heartbeat_response(&settings, id, heartbeat, &result, update.image());
-        let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
-        let events = after.change_events_from(before, id, &format!("{} showed itself", heartbeat.member));
+        let response =
+            self.streams_heartbeat_response(&settings, id, heartbeat, &result, update.image());
+        let outcome =
+            GroupOperationResult::respond_after_commit(update.into_records(), token, response);
+        let events =
+            after.change_events_from(before, id, &format!("{} showed itself", heartbeat.member));
         self.apply_operation_result(cx, context, GroupOperationResult { events, ..outcome });
         let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);
         let session = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
@@ -187,7 +214,11 @@ impl GroupShard {
             }
         }
         self.cancel_removed_member_timers(ModernGroupKind::Streams, id, result.replaced.as_slice());
-        Ok(if result.unauthorized_topics.is_empty() { result.topology.missing.clone() } else { Vec::new() })
+        Ok(if result.unauthorized_topics.is_empty() {
+            result.topology.missing.clone()
+        } else {
+            Vec::new()
+        })
     }
 
     fn streams_heartbeat_response(
@@ -200,40 +231,51 @@ impl GroupShard {
     ) -> StreamsGroupHeartbeatResponse {
         let group = self.streams.get(id);
         let mut status: Vec<Status> = Vec::new();
-        let mut add_status =
-            |code: i8, detail: &str| status.push(Status { status_code: code, status_detail: to_str_bytes(detail) });
+        let mut add_status = |code: i8, detail: &str| {
+            status.push(Status { status_code: code, status_detail: to_str_bytes(detail) })
+        };
         if result.is_stale {
             let own = image.member(&heartbeat.member).map_or(0, |member| member.topology_epoch);
             let newest = image.topology().map_or(0, |topology| topology.epoch);
-            let detail = format!("The member's topology epoch {own} is behind the group's topology epoch {newest}.");
+            let detail = format!(
+                "The member's topology epoch {own} is behind the group's topology epoch {newest}."
+            );
             add_status(STALE_TOPOLOGY, &detail);
         }
         if result.is_delayed {
-            add_status(ASSIGNMENT_DELAYED, "Assignment delayed due to the configured initial rebalance delay.");
+            add_status(
+                ASSIGNMENT_DELAYED,
+                "Assignment delayed due to the configured initial rebalance delay.",
+            );
         }
-        if let Some((code, detail)) = result.topology.status.as_ref().map(|topic_status| topic_status.code_and_detail())
+        if let Some((code, detail)) =
+            result.topology.status.as_ref().map(|topic_status| topic_status.code_and_detail())
         {
             add_status(code, &format!("{detail}{}", creation_failure(heartbeat, result)));
         }
         let requester = heartbeat.shuts_down.then_some(&heartbeat.member);
         if let Some(member) = group.and_then(|group| group.shut_down_by.as_ref()).or(requester) {
-            let what = "encountered a fatal error and requested a shutdown for the entire application.";
+            let what =
+                "encountered a fatal error and requested a shutdown for the entire application.";
             add_status(SHUTDOWN_APPLICATION, &format!("Streams group member {member} {what}"));
         }
         let tasks = |tasks: &SubtopologyTasks| result.has_new_tasks.then(|| tasks_to_wire(tasks));
-        let endpoint_epoch = group.map_or(0, |group| group.endpoint_epoch) + i32::from(result.moves_endpoint);
+        let endpoint_epoch =
+            group.map_or(0, |group| group.endpoint_epoch) + i32::from(result.moves_endpoint);
         let endpoints = || partitions_by_endpoint(image, &result.topology);
         StreamsGroupHeartbeatResponse {
             member_id: to_str_bytes(&heartbeat.member),
             member_epoch: result.current.epoch,
-            heartbeat_interval_ms: i32::try_from(settings.timeouts.heartbeat_interval_ms).unwrap_or(i32::MAX),
+            heartbeat_interval_ms: i32::try_from(settings.timeouts.heartbeat_interval_ms)
+                .unwrap_or(i32::MAX),
             // Null would mean that the statuses are unchanged.
             status: Some(status),
             active_tasks: tasks(&result.current.assigned.active),
             standby_tasks: tasks(&result.current.assigned.standby),
             warmup_tasks: tasks(&result.current.assigned.warmup),
             endpoint_information_epoch: endpoint_epoch,
-            partitions_by_user_endpoint: (endpoint_epoch != heartbeat.endpoint_epoch).then(endpoints),
+            partitions_by_user_endpoint: (endpoint_epoch != heartbeat.endpoint_epoch)
+                .then(endpoints),
             ..StreamsGroupHeartbeatResponse::default()
         }
     }
@@ -270,7 +312,8 @@ impl GroupShard {
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
             let mut update = self.streams_group_updater(cx, context, id);
             update.leave_temporarily(&heartbeat.member);
-            let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
+            let outcome =
+                GroupOperationResult::respond_after_commit(update.into_records(), token, response);
             self.apply_operation_result(cx, context, outcome);
             if let Some(group) = self.streams.get_mut(id) {
                 group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
@@ -279,7 +322,14 @@ impl GroupShard {
         }
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
-        self.remove_streams_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
+        self.remove_streams_members(
+            cx,
+            context,
+            id,
+            &[Arc::clone(&heartbeat.member)],
+            &cause,
+            follow_ups,
+        );
         Ok(())
     }
 
@@ -313,21 +363,39 @@ impl GroupShard {
 
     /// The tombstones of an empty Streams group that another group replaces.
     pub(in crate::group) fn streams_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
-        let image = self.appended.group(id).map(|group| &group.streams).filter(|image| !image.has_no_records());
-        let of_streams = |record: StreamsGroupRecord| GroupRecord::Streams { group: Arc::clone(id), record };
-        image.map(StreamsGroupImage::tombstones).unwrap_or_default().into_iter().map(of_streams).collect()
+        let image = self
+            .appended
+            .group(id)
+            .map(|group| &group.streams)
+            .filter(|image| !image.has_no_records());
+        let of_streams =
+            |record: StreamsGroupRecord| GroupRecord::Streams { group: Arc::clone(id), record };
+        image
+            .map(StreamsGroupImage::tombstones)
+            .unwrap_or_default()
+            .into_iter()
+            .map(of_streams)
+            .collect()
     }
 }
 
 /// Why the missing internal topics are not created, as an addition to their status (`KafkaApis.handleStreamsGroupHeartbeat`).
 fn creation_failure(heartbeat: &StreamsHeartbeat, result: &StreamsHeartbeatResult) -> String {
     if !result.unauthorized_topics.is_empty() {
-        return format!("; Unauthorized to CREATE on topics {}.", result.unauthorized_topics.join(", "));
+        return format!(
+            "; Unauthorized to CREATE on topics {}.",
+            result.unauthorized_topics.join(", ")
+        );
     }
     let missing = result.topology.missing.iter().map(|topic| topic.name.as_str());
-    let errors: Vec<String> =
-        missing.filter_map(|name| Some(format!("{name} ({})", heartbeat.creation_errors.get(name)?))).collect();
-    if errors.is_empty() { String::new() } else { format!("; Creation failed: {}.", summarize(&errors, "more")) }
+    let errors: Vec<String> = missing
+        .filter_map(|name| Some(format!("{name} ({})", heartbeat.creation_errors.get(name)?)))
+        .collect();
+    if errors.is_empty() {
+        String::new()
+    } else {
+        format!("; Creation failed: {}.", summarize(&errors, "more"))
+    }
 }
 
 /// The settings of a group.
@@ -351,9 +419,13 @@ pub(crate) fn task_partitions<'a>(
     sets: impl IntoIterator<Item = &'a SubtopologyTasks>,
 ) -> BTreeMap<Arc<str>, BTreeSet<i32>> {
     let mut partitions: BTreeMap<Arc<str>, BTreeSet<i32>> = BTreeMap::new();
-    let subtopologies = image.topology().map(|topology| topology.subtopologies.as_slice()).unwrap_or_default();
+    let subtopologies =
+        image.topology().map(|topology| topology.subtopologies.as_slice()).unwrap_or_default();
     for (id, numbers) in sets.into_iter().flat_map(|tasks| tasks.iter()) {
-        let Some(one) = subtopologies.iter().find(|one| one.subtopology_id.as_str() == &**id) else { continue };
+        let Some(one) = subtopologies.iter().find(|one| one.subtopology_id.as_str() == &**id)
+        else {
+            continue;
+        };
         let between = one.repartition_source_topics.iter().map(|info| &info.name);
         for topic in one.source_topics.iter().chain(between) {
             let count = partitions_in(topic).unwrap_or(0);
@@ -365,9 +437,16 @@ pub(crate) fn task_partitions<'a>(
 }
 
 /// The partitions of each process that answers interactive queries.
-fn partitions_by_endpoint(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<EndpointToPartitions> {
+fn partitions_by_endpoint(
+    image: &StreamsGroupImage,
+    topology: &ConfiguredTopology,
+) -> Vec<EndpointToPartitions> {
     let to_wire = |sets: &[&SubtopologyTasks]| {
-        let found = task_partitions(image, |topic| topology.partitions.get(topic).copied(), sets.iter().copied());
+        let found = task_partitions(
+            image,
+            |topic| topology.partitions.get(topic).copied(),
+            sets.iter().copied(),
+        );
         let one = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| TopicPartition {
             topic: to_str_bytes(&topic),
             partitions: numbers.iter().copied().collect(),
@@ -387,7 +466,9 @@ fn partitions_by_endpoint(image: &StreamsGroupImage, topology: &ConfiguredTopolo
 }
 
 /// The response to a rejected heartbeat.
-pub(crate) fn heartbeat_error_response(error: &GroupCoordinatorError) -> StreamsGroupHeartbeatResponse {
+pub(crate) fn heartbeat_error_response(
+    error: &GroupCoordinatorError,
+) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse {
         error_code: error.error.code(),
         error_message: Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),

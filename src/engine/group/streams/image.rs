@@ -4,7 +4,8 @@
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::insert_or_remove;
 use crate::group::streams::record::{
-    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember, TasksByRole,
+    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember,
+    TasksByRole,
 };
 use kafkarium_protocol::messages::streams::Topology;
 use std::collections::BTreeMap;
@@ -90,7 +91,10 @@ impl StreamsGroupImage {
 
     /// The member that has a `group.instance.id`.
     pub(crate) fn static_member_id(&self, instance: &str) -> Option<&Arc<str>> {
-        self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance)).map(|(id, _)| id)
+        self.members
+            .iter()
+            .find(|(_, member)| member.instance.as_deref() == Some(instance))
+            .map(|(id, _)| id)
     }
 
     /// A member's target tasks.
@@ -104,12 +108,17 @@ impl StreamsGroupImage {
     }
 
     /// The current tasks of all members.
-    pub(crate) fn current_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsAssignment)> {
+    pub(crate) fn current_assignments(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<str>, &StreamsAssignment)> {
         self.current_assignments.iter().map(|(member, current)| (member, &**current))
     }
 
     /// The ids of the subtopologies that read a topic.
-    pub(crate) fn subtopologies_reading<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
+    pub(crate) fn subtopologies_reading<'a>(
+        &'a self,
+        topic: &'a str,
+    ) -> impl Iterator<Item = &'a str> {
         let subtopologies = self.topology.iter().flat_map(|topology| &topology.subtopologies);
         let reading = subtopologies.filter(move |one| {
             one.source_topics.iter().any(|name| name.as_str() == topic)
@@ -127,12 +136,17 @@ impl StreamsGroupImage {
     pub fn state(&self) -> StreamsGroupState {
         let is_reconciled = |member: &Arc<str>| {
             let current = self.current_assignments.get(member);
-            current
-                .is_some_and(|one| one.state == MemberReconciliationState::Stable && one.epoch == self.target_epoch())
+            current.is_some_and(|one| {
+                one.state == MemberReconciliationState::Stable && one.epoch == self.target_epoch()
+            })
         };
         if self.members.is_empty() {
             StreamsGroupState::Empty
-        } else if self.epoch.as_ref().is_none_or(|epoch| epoch.validated_topology_epoch == NOT_VALIDATED) {
+        } else if self
+            .epoch
+            .as_ref()
+            .is_none_or(|epoch| epoch.validated_topology_epoch == NOT_VALIDATED)
+        {
             StreamsGroupState::NotReady
         } else if self.epoch() > self.target_epoch() {
             StreamsGroupState::Assigning
@@ -147,10 +161,16 @@ impl StreamsGroupImage {
     pub(crate) fn tombstones(&self) -> Vec<StreamsGroupRecord> {
         let mut records = Vec::new();
         records.extend(
-            self.current_assignments.keys().map(|member| StreamsGroupRecord::Current(Arc::clone(member), None)),
+            self.current_assignments
+                .keys()
+                .map(|member| StreamsGroupRecord::Current(Arc::clone(member), None)),
         );
-        records.extend(self.targets.keys().map(|member| StreamsGroupRecord::Target(Arc::clone(member), None)));
-        records.extend(self.members.keys().map(|member| StreamsGroupRecord::Member(Arc::clone(member), None)));
+        records.extend(
+            self.targets.keys().map(|member| StreamsGroupRecord::Target(Arc::clone(member), None)),
+        );
+        records.extend(
+            self.members.keys().map(|member| StreamsGroupRecord::Member(Arc::clone(member), None)),
+        );
         records.extend([
             StreamsGroupRecord::TargetEpoch(None),
             StreamsGroupRecord::Topology(None),
@@ -164,9 +184,15 @@ impl StreamsGroupImage {
         match record {
             StreamsGroupRecord::Epoch(epoch) => self.epoch = epoch.clone().map(Arc::new),
             StreamsGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            StreamsGroupRecord::Topology(topology) => self.topology = topology.clone().map(Arc::new),
-            StreamsGroupRecord::Member(member, value) => insert_or_remove(&mut self.members, member, value.as_ref()),
-            StreamsGroupRecord::Target(member, value) => insert_or_remove(&mut self.targets, member, value.as_ref()),
+            StreamsGroupRecord::Topology(topology) => {
+                self.topology = topology.clone().map(Arc::new)
+            }
+            StreamsGroupRecord::Member(member, value) => {
+                insert_or_remove(&mut self.members, member, value.as_ref())
+            }
+            StreamsGroupRecord::Target(member, value) => {
+                insert_or_remove(&mut self.targets, member, value.as_ref())
+            }
             StreamsGroupRecord::Current(member, value) => {
                 insert_or_remove(&mut self.current_assignments, member, value.as_ref())
             }

@@ -46,12 +46,21 @@ pub(crate) struct StreamsGroupTransientState {
 
 impl StreamsGroupTransientState {
     /// The group of an image: its members' sessions start now.
-    pub(crate) fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroupTransientState {
+    pub(crate) fn load(
+        image: &StreamsGroupImage,
+        now: Instant,
+        session_timeout_ms: u64,
+    ) -> StreamsGroupTransientState {
         let mut group = StreamsGroupTransientState::default();
         for (id, member) in image.members() {
             group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
-            if image.current_assignment(id).state == MemberReconciliationState::UnrevokedPartitions {
-                group.timers.set_timer(id, MemberTimer::Revocation, now.plus_millis(rebalance_timeout_ms(member)));
+            if image.current_assignment(id).state == MemberReconciliationState::UnrevokedPartitions
+            {
+                group.timers.set_timer(
+                    id,
+                    MemberTimer::Revocation,
+                    now.plus_millis(rebalance_timeout_ms(member)),
+                );
             }
         }
         group

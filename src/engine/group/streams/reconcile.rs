@@ -6,7 +6,9 @@
 
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::streams::image::StreamsGroupImage;
-use crate::group::streams::record::{StreamsAssignment, StreamsTaskRole, SubtopologyTasks, TasksByRole};
+use crate::group::streams::record::{
+    StreamsAssignment, StreamsTaskRole, SubtopologyTasks, TasksByRole,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -21,16 +23,22 @@ pub(crate) struct OtherMembersTasks {
 
 impl OtherMembersTasks {
     /// The tasks of all other members in a group.
-    pub(crate) fn collect(image: &StreamsGroupImage, member: &str, process: &str) -> OtherMembersTasks {
+    pub(crate) fn collect(
+        image: &StreamsGroupImage,
+        member: &str,
+        process: &str,
+    ) -> OtherMembersTasks {
         let mut others = OtherMembersTasks::default();
         for (id, current) in image.current_assignments().filter(|(id, _)| ***id != *member) {
             let is_same_process = image.member(id).is_some_and(|other| *other.process == *process);
             for set in [&current.assigned, &current.pending_revocation] {
                 others.active.extend(iter_tasks(&set.active));
                 if is_same_process {
-                    others
-                        .same_process
-                        .extend(StreamsTaskRole::ALL.iter().flat_map(|role| iter_tasks(set.tasks_for(*role))));
+                    others.same_process.extend(
+                        StreamsTaskRole::ALL
+                            .iter()
+                            .flat_map(|role| iter_tasks(set.tasks_for(*role))),
+                    );
                 }
             }
         }
@@ -38,18 +46,25 @@ impl OtherMembersTasks {
     }
 
     fn conflicts_with(&self, role: StreamsTaskRole, task: &(Arc<str>, i32)) -> bool {
-        self.same_process.contains(task) || (role == StreamsTaskRole::Active && self.active.contains(task))
+        self.same_process.contains(task)
+            || (role == StreamsTaskRole::Active && self.active.contains(task))
     }
 }
 
 /// Iterates over tasks as pairs of subtopology and number.
 pub(crate) fn iter_tasks(tasks: &SubtopologyTasks) -> impl Iterator<Item = (Arc<str>, i32)> {
-    tasks.iter().flat_map(|(id, numbers)| numbers.iter().map(move |number| (Arc::clone(id), *number)))
+    tasks
+        .iter()
+        .flat_map(|(id, numbers)| numbers.iter().map(move |number| (Arc::clone(id), *number)))
 }
 
-fn filter_tasks(tasks: &SubtopologyTasks, keep: impl Fn(&Arc<str>, i32) -> bool) -> SubtopologyTasks {
+fn filter_tasks(
+    tasks: &SubtopologyTasks,
+    keep: impl Fn(&Arc<str>, i32) -> bool,
+) -> SubtopologyTasks {
     let some = tasks.iter().map(|(id, numbers)| {
-        let retained: BTreeSet<i32> = numbers.iter().copied().filter(|number| keep(id, *number)).collect();
+        let retained: BTreeSet<i32> =
+            numbers.iter().copied().filter(|number| keep(id, *number)).collect();
         (Arc::clone(id), retained)
     });
     some.filter(|(_, numbers)| !numbers.is_empty()).collect()
@@ -63,7 +78,8 @@ fn contains_task(tasks: &SubtopologyTasks, id: &str, number: i32) -> bool {
 fn still_owns(owned: Option<&TasksByRole>, tasks: &TasksByRole) -> bool {
     let Some(owned) = owned else { return true };
     StreamsTaskRole::ALL.iter().any(|role| {
-        iter_tasks(tasks.tasks_for(*role)).any(|(id, number)| contains_task(owned.tasks_for(*role), &id, number))
+        iter_tasks(tasks.tasks_for(*role))
+            .any(|(id, number)| contains_task(owned.tasks_for(*role), &id, number))
     })
 }
 
@@ -76,17 +92,25 @@ pub(crate) fn reconcile_step(
     others: &OtherMembersTasks,
 ) -> StreamsAssignment {
     match current.state {
-        MemberReconciliationState::Stable if current.epoch == target_epoch => return current.clone(),
-        MemberReconciliationState::UnrevokedPartitions if still_owns(owned, &current.pending_revocation) => {
+        MemberReconciliationState::Stable if current.epoch == target_epoch => {
+            return current.clone();
+        }
+        MemberReconciliationState::UnrevokedPartitions
+            if still_owns(owned, &current.pending_revocation) =>
+        {
             return current.clone();
         }
         _ => {}
     }
     let retained = TasksByRole::from_fn(|role| {
-        filter_tasks(current.assigned.tasks_for(role), |id, number| contains_task(target.tasks_for(role), id, number))
+        filter_tasks(current.assigned.tasks_for(role), |id, number| {
+            contains_task(target.tasks_for(role), id, number)
+        })
     });
     let to_revoke = TasksByRole::from_fn(|role| {
-        filter_tasks(current.assigned.tasks_for(role), |id, number| !contains_task(target.tasks_for(role), id, number))
+        filter_tasks(current.assigned.tasks_for(role), |id, number| {
+            !contains_task(target.tasks_for(role), id, number)
+        })
     });
     let assignment_epochs = |set: &[&TasksByRole]| -> BTreeMap<(Arc<str>, i32), i32> {
         let task_ids = set.iter().flat_map(|set| iter_tasks(&set.active));
@@ -154,18 +178,36 @@ mod tests {
 
     #[test]
     fn revocation_comes_first() {
-        let joined =
-            reconcile_step(&StreamsAssignment::default(), 1, &active(&[0, 1]), Some(&active(&[])), &others(&[], &[]));
+        let joined = reconcile_step(
+            &StreamsAssignment::default(),
+            1,
+            &active(&[0, 1]),
+            Some(&active(&[])),
+            &others(&[], &[]),
+        );
         assert_eq!(
             (joined.epoch, joined.state, &joined.assigned),
             (1, MemberReconciliationState::Stable, &active(&[0, 1]))
         );
         let revoking = reconcile_step(&joined, 2, &active(&[0]), None, &others(&[], &[]));
-        assert_eq!((revoking.epoch, revoking.state), (1, MemberReconciliationState::UnrevokedPartitions));
-        assert_eq!((&revoking.assigned, &revoking.pending_revocation), (&active(&[0]), &active(&[1])));
-        assert_eq!(reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0, 1])), &others(&[], &[])), revoking);
-        let done = reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0])), &others(&[], &[]));
-        assert_eq!((done.epoch, done.previous_epoch, done.state), (2, 1, MemberReconciliationState::Stable));
+        assert_eq!(
+            (revoking.epoch, revoking.state),
+            (1, MemberReconciliationState::UnrevokedPartitions)
+        );
+        assert_eq!(
+            (&revoking.assigned, &revoking.pending_revocation),
+            (&active(&[0]), &active(&[1]))
+        );
+        assert_eq!(
+            reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0, 1])), &others(&[], &[])),
+            revoking
+        );
+        let done =
+            reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0])), &others(&[], &[]));
+        assert_eq!(
+            (done.epoch, done.previous_epoch, done.state),
+            (2, 1, MemberReconciliationState::Stable)
+        );
         assert_eq!(done.assignment_epochs, [((Arc::from("0"), 0), 1)].into());
     }
 
@@ -183,10 +225,22 @@ mod tests {
             (3, MemberReconciliationState::UnreleasedPartitions, &active(&[2]))
         );
         let done = reconcile_step(&waiting, 3, &active(&[0, 1, 2]), None, &others(&[], &[]));
-        assert_eq!((done.state, done.assigned), (MemberReconciliationState::Stable, active(&[0, 1, 2])));
+        assert_eq!(
+            (done.state, done.assigned),
+            (MemberReconciliationState::Stable, active(&[0, 1, 2]))
+        );
         let standby = TasksByRole { standby: tasks(&[("0", &[0])]), ..TasksByRole::default() };
-        let same_process =
-            reconcile_step(&StreamsAssignment::default(), 1, &standby, Some(&active(&[])), &others(&[0], &[]));
-        assert_eq!(same_process.state, MemberReconciliationState::Stable, "another process runs it");
+        let same_process = reconcile_step(
+            &StreamsAssignment::default(),
+            1,
+            &standby,
+            Some(&active(&[])),
+            &others(&[0], &[]),
+        );
+        assert_eq!(
+            same_process.state,
+            MemberReconciliationState::Stable,
+            "another process runs it"
+        );
     }
 }

@@ -4,8 +4,8 @@
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length, put_compact_string,
-    put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length,
+    put_compact_string, put_varint,
 };
 use crate::group::consumer::record::{MemberReconciliationState, put_nullable, read_numbers};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -41,7 +41,8 @@ pub enum StreamsTaskRole {
 
 impl StreamsTaskRole {
     /// In the order of messages and records.
-    pub const ALL: [StreamsTaskRole; 3] = [StreamsTaskRole::Active, StreamsTaskRole::Standby, StreamsTaskRole::Warmup];
+    pub const ALL: [StreamsTaskRole; 3] =
+        [StreamsTaskRole::Active, StreamsTaskRole::Standby, StreamsTaskRole::Warmup];
 }
 
 /// The tasks of a member.
@@ -140,7 +141,8 @@ pub enum StreamsGroupRecord {
 
 impl StreamsGroupRecord {
     /// The record types, with which keys begin.
-    pub const KINDS: [i16; 6] = [EPOCH_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, TOPOLOGY_KEY];
+    pub const KINDS: [i16; 6] =
+        [EPOCH_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, TOPOLOGY_KEY];
 
     pub(crate) fn encode_key(&self, group: &str) -> Bytes {
         let (kind, member) = match self {
@@ -169,7 +171,9 @@ impl StreamsGroupRecord {
                 write_tasks(&mut to, value.as_ref()?, None);
                 put_varint(&mut to, 0);
             }
-            StreamsGroupRecord::Current(_, value) => write_current_assignment(&mut to, value.as_ref()?),
+            StreamsGroupRecord::Current(_, value) => {
+                write_current_assignment(&mut to, value.as_ref()?)
+            }
             StreamsGroupRecord::Topology(value) => value.as_ref()?.write_to(&mut to),
         }
         Some(to.freeze())
@@ -187,26 +191,34 @@ impl StreamsGroupRecord {
         if kind == TOPOLOGY_KEY {
             let read = |bytes: &[u8]| {
                 let after_version = bytes.get(2..).ok_or(CoordinatorDecodeError)?;
-                Topology::read_from(&mut Bytes::copy_from_slice(after_version)).map_err(|_| CoordinatorDecodeError)
+                Topology::read_from(&mut Bytes::copy_from_slice(after_version))
+                    .map_err(|_| CoordinatorDecodeError)
             };
             return Ok(StreamsGroupRecord::Topology(value.map(read).transpose()?));
         }
-        let mut value =
-            value.map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+        let mut value = value
+            .map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0))
+            .transpose()?
+            .map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => StreamsGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            MEMBER_KEY => StreamsGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
-            TARGET_EPOCH_KEY => {
-                StreamsGroupRecord::TargetEpoch(from.map(CoordinatorRecordFieldReader::read_i32).transpose()?)
+            MEMBER_KEY => {
+                StreamsGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?)
             }
+            TARGET_EPOCH_KEY => StreamsGroupRecord::TargetEpoch(
+                from.map(CoordinatorRecordFieldReader::read_i32).transpose()?,
+            ),
             TARGET_KEY => {
-                let read = |from: &mut CoordinatorRecordFieldReader| read_tasks(from, &mut BTreeMap::new());
+                let read = |from: &mut CoordinatorRecordFieldReader| {
+                    read_tasks(from, &mut BTreeMap::new())
+                };
                 StreamsGroupRecord::Target(key.read_string()?, from.map(read).transpose()?)
             }
-            CURRENT_KEY => {
-                StreamsGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
-            }
+            CURRENT_KEY => StreamsGroupRecord::Current(
+                key.read_string()?,
+                from.map(read_current_assignment).transpose()?,
+            ),
             _ => return Err(CoordinatorDecodeError),
         })
     }
@@ -248,15 +260,23 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsEpochRecord) {
     to.put_slice(&configs);
 }
 
-fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsEpochRecord, CoordinatorDecodeError> {
+fn read_epoch(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<StreamsEpochRecord, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     let metadata_hash = from.read_i64()?;
     let mut validated_topology_epoch = NOT_VALIDATED;
     let mut configs = BTreeMap::new();
     for (tag, bytes) in from.read_tagged_fields()? {
         match tag {
-            0 => validated_topology_epoch = CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?,
-            1 => configs = read_string_map(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?,
+            0 => {
+                validated_topology_epoch =
+                    CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?
+            }
+            1 => {
+                configs =
+                    read_string_map(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?
+            }
             _ => {}
         }
     }
@@ -284,7 +304,9 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     put_varint(to, 0);
 }
 
-fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsMember, CoordinatorDecodeError> {
+fn read_member(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<StreamsMember, CoordinatorDecodeError> {
     let mut member = StreamsMember {
         instance: from.read_nullable_string()?,
         rack: from.read_nullable_string()?,
@@ -305,21 +327,32 @@ fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsMember,
 }
 
 /// Writes the tasks of each role. Active ones have their assignment epochs if the record has them.
-fn write_tasks(to: &mut BytesMut, tasks: &TasksByRole, assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>) {
+fn write_tasks(
+    to: &mut BytesMut,
+    tasks: &TasksByRole,
+    assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>,
+) {
     for role in StreamsTaskRole::ALL {
         put_compact_length(to, tasks.tasks_for(role).len());
         for (subtopology, numbers) in tasks.tasks_for(role) {
             put_compact_string(to, subtopology);
             put_compact_length(to, numbers.len());
             numbers.iter().for_each(|number| to.put_i32(*number));
-            let Some(assignment_epochs) = assignment_epochs.filter(|_| role == StreamsTaskRole::Active) else {
+            let Some(assignment_epochs) =
+                assignment_epochs.filter(|_| role == StreamsTaskRole::Active)
+            else {
                 put_varint(to, 0);
                 continue;
             };
             let mut epochs = BytesMut::new();
             put_compact_length(&mut epochs, numbers.len());
             for number in numbers {
-                epochs.put_i32(assignment_epochs.get(&(Arc::clone(subtopology), *number)).copied().unwrap_or(0));
+                epochs.put_i32(
+                    assignment_epochs
+                        .get(&(Arc::clone(subtopology), *number))
+                        .copied()
+                        .unwrap_or(0),
+                );
             }
             to.put_slice(&[1, 0]);
             put_varint(to, u32::try_from(epochs.len()).expect("a subtopology has fewer tasks"));
@@ -339,7 +372,8 @@ fn read_tasks(
             let numbers = read_numbers(from)?;
             for (tag, bytes) in from.read_tagged_fields()? {
                 if tag == 0 {
-                    let epochs = read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
+                    let epochs =
+                        read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
                     let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
                     assignment_epochs.extend(task_ids.zip(epochs));
                 }
@@ -385,7 +419,11 @@ pub(in crate::group) mod tests {
 
     /// Tasks of subtopologies.
     pub(crate) fn tasks(all: &[(&str, &[i32])]) -> SubtopologyTasks {
-        all.iter().map(|(subtopology, numbers)| (Arc::from(*subtopology), numbers.iter().copied().collect())).collect()
+        all.iter()
+            .map(|(subtopology, numbers)| {
+                (Arc::from(*subtopology), numbers.iter().copied().collect())
+            })
+            .collect()
     }
 
     #[test]
@@ -398,8 +436,8 @@ pub(in crate::group) mod tests {
             standby: tasks(&[("1", &[0])]),
             ..TasksByRole::default()
         };
-        let assignment_epochs =
-            [("0", 0, 3), ("0", 2, 4), ("1", 1, 4)].map(|(id, number, epoch)| ((Arc::from(id), number), epoch));
+        let assignment_epochs = [("0", 0, 3), ("0", 2, 4), ("1", 1, 4)]
+            .map(|(id, number, epoch)| ((Arc::from(id), number), epoch));
         let described = StreamsMember {
             rack: Some(Arc::from("b")),
             process: Arc::from("p"),
@@ -441,7 +479,10 @@ pub(in crate::group) mod tests {
                 StreamsGroupRecord::Current(Arc::clone(&member), Some(current)),
                 StreamsGroupRecord::Current(member, None),
             ),
-            (StreamsGroupRecord::Topology(Some(Topology::default())), StreamsGroupRecord::Topology(None)),
+            (
+                StreamsGroupRecord::Topology(Some(Topology::default())),
+                StreamsGroupRecord::Topology(None),
+            ),
         ];
         for record in records.into_iter().flat_map(|(record, end)| [record, end]) {
             let record = GroupRecord::Streams { group: Arc::clone(&group), record };

@@ -71,7 +71,10 @@ impl ConfiguredTopology {
 pub(crate) fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
     let names = topology.subtopologies.iter().flat_map(|one| {
         let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
-        one.source_topics.iter().chain(&one.repartition_sink_topics).chain(internal.map(|info| &info.name))
+        one.source_topics
+            .iter()
+            .chain(&one.repartition_sink_topics)
+            .chain(internal.map(|info| &info.name))
     });
     names.map(|name| name.as_str())
 }
@@ -83,11 +86,14 @@ pub(crate) fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
 pub(crate) fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordinatorError> {
     let list = |is_listed: fn(&str) -> bool| {
         let mut seen = BTreeSet::new();
-        let names: Vec<&str> = topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
+        let names: Vec<&str> =
+            topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
         (!names.is_empty()).then(|| names.join(","))
     };
     let message = match (list(is_internal), list(|name| !is_valid_name(name))) {
-        (Some(names), _) => format!("Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited."),
+        (Some(names), _) => format!(
+            "Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited."
+        ),
         (None, Some(names)) => format!("Topic names {names} are not valid topic names."),
         (None, None) => return Ok(()),
     };
@@ -98,7 +104,10 @@ pub(crate) fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordina
 ///
 /// # Errors
 /// The message of a `STREAMS_INVALID_TOPOLOGY`.
-pub(crate) fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result<ConfiguredTopology, String> {
+pub(crate) fn resolve_topology(
+    topology: &Topology,
+    metadata: &MetadataImage,
+) -> Result<ConfiguredTopology, String> {
     let existing = |topic: &str| {
         let found = metadata.topic_by_name(topic)?;
         i32::try_from(found.partitions.len()).ok()
@@ -113,7 +122,9 @@ pub(crate) fn resolve_topology(topology: &Topology, metadata: &MetadataImage) ->
         .collect();
     if !absent.is_empty() {
         let names = summarize(&Vec::from_iter(absent), "additional topics");
-        let status = Some(StreamsTopologyProblem::MissingSources(format!("Source topics {names} are missing.")));
+        let status = Some(StreamsTopologyProblem::MissingSources(format!(
+            "Source topics {names} are missing."
+        )));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
     let mut decided = repartition_partition_counts(all, &existing)?;
@@ -124,11 +135,15 @@ pub(crate) fn resolve_topology(topology: &Topology, metadata: &MetadataImage) ->
     let mut configured = ConfiguredTopology { metadata_hash, ..ConfiguredTopology::default() };
     for one in all {
         let sources = one.source_topics.iter().filter_map(|name| existing(name.as_str()));
-        let repartition =
-            one.repartition_source_topics.iter().filter_map(|info| decided.get(info.name.as_str()).copied());
+        let repartition = one
+            .repartition_source_topics
+            .iter()
+            .filter_map(|info| decided.get(info.name.as_str()).copied());
         let id: Arc<str> = Arc::from(one.subtopology_id.as_str());
-        let count =
-            sources.chain(repartition).max().ok_or_else(|| format!("No source topics found for subtopology {id}"))?;
+        let count = sources
+            .chain(repartition)
+            .max()
+            .ok_or_else(|| format!("No source topics found for subtopology {id}"))?;
         if !one.state_changelog_topics.is_empty() {
             configured.stateful.insert(Arc::clone(&id));
         }
@@ -137,7 +152,9 @@ pub(crate) fn resolve_topology(topology: &Topology, metadata: &MetadataImage) ->
         }
         configured.tasks.insert(id, count);
     }
-    let internal = all.iter().flat_map(|one| one.repartition_source_topics.iter().chain(&one.state_changelog_topics));
+    let internal = all
+        .iter()
+        .flat_map(|one| one.repartition_source_topics.iter().chain(&one.state_changelog_topics));
     for info in internal {
         let expected = decided.get(info.name.as_str()).copied().unwrap_or(0);
         match existing(&info.name) {
@@ -148,20 +165,27 @@ pub(crate) fn resolve_topology(topology: &Topology, metadata: &MetadataImage) ->
                     info.name.as_str()
                 );
                 let status = Some(StreamsTopologyProblem::IncorrectlyPartitioned(detail));
-                return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
+                return Ok(ConfiguredTopology {
+                    status,
+                    metadata_hash,
+                    ..ConfiguredTopology::default()
+                });
             }
             None if configured.missing.iter().any(|topic| topic.name.0 == info.name) => {}
             None => configured.missing.push(creatable_topic(info, expected)),
         }
     }
     if !configured.missing.is_empty() {
-        let mut names: Vec<&str> = configured.missing.iter().map(|topic| topic.name.as_str()).collect();
+        let mut names: Vec<&str> =
+            configured.missing.iter().map(|topic| topic.name.as_str()).collect();
         names.sort();
-        let detail = format!("Internal topics are missing: {}", summarize(&names, "additional topics"));
+        let detail =
+            format!("Internal topics are missing: {}", summarize(&names, "additional topics"));
         configured.status = Some(StreamsTopologyProblem::MissingInternal(detail));
     }
     let sources = all.iter().flat_map(|one| &one.source_topics);
-    let sources = sources.filter_map(|name| Some((Arc::from(name.as_str()), existing(name.as_str())?)));
+    let sources =
+        sources.filter_map(|name| Some((Arc::from(name.as_str()), existing(name.as_str())?)));
     configured.partitions = decided.into_iter().chain(sources).collect();
     Ok(configured)
 }
@@ -169,19 +193,27 @@ pub(crate) fn resolve_topology(topology: &Topology, metadata: &MetadataImage) ->
 /// The first three items, and how many others there are (`InternalTopicManager.summarizeTopics`).
 pub(crate) fn summarize<T: Borrow<str>>(items: &[T], others: &str) -> String {
     match items.split_at_checked(3) {
-        Some((shown, rest @ [_, ..])) => format!("{} and {} {others}", shown.join(", "), rest.len()),
+        Some((shown, rest @ [_, ..])) => {
+            format!("{} and {} {others}", shown.join(", "), rest.len())
+        }
         _ => items.join(", "),
     }
 }
 
 fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
     let config = |pair: &kafkarium_protocol::messages::streams::KeyValue| {
-        CreatableTopicConfig::default().with_name(pair.key.clone()).with_value(Some(pair.value.clone()))
+        CreatableTopicConfig::default()
+            .with_name(pair.key.clone())
+            .with_value(Some(pair.value.clone()))
     };
     CreatableTopic::default()
         .with_name(TopicName(info.name.clone()))
         .with_num_partitions(partitions)
-        .with_replication_factor(if info.replication_factor == 0 { -1 } else { info.replication_factor })
+        .with_replication_factor(if info.replication_factor == 0 {
+            -1
+        } else {
+            info.replication_factor
+        })
         .with_configs(info.topic_configs.iter().map(config).collect())
 }
 
@@ -198,8 +230,10 @@ fn repartition_partition_counts(
         let mut has_moved = false;
         let mut is_waiting = false;
         for one in all {
-            let repartition =
-                one.repartition_source_topics.iter().filter_map(|info| counts.get(info.name.as_str()).copied());
+            let repartition = one
+                .repartition_source_topics
+                .iter()
+                .filter_map(|info| counts.get(info.name.as_str()).copied());
             let sources = one.source_topics.iter().filter_map(|name| existing(name.as_str()));
             let count = repartition.chain(sources).max();
             for sink in &one.repartition_sink_topics {
@@ -218,12 +252,16 @@ fn repartition_partition_counts(
         }
         if !has_moved {
             let reason = "There may be loops in the topology that cannot be resolved.";
-            return Err(format!("Failed to compute number of partitions for all repartition topics. {reason}"));
+            return Err(format!(
+                "Failed to compute number of partitions for all repartition topics. {reason}"
+            ));
         }
     }
     if infos().any(|info| !counts.contains_key(info.name.as_str())) {
         let reason = "because a repartition source topic is never used as a sink topic.";
-        return Err(format!("Failed to compute number of partitions for all repartition topics, {reason}"));
+        return Err(format!(
+            "Failed to compute number of partitions for all repartition topics, {reason}"
+        ));
     }
     Ok(counts)
 }
@@ -237,15 +275,22 @@ fn enforce_copartitioning(
     let at = |index: &i16| usize::try_from(*index).unwrap_or(usize::MAX);
     for one in all {
         for group in &one.copartition_groups {
-            let sources = group.source_topics.iter().filter_map(|index| one.source_topics.get(at(index)));
-            let sources: BTreeMap<&str, i32> =
-                sources.filter_map(|name| Some((name.as_str(), existing(name.as_str())?))).collect();
+            let sources =
+                group.source_topics.iter().filter_map(|index| one.source_topics.get(at(index)));
+            let sources: BTreeMap<&str, i32> = sources
+                .filter_map(|name| Some((name.as_str(), existing(name.as_str())?)))
+                .collect();
             let repartition = group.repartition_source_topics.iter();
-            let repartition: Vec<&TopicInfo> =
-                repartition.filter_map(|index| one.repartition_source_topics.get(at(index))).collect();
+            let repartition: Vec<&TopicInfo> = repartition
+                .filter_map(|index| one.repartition_source_topics.get(at(index)))
+                .collect();
             let fixed = repartition.iter().filter(|info| info.partitions != 0);
-            let fixed: BTreeMap<&str, i32> = fixed.map(|info| (info.name.as_str(), info.partitions)).collect();
-            let flexible = repartition.iter().filter_map(|info| decided.get(info.name.as_str()).copied()).max();
+            let fixed: BTreeMap<&str, i32> =
+                fixed.map(|info| (info.name.as_str(), info.partitions)).collect();
+            let flexible = repartition
+                .iter()
+                .filter_map(|info| decided.get(info.name.as_str()).copied())
+                .max();
             let bound = common_partition_count(if sources.is_empty() { &fixed } else { &sources })?;
             let Some(count) = bound.or(flexible) else { continue };
             if let Some((name, own)) = fixed.iter().find(|(_, own)| **own != count) {
@@ -268,8 +313,12 @@ fn common_partition_count(topics: &BTreeMap<&str, i32>) -> Result<Option<i32>, S
     if topics.values().all(|count| Some(count) == first) {
         return Ok(first.copied());
     }
-    let listed: Vec<String> = topics.iter().map(|(name, count)| format!("{name}={count}")).collect();
-    Err(format!("Following topics do not have the same number of partitions: [{{{}}}]", listed.join(", ")))
+    let listed: Vec<String> =
+        topics.iter().map(|(name, count)| format!("{name}={count}")).collect();
+    Err(format!(
+        "Following topics do not have the same number of partitions: [{{{}}}]",
+        listed.join(", ")
+    ))
 }
 
 /// A hash of the topology's topics that exist, and their numbers of partitions; never 0.
@@ -280,5 +329,7 @@ fn hash_topics(topology: &Topology, existing: &impl Fn(&str) -> Option<i32>) -> 
     });
     let names: BTreeSet<&str> = names.map(|name| name.as_str()).collect();
     let counts = names.into_iter().filter_map(|name| Some((name, existing(name)?)));
-    metadata_hash(counts.flat_map(|(name, count)| name.bytes().chain([0]).chain(count.to_be_bytes())))
+    metadata_hash(
+        counts.flat_map(|(name, count)| name.bytes().chain([0]).chain(count.to_be_bytes())),
+    )
 }

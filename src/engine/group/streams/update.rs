@@ -4,7 +4,9 @@
 
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
-use crate::group::consumer::heartbeat::{check_instance_owner, unknown_instance_error, unreleased_instance_error};
+use crate::group::consumer::heartbeat::{
+    check_instance_owner, unknown_instance_error, unreleased_instance_error,
+};
 use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
@@ -13,8 +15,8 @@ use crate::group::streams::assignor::{TaskAssignorMember, assign};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
 use crate::group::streams::record::{
-    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember, StreamsTaskRole,
-    TasksByRole,
+    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember,
+    StreamsTaskRole, TasksByRole,
 };
 use crate::group::streams::topics::{ConfiguredTopology, resolve_topology, topic_names};
 use kafkarium_base::acl::Operation::{Create, Describe};
@@ -56,9 +58,15 @@ pub(crate) struct StreamsHeartbeat {
 
 impl StreamsHeartbeat {
     /// Checks that a static member that has joined still has its instance id.
-    pub(crate) fn check_instance(&self, image: &StreamsGroupImage) -> Result<(), GroupCoordinatorError> {
-        let Some(instance) = self.instance.as_ref().filter(|_| self.epoch != 0) else { return Ok(()) };
-        let holder = image.static_member_id(instance).ok_or_else(|| unknown_instance_error(instance))?;
+    pub(crate) fn check_instance(
+        &self,
+        image: &StreamsGroupImage,
+    ) -> Result<(), GroupCoordinatorError> {
+        let Some(instance) = self.instance.as_ref().filter(|_| self.epoch != 0) else {
+            return Ok(());
+        };
+        let holder =
+            image.static_member_id(instance).ok_or_else(|| unknown_instance_error(instance))?;
         check_instance_owner(holder, &self.member, instance)
     }
 }
@@ -103,7 +111,14 @@ impl<'a> StreamsGroupUpdater<'a> {
         standbys: usize,
         image: Cow<'a, StreamsGroupImage>,
     ) -> StreamsGroupUpdater<'a> {
-        StreamsGroupUpdater { group: Arc::clone(group), env, standbys, is_delayed: false, image, records: Vec::new() }
+        StreamsGroupUpdater {
+            group: Arc::clone(group),
+            env,
+            standbys,
+            is_delayed: false,
+            image,
+            records: Vec::new(),
+        }
     }
 
     /// Postpones the assignment of tasks.
@@ -140,7 +155,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         heartbeat: &StreamsHeartbeat,
         checked_topology: Option<Arc<ConfiguredTopology>>,
     ) -> Result<StreamsHeartbeatResult, GroupCoordinatorError> {
-        let authorizer = Authorizer::for_client(self.env.metadata, self.env.config, heartbeat.client.as_deref());
+        let authorizer =
+            Authorizer::for_client(self.env.metadata, self.env.config, heartbeat.client.as_deref());
         // The response names topics of the group's topology, which may differ from the request's.
         if let Some((authorizer, topology)) = authorizer.zip(self.image.topology())
             && !topic_names(topology).all(|topic| authorizer.allows_topic(Describe, topic))
@@ -159,7 +175,9 @@ impl<'a> StreamsGroupUpdater<'a> {
             None => {
                 let topology = self.image.topology().expect("it was just settled");
                 let found = resolve_topology(topology, self.env.metadata);
-                Arc::new(found.map_err(|reason| GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, reason))?)
+                Arc::new(found.map_err(|reason| {
+                    GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, reason)
+                })?)
             }
         };
         self.check_tasks_exist(heartbeat, &topology)?;
@@ -168,16 +186,22 @@ impl<'a> StreamsGroupUpdater<'a> {
         self.update_target_assignment(&topology);
         let current = self.reconcile_member(heartbeat);
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
-        let is_stale = self.image.member(&heartbeat.member).is_some_and(|member| member.topology_epoch < newest);
+        let is_stale = self
+            .image
+            .member(&heartbeat.member)
+            .is_some_and(|member| member.topology_epoch < newest);
         let has_new_tasks = is_new || heartbeat.epoch == 0 || current.assigned != before.assigned;
-        let has_endpoint = self.image.member(&heartbeat.member).is_some_and(|member| member.endpoint.is_some());
+        let has_endpoint =
+            self.image.member(&heartbeat.member).is_some_and(|member| member.endpoint.is_some());
         let moves_endpoint = has_new_tasks && has_endpoint;
         let may_create = |topic: &str| {
-            authorizer
-                .is_none_or(|authorizer| authorizer.allows_cluster(Create) || authorizer.allows_topic(Create, topic))
+            authorizer.is_none_or(|authorizer| {
+                authorizer.allows_cluster(Create) || authorizer.allows_topic(Create, topic)
+            })
         };
         let missing = topology.missing.iter().map(|topic| topic.name.as_str());
-        let unauthorized_topics = missing.filter(|topic| !may_create(topic)).map(str::to_owned).collect();
+        let unauthorized_topics =
+            missing.filter(|topic| !may_create(topic)).map(str::to_owned).collect();
         Ok(StreamsHeartbeatResult {
             has_new_revocation: current.pending_revocation != before.pending_revocation,
             current,
@@ -196,8 +220,12 @@ impl<'a> StreamsGroupUpdater<'a> {
         &mut self,
         heartbeat: &StreamsHeartbeat,
     ) -> Result<Option<Arc<str>>, GroupCoordinatorError> {
-        let (Some(instance), new) = (&heartbeat.instance, &heartbeat.member) else { return Ok(None) };
-        let Some(old) = self.image.static_member_id(instance).filter(|holder| *holder != new).cloned() else {
+        let (Some(instance), new) = (&heartbeat.instance, &heartbeat.member) else {
+            return Ok(None);
+        };
+        let Some(old) =
+            self.image.static_member_id(instance).filter(|holder| *holder != new).cloned()
+        else {
             return Ok(None);
         };
         let target = self.image.target_assignment(&old);
@@ -223,9 +251,9 @@ impl<'a> StreamsGroupUpdater<'a> {
             pending_revocation: TasksByRole::default(),
             ..self.image.current_assignment(id)
         };
-        current
-            .assignment_epochs
-            .retain(|(id, number), _| current.assigned.active.get(id).is_some_and(|numbers| numbers.contains(number)));
+        current.assignment_epochs.retain(|(id, number), _| {
+            current.assigned.active.get(id).is_some_and(|numbers| numbers.contains(number))
+        });
         self.push_record(StreamsGroupRecord::Current(Arc::clone(id), Some(current)));
     }
 
@@ -237,35 +265,46 @@ impl<'a> StreamsGroupUpdater<'a> {
             return false;
         }
         // A static member returns with another client id or host, and causes no rebalance.
-        let is_same_instance = before.filter(|before| before.instance.is_some()).is_some_and(|before| {
-            let client_id = Arc::clone(&before.client_id);
-            let client_host = Arc::clone(&before.client_host);
-            **before == StreamsMember { client_id, client_host, ..updated.clone() }
-        });
+        let is_same_instance =
+            before.filter(|before| before.instance.is_some()).is_some_and(|before| {
+                let client_id = Arc::clone(&before.client_id);
+                let client_host = Arc::clone(&before.client_host);
+                **before == StreamsMember { client_id, client_host, ..updated.clone() }
+            });
         self.push_record(StreamsGroupRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
         !is_same_instance
     }
 
     /// Checks a member's epoch. The previous epoch is valid if all owned tasks are still assigned: then the response
     /// with the new epoch was lost.
-    fn check_member_epoch(&self, heartbeat: &StreamsHeartbeat) -> Result<(), GroupCoordinatorError> {
+    fn check_member_epoch(
+        &self,
+        heartbeat: &StreamsHeartbeat,
+    ) -> Result<(), GroupCoordinatorError> {
         if heartbeat.epoch == 0 {
             return Ok(());
         }
         if self.image.member(&heartbeat.member).is_none() {
-            let message = format!("Member {} is not a member of group {}.", heartbeat.member, self.group);
+            let message =
+                format!("Member {} is not a member of group {}.", heartbeat.member, self.group);
             return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
         let current = self.image.current_assignment(&heartbeat.member);
         let has_lost_response = || {
             let has_it = |owned: &TasksByRole, role: StreamsTaskRole| {
                 iter_tasks(owned.tasks_for(role)).all(|(id, number)| {
-                    current.assigned.tasks_for(role).get(&id).is_some_and(|numbers| numbers.contains(&number))
+                    current
+                        .assigned
+                        .tasks_for(role)
+                        .get(&id)
+                        .is_some_and(|numbers| numbers.contains(&number))
                 })
             };
             let owned = heartbeat.owned.as_ref();
             heartbeat.epoch == current.previous_epoch
-                && owned.is_some_and(|owned| StreamsTaskRole::ALL.iter().all(|role| has_it(owned, *role)))
+                && owned.is_some_and(|owned| {
+                    StreamsTaskRole::ALL.iter().all(|role| has_it(owned, *role))
+                })
         };
         let which = match heartbeat.epoch.cmp(&current.epoch) {
             std::cmp::Ordering::Equal => return Ok(()),
@@ -284,14 +323,20 @@ impl<'a> StreamsGroupUpdater<'a> {
     /// The member with the changes of a heartbeat.
     fn updated_member(&self, heartbeat: &StreamsHeartbeat) -> StreamsMember {
         let before = self.image.member(&heartbeat.member).map(|member| (**member).clone());
-        let before = before.unwrap_or(StreamsMember { rebalance_timeout_ms: -1, ..StreamsMember::default() });
+        let before = before
+            .unwrap_or(StreamsMember { rebalance_timeout_ms: -1, ..StreamsMember::default() });
         StreamsMember {
             instance: heartbeat.instance.clone().or(before.instance),
             rack: heartbeat.rack.clone().or(before.rack),
             client_id: Arc::clone(&heartbeat.client_id),
             client_host: Arc::clone(&heartbeat.client_host),
-            rebalance_timeout_ms: heartbeat.rebalance_timeout_ms.unwrap_or(before.rebalance_timeout_ms),
-            topology_epoch: heartbeat.topology.as_ref().map_or(before.topology_epoch, |topology| topology.epoch),
+            rebalance_timeout_ms: heartbeat
+                .rebalance_timeout_ms
+                .unwrap_or(before.rebalance_timeout_ms),
+            topology_epoch: heartbeat
+                .topology
+                .as_ref()
+                .map_or(before.topology_epoch, |topology| topology.epoch),
             process: heartbeat.process.clone().unwrap_or(before.process),
             endpoint: heartbeat.endpoint.clone().or(before.endpoint),
             tags: heartbeat.tags.clone().unwrap_or(before.tags),
@@ -299,7 +344,10 @@ impl<'a> StreamsGroupUpdater<'a> {
     }
 
     /// Takes the topology from the first member. Returns whether it is new.
-    fn accept_topology(&mut self, heartbeat: &StreamsHeartbeat) -> Result<bool, GroupCoordinatorError> {
+    fn accept_topology(
+        &mut self,
+        heartbeat: &StreamsHeartbeat,
+    ) -> Result<bool, GroupCoordinatorError> {
         let Some(requested) = &heartbeat.topology else { return Ok(false) };
         match self.image.topology() {
             None => {
@@ -309,9 +357,10 @@ impl<'a> StreamsGroupUpdater<'a> {
             // An older version of the application: its response has the status for that.
             Some(known) if known.epoch > requested.epoch => Ok(false),
             Some(known) if is_same_topology(known, requested) => Ok(false),
-            Some(_) => {
-                Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, "Topology updates are not supported yet."))
-            }
+            Some(_) => Err(GroupCoordinatorError::new(
+                ErrorCode::InvalidRequest,
+                "Topology updates are not supported yet.",
+            )),
         }
     }
 
@@ -321,8 +370,12 @@ impl<'a> StreamsGroupUpdater<'a> {
         heartbeat: &StreamsHeartbeat,
         topology: &ConfiguredTopology,
     ) -> Result<(), GroupCoordinatorError> {
-        let Some(owned) = heartbeat.owned.as_ref().filter(|_| topology.is_ready()) else { return Ok(()) };
-        for (id, number) in StreamsTaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.tasks_for(*role))) {
+        let Some(owned) = heartbeat.owned.as_ref().filter(|_| topology.is_ready()) else {
+            return Ok(());
+        };
+        for (id, number) in
+            StreamsTaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.tasks_for(*role)))
+        {
             let message = match topology.tasks.get(&id) {
                 None => format!("Subtopology {id} does not exist in the topology."),
                 Some(count) if !(0..*count).contains(&number) => format!(
@@ -342,7 +395,10 @@ impl<'a> StreamsGroupUpdater<'a> {
             epoch: self.image.epoch(),
             metadata_hash: topology.metadata_hash,
             validated_topology_epoch: if topology.is_ready() { newest } else { NOT_VALIDATED },
-            configs: BTreeMap::from([(Arc::from(NUM_STANDBY_REPLICAS), Arc::from(self.standbys.to_string()))]),
+            configs: BTreeMap::from([(
+                Arc::from(NUM_STANDBY_REPLICAS),
+                Arc::from(self.standbys.to_string()),
+            )]),
         };
         if has_changed || self.image.epoch_metadata() != Some(&epoch_metadata) {
             self.push_record(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
@@ -381,7 +437,8 @@ impl<'a> StreamsGroupUpdater<'a> {
     fn reconcile_member(&mut self, heartbeat: &StreamsHeartbeat) -> StreamsAssignment {
         let id = &heartbeat.member;
         let current = self.image.current_assignment(id);
-        let process = self.image.member(id).map(|member| Arc::clone(&member.process)).unwrap_or_default();
+        let process =
+            self.image.member(id).map(|member| Arc::clone(&member.process)).unwrap_or_default();
         let target_epoch = self.image.target_epoch();
         let is_there = current.epoch == target_epoch && current.state == Default::default();
         if is_there && heartbeat.epoch != 0 {
@@ -389,7 +446,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         }
         let others = OtherMembersTasks::collect(&self.image, id, &process);
         let target = self.image.target_assignment(id);
-        let mut next = reconcile_step(&current, target_epoch, &target, heartbeat.owned.as_ref(), &others);
+        let mut next =
+            reconcile_step(&current, target_epoch, &target, heartbeat.owned.as_ref(), &others);
         // A member that rejoins restarts at the committed offsets. A late commit from before would process records twice.
         if heartbeat.epoch == 0 {
             next.assignment_epochs.values_mut().for_each(|epoch| *epoch = next.epoch);

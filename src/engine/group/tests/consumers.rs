@@ -29,12 +29,21 @@ pub(super) struct TestConsumer {
 impl TestConsumer {
     pub(super) fn new(id: &str) -> TestConsumer {
         let topics = vec![TOPIC.to_owned()];
-        TestConsumer { id: id.to_owned(), epoch: 0, owned: OwnedPartitions::new(), instance: None, topics, regex: None }
+        TestConsumer {
+            id: id.to_owned(),
+            epoch: 0,
+            owned: OwnedPartitions::new(),
+            instance: None,
+            topics,
+            regex: None,
+        }
     }
 
     pub(super) fn request(&self) -> m::ConsumerGroupHeartbeatRequest {
         let owned = self.owned.iter().map(|(topic, partitions)| {
-            TopicPartitions::default().with_topic_id(topic.0).with_partitions(partitions.iter().copied().collect())
+            TopicPartitions::default()
+                .with_topic_id(topic.0)
+                .with_partitions(partitions.iter().copied().collect())
         });
         let topics = self.topics.iter().map(|topic| m::TopicName(to_str_bytes(topic))).collect();
         m::ConsumerGroupHeartbeatRequest::default()
@@ -48,7 +57,10 @@ impl TestConsumer {
             .with_topic_partitions(Some(owned.collect()))
     }
 
-    pub(super) fn on_response(&mut self, response: &m::ConsumerGroupHeartbeatResponse) -> ErrorCode {
+    pub(super) fn on_response(
+        &mut self,
+        response: &m::ConsumerGroupHeartbeatResponse,
+    ) -> ErrorCode {
         let error = ErrorCode::from_code(response.error_code);
         if !error.is_none() {
             return error;
@@ -57,8 +69,9 @@ impl TestConsumer {
         self.epoch = response.member_epoch;
         if let Some(assignment) = &response.assignment {
             let topics = assignment.topic_partitions.iter();
-            self.owned =
-                topics.map(|topic| (TopicId(topic.topic_id), topic.partitions.iter().copied().collect())).collect();
+            self.owned = topics
+                .map(|topic| (TopicId(topic.topic_id), topic.partitions.iter().copied().collect()))
+                .collect();
         }
         ErrorCode::None
     }
@@ -87,8 +100,11 @@ impl Cluster {
         call!(self, ConsumerGroupHeartbeat, 1, request)
     }
 
-    pub(super) fn consumer_describe(&mut self) -> m::consumer_group_describe_response::DescribedGroup {
-        let describe = m::ConsumerGroupDescribeRequest::default().with_group_ids(vec![super::group()]);
+    pub(super) fn consumer_describe(
+        &mut self,
+    ) -> m::consumer_group_describe_response::DescribedGroup {
+        let describe =
+            m::ConsumerGroupDescribeRequest::default().with_group_ids(vec![super::group()]);
         call!(self, ConsumerGroupDescribe, 1, describe).groups.remove(0)
     }
 
@@ -101,7 +117,8 @@ impl Cluster {
             .with_name(m::TopicName(to_str_bytes(name)))
             .with_num_partitions(partitions)
             .with_replication_factor(1);
-        let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
+        let create =
+            m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
         self.request(7, Request::CreateTopics(create));
     }
 }
@@ -145,20 +162,33 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     assert_eq!((b.epoch, b.partitions()), (2, vec![1]));
     assert_eq!(cluster.consumer_state(), "Stable");
     let reply = cluster.consumer_describe();
-    assert_eq!((reply.group_epoch, reply.assignment_epoch, reply.assignor_name.as_str()), (2, 2, "uniform"));
+    assert_eq!(
+        (reply.group_epoch, reply.assignment_epoch, reply.assignor_name.as_str()),
+        (2, 2, "uniform")
+    );
     assert_eq!(reply.members.len(), 2);
     assert_eq!(reply.members[0].assignment, reply.members[0].target_assignment);
     assert_eq!(reply.members[0].assignment.topic_partitions[0].topic_name.as_str(), TOPIC);
     assert_eq!(reply.members[0].member_type, 1);
-    let snapshot =
-        cluster.broker().group_coordinators().snapshot(cluster.broker().metadata_image(), &cluster.config).remove(0);
+    let snapshot = cluster
+        .broker()
+        .group_coordinators()
+        .snapshot(cluster.broker().metadata_image(), &cluster.config)
+        .remove(0);
     assert_eq!(
         (consumer_state(&snapshot), snapshot.generation, snapshot.members.len()),
         (Some(ConsumerGroupState::Stable), 2, 2)
     );
-    assert_eq!((&snapshot.members[0].owns, snapshot.rebalances.len()), (&vec![(TOPIC.to_owned(), 0)], 2));
+    assert_eq!(
+        (&snapshot.members[0].owns, snapshot.rebalances.len()),
+        (&vec![(TOPIC.to_owned(), 0)], 2)
+    );
     // Nothing has changed: a heartbeat without all fields gets no assignment.
-    let quiet = a.request().with_rebalance_timeout_ms(-1).with_subscribed_topic_names(None).with_topic_partitions(None);
+    let quiet = a
+        .request()
+        .with_rebalance_timeout_ms(-1)
+        .with_subscribed_topic_names(None)
+        .with_topic_partitions(None);
     let response = cluster.consumer_heartbeat(quiet);
     assert_eq!((response.error_code, response.member_epoch, response.assignment), (0, 2, None));
     assert!(response.heartbeat_interval_ms > 0);
@@ -229,12 +259,18 @@ fn invalid_heartbeats_are_rejected() {
     assert_eq!(error_for(&|request| request.subscribed_topic_names = None), invalid);
     assert_eq!(error_for(&|request| request.member_epoch = -3), invalid);
     assert_eq!(error_for(&|request| request.member_epoch = -2), invalid);
-    assert_eq!(error_for(&|request| request.server_assignor = Some(to_str_bytes("x"))), ErrorCode::UnsupportedAssignor);
+    assert_eq!(
+        error_for(&|request| request.server_assignor = Some(to_str_bytes("x"))),
+        ErrorCode::UnsupportedAssignor
+    );
     let expression = error_for(&|request| request.subscribed_topic_regex = Some(to_str_bytes("(")));
     assert_eq!(expression, ErrorCode::InvalidRegularExpression);
     assert_eq!(error_for(&|request| request.member_epoch = 1), ErrorCode::GroupIdNotFound);
     assert_eq!(error_for(&|request| request.member_epoch = -1), ErrorCode::GroupIdNotFound);
-    assert!(cluster.shards().all(|shard| shard.appended_image().group(GROUP).is_none()), "nothing came of it");
+    assert!(
+        cluster.shards().all(|shard| shard.appended_image().group(GROUP).is_none()),
+        "nothing came of it"
+    );
     let mut first = TestConsumer::new("").request();
     first.subscribed_topic_regex = None;
     let old = call!(cluster, ConsumerGroupHeartbeat, 0, first);
@@ -278,9 +314,15 @@ fn a_member_that_reconnects_gets_its_assignment_again() {
     let mut b = TestConsumer::new("b");
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
-    let unchanged =
-        a.request().with_rebalance_timeout_ms(-1).with_subscribed_topic_names(None).with_topic_partitions(None);
-    let lost = cluster.consumer_heartbeat(unchanged.clone()).assignment.expect("it has to revoke a partition");
+    let unchanged = a
+        .request()
+        .with_rebalance_timeout_ms(-1)
+        .with_subscribed_topic_names(None)
+        .with_topic_partitions(None);
+    let lost = cluster
+        .consumer_heartbeat(unchanged.clone())
+        .assignment
+        .expect("it has to revoke a partition");
     cluster.connection.0 += 1;
     assert_eq!(cluster.consumer_heartbeat(unchanged.clone()).assignment, Some(lost));
     assert_eq!(cluster.consumer_heartbeat(unchanged).assignment, None, "only once");
@@ -295,7 +337,11 @@ fn members_that_time_out_or_do_not_revoke_are_removed() {
     cluster.advance(9_000);
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     cluster.advance(2_000);
-    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "it was silent for ten seconds");
+    assert_eq!(
+        b.heartbeat(&mut cluster),
+        ErrorCode::UnknownMemberId,
+        "it was silent for ten seconds"
+    );
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(a.partitions(), [0, 1]);
     // The other member returns; the first one sends heartbeats but does not revoke.
@@ -309,7 +355,11 @@ fn members_that_time_out_or_do_not_revoke_are_removed() {
         assert!(b.partitions().is_empty());
     }
     cluster.advance(4_000);
-    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "ten seconds to give back have passed");
+    assert_eq!(
+        a.heartbeat(&mut cluster),
+        ErrorCode::UnknownMemberId,
+        "ten seconds to give back have passed"
+    );
     settle(&mut cluster, &mut [&mut b]);
     assert_eq!(b.partitions(), [0, 1]);
 }
@@ -325,7 +375,10 @@ fn each_revocation_restarts_the_rebalance_timeout() {
     };
     let mut a = new_consumer("a");
     let mut b = new_consumer("b");
-    assert_eq!((a.heartbeat(&mut cluster), b.heartbeat(&mut cluster)), (ErrorCode::None, ErrorCode::None));
+    assert_eq!(
+        (a.heartbeat(&mut cluster), b.heartbeat(&mut cluster)),
+        (ErrorCode::None, ErrorCode::None)
+    );
     let mut others = vec![b];
     for id in ["c", "d"] {
         // It processes the records of a partition to revoke for most of its ten seconds, while another member joins.
@@ -362,10 +415,14 @@ fn assignments_follow_created_and_deleted_topics_and_partitions() {
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_count(4)
         .with_assignments(None);
-    cluster.request(3, Request::CreatePartitions(m::CreatePartitionsRequest::default().with_topics(vec![grow])));
+    cluster.request(
+        3,
+        Request::CreatePartitions(m::CreatePartitionsRequest::default().with_topics(vec![grow])),
+    );
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.partitions().len()), (3, 7));
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes("later"))]);
+    let delete = m::DeleteTopicsRequest::default()
+        .with_topic_names(vec![m::TopicName(to_str_bytes("later"))]);
     cluster.request(5, Request::DeleteTopics(delete));
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.owned.len(), a.partitions().len()), (4, 1, 4));
@@ -384,20 +441,25 @@ fn a_regex_is_resolved_and_follows_the_topics() {
     cluster.create_topic("bills", 1);
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.owned.len(), a.partitions().len()), (2, 3));
-    assert_eq!(cluster.consumer_describe().members[0].subscribed_topic_regex.as_deref(), Some("order.*"));
+    assert_eq!(
+        cluster.consumer_describe().members[0].subscribed_topic_regex.as_deref(),
+        Some("order.*")
+    );
     a.regex = Some(String::new());
     a.topics.push("bills".to_owned());
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!(a.partitions(), [0]);
     let cluster = cluster.assert_replay_equals_live();
-    let image = cluster.shards().find_map(|shard| shard.appended_image().group(GROUP)).expect("the group");
+    let image =
+        cluster.shards().find_map(|shard| shard.appended_image().group(GROUP)).expect("the group");
     assert_eq!(image.consumer.resolved_regexes().count(), 0, "no member uses it any more");
 }
 
 #[test]
 fn a_static_member_keeps_its_assignment_after_it_leaves() {
     let mut cluster = Cluster::new();
-    let with_instance = |id: &str| TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new(id) };
+    let with_instance =
+        |id: &str| TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new(id) };
     let mut a = with_instance("a");
     let mut b = TestConsumer::new("b");
     settle(&mut cluster, &mut [&mut a, &mut b]);
@@ -432,9 +494,12 @@ fn an_administrator_removes_members() {
     settle(&mut cluster, &mut [&mut a, &mut b, &mut desk]);
     assert_eq!(desk.leave(&mut cluster, -2), ErrorCode::None);
     let named = |id: &str, instance: Option<&str>| {
-        MemberIdentity::default().with_member_id(to_str_bytes(id)).with_group_instance_id(instance.map(to_str_bytes))
+        MemberIdentity::default()
+            .with_member_id(to_str_bytes(id))
+            .with_group_instance_id(instance.map(to_str_bytes))
     };
-    let members = vec![named("a", None), named("", Some("desk")), named("z", None), named("b", Some("desk"))];
+    let members =
+        vec![named("a", None), named("", Some("desk")), named("z", None), named("b", Some("desk"))];
     let leave = m::LeaveGroupRequest::default().with_group_id(super::group()).with_members(members);
     let response = call!(cluster, LeaveGroup, 5, leave);
     let errors: Vec<ErrorCode> =
@@ -459,7 +524,8 @@ fn no_response_is_sent_before_its_records_are_committed() {
     cluster.set_disk_slow(false);
     cluster.run_until_idle();
     for token in [first, again] {
-        let Some(Response::ConsumerGroupHeartbeat(response)) = cluster.responses.remove(&token) else {
+        let Some(Response::ConsumerGroupHeartbeat(response)) = cluster.responses.remove(&token)
+        else {
             panic!("an answer")
         };
         assert_eq!(a.on_response(&response), ErrorCode::None);
@@ -510,10 +576,26 @@ fn a_member_with_a_stale_epoch_commits_for_partitions_owned_since_then() {
     settle(&mut cluster, &mut [&mut a, &mut b]);
     assert_eq!((a.epoch, a.partitions(), b.partitions()), (2, vec![0], vec![1]));
     assert_eq!(commit(&mut cluster, 9, "a", 1, 0), ErrorCode::None, "it has had it since epoch 1");
-    assert_eq!(commit(&mut cluster, 9, "a", 0, 0), ErrorCode::StaleMemberEpoch, "not since epoch 0");
-    assert_eq!(commit(&mut cluster, 9, "a", 3, 0), ErrorCode::StaleMemberEpoch, "there is no such epoch yet");
-    assert_eq!(commit(&mut cluster, 9, "a", 1, 1), ErrorCode::StaleMemberEpoch, "it has given it back");
-    assert_eq!(commit(&mut cluster, 9, "b", 1, 1), ErrorCode::StaleMemberEpoch, "it was given it in epoch 2");
+    assert_eq!(
+        commit(&mut cluster, 9, "a", 0, 0),
+        ErrorCode::StaleMemberEpoch,
+        "not since epoch 0"
+    );
+    assert_eq!(
+        commit(&mut cluster, 9, "a", 3, 0),
+        ErrorCode::StaleMemberEpoch,
+        "there is no such epoch yet"
+    );
+    assert_eq!(
+        commit(&mut cluster, 9, "a", 1, 1),
+        ErrorCode::StaleMemberEpoch,
+        "it has given it back"
+    );
+    assert_eq!(
+        commit(&mut cluster, 9, "b", 1, 1),
+        ErrorCode::StaleMemberEpoch,
+        "it was given it in epoch 2"
+    );
     // A new coordinator has the same state.
     let mut cluster = cluster.restart();
     assert_eq!(commit(&mut cluster, 9, "a", 1, 0), ErrorCode::None);
@@ -540,7 +622,11 @@ fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1));
     cluster.set_disk_slow(true);
     cluster.send(1, Request::ConsumerGroupHeartbeat(TestConsumer::new("b").request()));
-    assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1), "it is decided, and committed nowhere");
+    assert_eq!(
+        snapshot(&cluster),
+        (Some(ConsumerGroupState::Stable), 1),
+        "it is decided, and committed nowhere"
+    );
     cluster.set_disk_slow(false);
     cluster.run_until_idle();
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Reconciling), 2));
@@ -551,12 +637,17 @@ fn offsets_are_for_members_with_their_epochs() {
     let mut cluster = Cluster::new();
     let mut a = TestConsumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
-    let mut commit = |version: i16, member: &str, epoch: i32| commit(&mut cluster, version, member, epoch, 0);
+    let mut commit =
+        |version: i16, member: &str, epoch: i32| commit(&mut cluster, version, member, epoch, 0);
     assert_eq!(commit(9, "a", 1), ErrorCode::None);
     assert_eq!(commit(9, "a", 0), ErrorCode::StaleMemberEpoch);
     assert_eq!(commit(8, "a", 1), ErrorCode::UnsupportedVersion);
     assert_eq!(commit(9, "x", 1), ErrorCode::UnknownMemberId);
-    assert_eq!(commit(9, "", -1), ErrorCode::UnknownMemberId, "an administrator has to wait until it is empty");
+    assert_eq!(
+        commit(9, "", -1),
+        ErrorCode::UnknownMemberId,
+        "an administrator has to wait until it is empty"
+    );
     let mut fetch = |member: Option<&str>, epoch: i32| {
         let group = m::offset_fetch_request::OffsetFetchRequestGroup::default()
             .with_group_id(super::group())
@@ -584,7 +675,11 @@ fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
             .with_types_filter(types.iter().map(|kind| to_str_bytes(kind)).collect())
             .with_states_filter(states.iter().map(|state| to_str_bytes(state)).collect());
         let response = call!(cluster, ListGroups, 5, list);
-        response.groups.iter().map(|group| (group.group_type.to_string(), group.group_state.to_string())).collect()
+        response
+            .groups
+            .iter()
+            .map(|group| (group.group_type.to_string(), group.group_state.to_string()))
+            .collect()
     };
     let all: Vec<(String, String)> = list(&[], &[]);
     assert_eq!(all, [("consumer".to_owned(), "Stable".to_owned())]);
@@ -594,7 +689,10 @@ fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
     let describe = m::DescribeGroupsRequest::default().with_groups(vec![super::group()]);
     let reply = call!(cluster, DescribeGroups, 6, describe);
     assert_eq!(reply.groups[0].error_code, ErrorCode::GroupIdNotFound.code());
-    assert_eq!(reply.groups[0].error_message.as_deref(), Some("Group billing is not a classic group."));
+    assert_eq!(
+        reply.groups[0].error_message.as_deref(),
+        Some("Group billing is not a classic group.")
+    );
     let mut delete = || {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
         let response = call!(cluster, DeleteGroups, 2, delete);
@@ -618,10 +716,12 @@ fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
     let mut cluster = Cluster::new();
     let mut a = TestConsumer::new("a");
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
-    let interval_ms =
-        |cluster: &mut Cluster, a: &TestConsumer| cluster.consumer_heartbeat(a.request()).heartbeat_interval_ms;
+    let interval_ms = |cluster: &mut Cluster, a: &TestConsumer| {
+        cluster.consumer_heartbeat(a.request()).heartbeat_interval_ms
+    };
     assert_eq!(interval_ms(&mut cluster, &a), 500, "the brokers'");
-    let configs = [("consumer.heartbeat.interval.ms", "300"), ("consumer.session.timeout.ms", "2000")];
+    let configs =
+        [("consumer.heartbeat.interval.ms", "300"), ("consumer.session.timeout.ms", "2000")];
     let configs = configs.map(|(name, value)| {
         m::incremental_alter_configs_request::AlterableConfig::default()
             .with_name(to_str_bytes(name))
@@ -644,7 +744,8 @@ fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
 
     let request = m::ListConfigResourcesRequest::default().with_resource_types(vec![32]);
     let response = call!(cluster, ListConfigResources, 1, request);
-    let names: Vec<&str> = response.config_resources.iter().map(|one| one.resource_name.as_str()).collect();
+    let names: Vec<&str> =
+        response.config_resources.iter().map(|one| one.resource_name.as_str()).collect();
     assert_eq!(names, [GROUP]);
 }
 

@@ -15,7 +15,10 @@ use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 
 fn image(cluster: &Cluster) -> Option<ConsumerGroupImage> {
-    cluster.shards().find_map(|shard| shard.appended_image().group(GROUP)).map(|group| group.consumer.clone())
+    cluster
+        .shards()
+        .find_map(|shard| shard.appended_image().group(GROUP))
+        .map(|group| group.consumer.clone())
 }
 
 /// Checks the coordinator's state against the partitions of clients with valid epochs.
@@ -37,11 +40,17 @@ fn check_invariants(cluster: &Cluster, consumers: &[TestConsumer], eager: &Eager
         used.extend(eager.owned.iter().map(|number| ((topic, *number), &*eager.id)));
     }
     // A member's epoch is valid if its next heartbeat would be accepted.
-    let is_valid = |consumer: &&TestConsumer| consumer.epoch > 0 && image.member_epoch(&consumer.id) == consumer.epoch;
+    let is_valid = |consumer: &&TestConsumer| {
+        consumer.epoch > 0 && image.member_epoch(&consumer.id) == consumer.epoch
+    };
     for consumer in consumers.iter().filter(is_valid) {
         for (topic, numbers) in &consumer.owned {
             for number in numbers {
-                assert_eq!(used.insert((*topic, *number), &consumer.id), None, "two clients use {number}");
+                assert_eq!(
+                    used.insert((*topic, *number), &consumer.id),
+                    None,
+                    "two clients use {number}"
+                );
             }
         }
     }
@@ -101,7 +110,8 @@ struct RandomGroupHistory {
 
 impl RandomGroupHistory {
     fn random_index(&mut self) -> usize {
-        usize::try_from(self.rng.next_below(u64::try_from(self.consumers.len()).expect("few"))).expect("few")
+        usize::try_from(self.rng.next_below(u64::try_from(self.consumers.len()).expect("few")))
+            .expect("few")
     }
 
     fn add_consumer(&mut self) {
@@ -135,7 +145,9 @@ impl RandomGroupHistory {
                 }
             }
             ErrorCode::None => {}
-            ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => {
+            ErrorCode::FencedMemberEpoch
+            | ErrorCode::UnknownMemberId
+            | ErrorCode::GroupIdNotFound => {
                 consumer.epoch = 0;
                 consumer.owned = OwnedPartitions::new();
             }
@@ -190,11 +202,13 @@ impl RandomGroupHistory {
 fn no_partition_has_two_members_and_replay_equals_live() {
     for seed in 0..24 {
         let rng = Prng::new(seed);
-        let cluster =
-            Cluster::with_config(|config| config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade);
+        let cluster = Cluster::with_config(|config| {
+            config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade
+        });
         let consumers = Vec::new();
         let eager = EagerConsumer::default();
-        let mut run = RandomGroupHistory { rng, cluster, consumers, eager, partitions: 2, last_id: 0 };
+        let mut run =
+            RandomGroupHistory { rng, cluster, consumers, eager, partitions: 2, last_id: 0 };
         for _ in 0..120 {
             run = run.step();
         }

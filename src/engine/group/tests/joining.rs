@@ -38,17 +38,29 @@ fn every_version_joins_and_new_ones_are_given_an_id_first() {
             cluster.advance(10);
             joined = cluster.join_response(token);
         }
-        assert_eq!((error_code(&joined), joined.generation_id), (ErrorCode::None, 1), "version {version}");
+        assert_eq!(
+            (error_code(&joined), joined.generation_id),
+            (ErrorCode::None, 1),
+            "version {version}"
+        );
         assert!(joined.member_id.starts_with("client-"));
         assert_eq!(joined.protocol_name.as_deref(), Some("range"));
         let sync_version = version.min(5);
-        let token = cluster.sync(sync_version, &joined.member_id, 1, &[(&joined.member_id, b"all")]);
-        assert_eq!(cluster.sync_response(token), (ErrorCode::None, Bytes::from_static(b"all")), "version {version}");
+        let token =
+            cluster.sync(sync_version, &joined.member_id, 1, &[(&joined.member_id, b"all")]);
+        assert_eq!(
+            cluster.sync_response(token),
+            (ErrorCode::None, Bytes::from_static(b"all")),
+            "version {version}"
+        );
         assert_eq!(cluster.heartbeat(&joined.member_id, 1), ErrorCode::None);
         let left = leave(&mut cluster, version.min(5), &joined.member_id);
         assert_eq!(left.error_code, 0);
         assert_eq!(cluster.describe().group_state.as_str(), "Empty");
-        assert_eq!(leave(&mut cluster, 2, &joined.member_id).error_code, ErrorCode::UnknownMemberId.code());
+        assert_eq!(
+            leave(&mut cluster, 2, &joined.member_id).error_code,
+            ErrorCode::UnknownMemberId.code()
+        );
     }
 }
 
@@ -59,9 +71,18 @@ fn invalid_requests_are_rejected() {
         let token = cluster.join(3, member, more);
         error_code(&cluster.join_response(token))
     };
-    assert_eq!(error_for("", &|join| join.group_id = m::GroupId(to_str_bytes(""))), ErrorCode::InvalidGroupId);
-    assert_eq!(error_for("", &|join| join.session_timeout_ms = 999), ErrorCode::InvalidSessionTimeout);
-    assert_eq!(error_for("", &|join| join.session_timeout_ms = -1), ErrorCode::InvalidSessionTimeout);
+    assert_eq!(
+        error_for("", &|join| join.group_id = m::GroupId(to_str_bytes(""))),
+        ErrorCode::InvalidGroupId
+    );
+    assert_eq!(
+        error_for("", &|join| join.session_timeout_ms = 999),
+        ErrorCode::InvalidSessionTimeout
+    );
+    assert_eq!(
+        error_for("", &|join| join.session_timeout_ms = -1),
+        ErrorCode::InvalidSessionTimeout
+    );
     assert_eq!(error_for("nobody", &|_| {}), ErrorCode::UnknownMemberId);
     assert_eq!(error_for("", &|join| join.protocols.clear()), ErrorCode::InconsistentGroupProtocol);
     let (a, _) = cluster.join_two_members();
@@ -89,7 +110,8 @@ fn invalid_requests_are_rejected() {
 fn a_name_that_is_too_long_for_a_record_is_rejected() {
     let mut cluster = Cluster::new();
     let mut join = |length: usize| {
-        let token = cluster.join(5, "", |join| join.group_instance_id = Some(to_str_bytes(&"i".repeat(length))));
+        let token = cluster
+            .join(5, "", |join| join.group_instance_id = Some(to_str_bytes(&"i".repeat(length))));
         cluster.advance(10);
         error_code(&cluster.join_response(token))
     };
@@ -127,7 +149,8 @@ fn a_member_that_joins_or_leaves_starts_a_rebalance() {
     let third = cluster.join(3, "", |_| {});
     let described = cluster.describe();
     assert_eq!(described.group_state.as_str(), "PreparingRebalance");
-    let member = described.members.iter().find(|member| *member.member_id == *a).expect("the first member");
+    let member =
+        described.members.iter().find(|member| *member.member_id == *a).expect("the first member");
     assert_eq!((&*member.member_assignment, member.member_metadata.len()), (&b"first"[..], 0));
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::RebalanceInProgress);
     let a_joins = cluster.join(3, &a, |_| {});
@@ -144,7 +167,13 @@ fn a_member_that_joins_or_leaves_starts_a_rebalance() {
     assert_eq!(cluster.sync_response(b_syncs).0, ErrorCode::RebalanceInProgress);
     let a_joins = cluster.join(3, &a, |_| {});
     let b_joins = cluster.join(3, &b, |_| {});
-    assert_eq!((cluster.join_response(a_joins).generation_id, cluster.join_response(b_joins).generation_id), (3, 3));
+    assert_eq!(
+        (
+            cluster.join_response(a_joins).generation_id,
+            cluster.join_response(b_joins).generation_id
+        ),
+        (3, 3)
+    );
 }
 
 #[test]
@@ -254,7 +283,10 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
         if version >= 9 {
             assert!(new.skip_assignment && new.leader == new.member_id && new.members.len() == 1);
         } else {
-            assert!(new.leader == old.member_id && new.members.is_empty(), "or it would assign again");
+            assert!(
+                new.leader == old.member_id && new.members.is_empty(),
+                "or it would assign again"
+            );
         }
         let syncs = cluster.sync(3, &new.member_id, 1, &[]);
         assert_eq!(cluster.sync_response(syncs), (ErrorCode::None, Bytes::from_static(b"all")));
@@ -274,9 +306,14 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
 fn the_next_coordinator_continues_the_last_generation() {
     let mut cluster = Cluster::new();
     let (a, b) = cluster.join_two_members();
-    let snapshot =
-        &cluster.broker().group_coordinators().snapshot(cluster.broker().metadata_image(), &cluster.config)[0];
-    assert_eq!((snapshot.members.len(), snapshot.generation, snapshot.leader.as_deref()), (2, 1, Some(&*a)));
+    let snapshot = &cluster
+        .broker()
+        .group_coordinators()
+        .snapshot(cluster.broker().metadata_image(), &cluster.config)[0];
+    assert_eq!(
+        (snapshot.members.len(), snapshot.generation, snapshot.leader.as_deref()),
+        (2, 1, Some(&*a))
+    );
     assert!(snapshot.rebalances[0].cause.ends_with("joined"), "{:?}", snapshot.rebalances);
     let mut cluster = cluster.assert_replay_equals_live();
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
@@ -287,7 +324,11 @@ fn the_next_coordinator_continues_the_last_generation() {
         cluster.advance(1_000);
         cluster.heartbeat(&a, 1);
     }
-    assert_eq!(cluster.heartbeat(&b, 1), ErrorCode::UnknownMemberId, "it has to show itself there too");
+    assert_eq!(
+        cluster.heartbeat(&b, 1),
+        ErrorCode::UnknownMemberId,
+        "it has to show itself there too"
+    );
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::RebalanceInProgress);
 }
 
@@ -317,7 +358,10 @@ fn a_loading_coordinator_accepts_heartbeats() {
             cluster.advance(1_000);
             return assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
         }
-        assert!(cluster.run_next(cluster.now.plus_millis(60_000)), "a broker always waits for something");
+        assert!(
+            cluster.run_next(cluster.now.plus_millis(60_000)),
+            "a broker always waits for something"
+        );
     }
     panic!("nothing to load");
 }
@@ -344,7 +388,10 @@ fn a_static_member_that_starts_again_while_all_join_stays() {
 fn leaving_an_unknown_group_returns_an_error_for_each_member() {
     let mut cluster = Cluster::new();
     let response = leave(&mut cluster, 5, "m");
-    assert_eq!((response.error_code, response.members[0].error_code), (0, ErrorCode::UnknownMemberId.code()));
+    assert_eq!(
+        (response.error_code, response.members[0].error_code),
+        (0, ErrorCode::UnknownMemberId.code())
+    );
     assert_eq!(leave(&mut cluster, 2, "m").error_code, ErrorCode::UnknownMemberId.code());
 }
 

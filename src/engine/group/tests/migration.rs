@@ -27,7 +27,8 @@ fn create_classic_group(cluster: &mut Cluster) -> (String, i32) {
     cluster.advance(10);
     let joined = cluster.join_response(token);
     let all: &'static [u8] = Vec::leak(assignment(&[0, 1]).to_vec());
-    let token = cluster.sync(3, &joined.member_id, joined.generation_id, &[(&joined.member_id, all)]);
+    let token =
+        cluster.sync(3, &joined.member_id, joined.generation_id, &[(&joined.member_id, all)]);
     assert_eq!(cluster.sync_response(token).0, ErrorCode::None);
     (joined.member_id.to_string(), joined.generation_id)
 }
@@ -59,7 +60,10 @@ fn a_classic_group_is_upgraded_and_downgraded_while_it_works() {
     assert_eq!((new.epoch, new.partitions()), (generation + 1, vec![]));
     let response = cluster.consumer_describe();
     assert_eq!((response.error_code, response.members.len()), (0, 2));
-    assert_eq!(response.members.iter().map(|member| member.member_type).collect::<Vec<_>>(), [0, 1]);
+    assert_eq!(
+        response.members.iter().map(|member| member.member_type).collect::<Vec<_>>(),
+        [0, 1]
+    );
     // The classic member has to rejoin, and gives up its partitions before that.
     assert_eq!(cluster.heartbeat(&old, generation), ErrorCode::RebalanceInProgress);
     let (generation, has) = rejoin(&mut cluster, &old);
@@ -94,7 +98,8 @@ fn what_a_cooperative_member_owns_is_not_free_when_its_group_is_upgraded_amid_a_
         owned: [0, 1].map(|number| (TOPIC.to_owned(), number)).to_vec(),
         generation: 1,
     };
-    let token = cluster.join(5, &old, |join| join.protocols[0].metadata = encode_subscription(&owned));
+    let token =
+        cluster.join(5, &old, |join| join.protocols[0].metadata = encode_subscription(&owned));
     assert_eq!(cluster.join_response(token).error_code, 0);
     let second = cluster.join_response(second).member_id.to_string();
     assert_eq!(leave(&mut cluster, &second), ErrorCode::None);
@@ -115,7 +120,8 @@ fn a_group_with_a_custom_assignor_is_not_upgraded() {
     let joined = cluster.join_response(token);
     let plain = assignment(&[0, 1]);
     let custom: &'static [u8] = Vec::leak([&plain[..plain.len() - 4], &[0, 0, 0, 1, 7]].concat());
-    let token = cluster.sync(3, &joined.member_id, joined.generation_id, &[(&joined.member_id, custom)]);
+    let token =
+        cluster.sync(3, &joined.member_id, joined.generation_id, &[(&joined.member_id, custom)]);
     assert_eq!(cluster.sync_response(token).0, ErrorCode::None);
     assert_eq!(TestConsumer::new("new").heartbeat(&mut cluster), ErrorCode::GroupIdNotFound);
     assert_eq!(cluster.heartbeat(&joined.member_id, joined.generation_id), ErrorCode::None);
@@ -124,19 +130,22 @@ fn a_group_with_a_custom_assignor_is_not_upgraded() {
 #[test]
 fn the_migration_policy_limits_upgrades_and_downgrades() {
     for policy in [GroupMigrationPolicy::Disabled, GroupMigrationPolicy::Downgrade] {
-        let mut cluster = Cluster::with_config(|config| config.group_consumer_migration_policy = policy);
+        let mut cluster =
+            Cluster::with_config(|config| config.group_consumer_migration_policy = policy);
         let (old, generation) = create_classic_group(&mut cluster);
         assert_eq!(TestConsumer::new("new").heartbeat(&mut cluster), ErrorCode::GroupIdNotFound);
         assert_eq!(cluster.heartbeat(&old, generation), ErrorCode::None);
     }
-    let mut cluster =
-        Cluster::with_config(|config| config.group_consumer_migration_policy = GroupMigrationPolicy::Disabled);
+    let mut cluster = Cluster::with_config(|config| {
+        config.group_consumer_migration_policy = GroupMigrationPolicy::Disabled
+    });
     assert_eq!(TestConsumer::new("new").heartbeat(&mut cluster), ErrorCode::None);
     // The policy only limits changes of a group's protocol (`GroupMetadataManager.classicGroupJoinToConsumerGroup`).
     let token = cluster.join(3, "", |_| {});
     assert_eq!(cluster.join_response(token).error_code, ErrorCode::None.code());
-    let mut cluster =
-        Cluster::with_config(|config| config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade);
+    let mut cluster = Cluster::with_config(|config| {
+        config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade
+    });
     let (old, generation) = create_classic_group(&mut cluster);
     let mut new = TestConsumer::new("new");
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
@@ -174,14 +183,29 @@ fn classic_members_of_a_consumer_group_are_checked_as_members() {
     let id = response.member_id.to_string();
     let (generation, has) = rejoin(&mut cluster, &id);
     assert_eq!((generation, has), (2, vec![]));
-    assert_eq!(cluster.heartbeat(&id, generation), ErrorCode::None, "it waits for what the other has");
+    assert_eq!(
+        cluster.heartbeat(&id, generation),
+        ErrorCode::None,
+        "it waits for what the other has"
+    );
     settle(&mut cluster, &mut [&mut new]);
-    assert_eq!(cluster.heartbeat(&id, generation), ErrorCode::RebalanceInProgress, "now it is free");
+    assert_eq!(
+        cluster.heartbeat(&id, generation),
+        ErrorCode::RebalanceInProgress,
+        "now it is free"
+    );
     assert_eq!(rejoin(&mut cluster, &id).1.len(), 1);
     assert_eq!(cluster.heartbeat(&id, generation - 1), ErrorCode::IllegalGeneration);
-    assert_eq!(cluster.heartbeat("new", new.epoch), ErrorCode::UnknownMemberId, "it speaks the other protocol");
+    assert_eq!(
+        cluster.heartbeat("new", new.epoch),
+        ErrorCode::UnknownMemberId,
+        "it speaks the other protocol"
+    );
     let token = cluster.join(5, "x", |join| join.protocol_type = to_str_bytes("connect"));
-    assert_eq!(cluster.join_response(token).error_code, ErrorCode::InconsistentGroupProtocol.code());
+    assert_eq!(
+        cluster.join_response(token).error_code,
+        ErrorCode::InconsistentGroupProtocol.code()
+    );
     // It should have rejoined, and did not.
     let mut third = TestConsumer::new("third");
     assert_eq!(third.heartbeat(&mut cluster), ErrorCode::None);
@@ -210,7 +234,8 @@ fn a_static_member_that_rejoins_with_the_classic_protocol_downgrades_the_group()
     // The member now computes the assignment, so it has to rejoin.
     let token = cluster.sync(3, &joined.member_id, joined.generation_id, &[]);
     assert_eq!(cluster.sync_response(token).0, ErrorCode::RebalanceInProgress);
-    let again = cluster.join(5, &joined.member_id, |join| join.group_instance_id = Some(to_str_bytes("desk")));
+    let again = cluster
+        .join(5, &joined.member_id, |join| join.group_instance_id = Some(to_str_bytes("desk")));
     cluster.advance(10);
     let again = cluster.join_response(again);
     assert_eq!((again.error_code, again.leader == joined.member_id), (0, true));

@@ -60,7 +60,10 @@ impl Cluster {
     fn recover(&mut self) {
         self.start(ME);
         self.advance(2_000);
-        assert!(self.broker().is_active_controller() && !self.broker().is_fenced(), "a cluster that works");
+        assert!(
+            self.broker().is_active_controller() && !self.broker().is_fenced(),
+            "a cluster that works"
+        );
     }
 
     /// Crashes the process, and starts another one on the same store. The clients connect again.
@@ -121,17 +124,29 @@ impl Cluster {
 
     /// A replay of the log results in exactly the coordinator's state.
     fn assert_replay_equals_live(self) -> Cluster {
-        let before: Vec<_> = self.shards().map(|shard| (shard.id(), shard.committed_image().clone())).collect();
-        assert!(self.shards().all(|shard| shard.committed_image() == shard.appended_image()), "nothing is in flight");
+        let before: Vec<_> =
+            self.shards().map(|shard| (shard.id(), shard.committed_image().clone())).collect();
+        assert!(
+            self.shards().all(|shard| shard.committed_image() == shard.appended_image()),
+            "nothing is in flight"
+        );
         let after = self.restart();
-        let found: Vec<_> = after.shards().map(|shard| (shard.id(), shard.committed_image().clone())).collect();
+        let found: Vec<_> =
+            after.shards().map(|shard| (shard.id(), shard.committed_image().clone())).collect();
         assert_eq!(before, found);
         after
     }
 
-    fn join(&mut self, version: i16, member: &str, more: impl FnOnce(&mut m::JoinGroupRequest)) -> u64 {
+    fn join(
+        &mut self,
+        version: i16,
+        member: &str,
+        more: impl FnOnce(&mut m::JoinGroupRequest),
+    ) -> u64 {
         let protocol = |name: &str| {
-            JoinGroupRequestProtocol::default().with_name(to_str_bytes(name)).with_metadata(subscription(&[TOPIC]))
+            JoinGroupRequestProtocol::default()
+                .with_name(to_str_bytes(name))
+                .with_metadata(subscription(&[TOPIC]))
         };
         let mut join = m::JoinGroupRequest::default()
             .with_group_id(group())
@@ -154,7 +169,13 @@ impl Cluster {
         }
     }
 
-    fn sync(&mut self, version: i16, member: &str, generation: i32, assignments: &[(&str, &'static [u8])]) -> u64 {
+    fn sync(
+        &mut self,
+        version: i16,
+        member: &str,
+        generation: i32,
+        assignments: &[(&str, &'static [u8])],
+    ) -> u64 {
         let assignments = assignments.iter().map(|(member, assignment)| {
             SyncGroupRequestAssignment::default()
                 .with_member_id(to_str_bytes(member))
@@ -173,7 +194,9 @@ impl Cluster {
 
     fn sync_response(&mut self, token: u64) -> (ErrorCode, Bytes) {
         match self.responses.remove(&token) {
-            Some(Response::SyncGroup(response)) => (ErrorCode::from_code(response.error_code), response.assignment),
+            Some(Response::SyncGroup(response)) => {
+                (ErrorCode::from_code(response.error_code), response.assignment)
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -230,7 +253,10 @@ fn a_groups_partition_matches_javas_hash_code() {
     // The absolute value of the smallest number overflows.
     assert_eq!(super::hash_to_partition("polygenelubricants", 50), 0);
     // Characters above U+FFFF count as two.
-    assert_eq!(super::hash_to_partition("\u{1F600}", 1_000_000), (0xD83D * 31 + 0xDE00) % 1_000_000);
+    assert_eq!(
+        super::hash_to_partition("\u{1F600}", 1_000_000),
+        (0xD83D * 31 + 0xDE00) % 1_000_000
+    );
 }
 
 #[test]
@@ -247,17 +273,24 @@ fn clients_can_only_delete_the_internal_topic() {
     let grow = m::CreatePartitionsRequest::default().with_topics(vec![grow]);
     let grown = call!(cluster, CreatePartitions, 3, grow);
     assert_eq!(grown.results[0].error_code, ErrorCode::InvalidTopicException.code());
-    let batch =
-        kafkarium_protocol::records::BatchBuilder::new().with_keyless_record(1, b"mine").build().expect("a batch");
-    let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch.to_bytes()));
+    let batch = kafkarium_protocol::records::BatchBuilder::new()
+        .with_keyless_record(1, b"mine")
+        .build()
+        .expect("a batch");
+    let data =
+        m::produce_request::PartitionProduceData::default().with_records(Some(batch.to_bytes()));
     let data = m::produce_request::TopicProduceData::default()
         .with_name(m::TopicName(to_str_bytes(OFFSETS_TOPIC)))
         .with_partition_data(vec![data]);
-    let produce = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![data]);
+    let produce = m::ProduceRequest::default()
+        .with_acks(-1)
+        .with_timeout_ms(1_000)
+        .with_topic_data(vec![data]);
     let produced = call!(cluster, Produce, 9, produce);
     let error = produced.responses[0].partition_responses[0].error_code;
     assert_eq!(error, ErrorCode::InvalidTopicException.code());
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(OFFSETS_TOPIC))]);
+    let delete = m::DeleteTopicsRequest::default()
+        .with_topic_names(vec![m::TopicName(to_str_bytes(OFFSETS_TOPIC))]);
     let deleted = call!(cluster, DeleteTopics, 5, delete);
     assert_eq!(deleted.responses[0].error_code, 0);
     assert!(cluster.broker().metadata_image().topic_by_name(OFFSETS_TOPIC).is_none());

@@ -2,7 +2,9 @@
 
 use super::{Cluster, GROUP, TOPIC, group, to_str_bytes};
 use kafka_protocol::messages as m;
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use kafka_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
@@ -14,7 +16,10 @@ use kafkarium_protocol::topic_ids::{id_to_placeholder, placeholder_to_id};
 
 #[test]
 fn lag_is_never_below_zero() {
-    assert_eq!((lag(3, 10), lag(10, 10), lag(12, 10), lag(0, i64::MAX)), (7, 0, 0, i64::MAX.unsigned_abs()));
+    assert_eq!(
+        (lag(3, 10), lag(10, 10), lag(12, 10), lag(0, i64::MAX)),
+        (7, 0, 0, i64::MAX.unsigned_abs())
+    );
 }
 
 fn commit(topic: &str, offset: i64, member: &str, generation: i32) -> m::OffsetCommitRequest {
@@ -33,14 +38,17 @@ fn commit(topic: &str, offset: i64, member: &str, generation: i32) -> m::OffsetC
 
 fn commit_error(response: Option<Response>) -> ErrorCode {
     match response {
-        Some(Response::OffsetCommit(response)) => ErrorCode::from_code(response.topics[0].partitions[0].error_code),
+        Some(Response::OffsetCommit(response)) => {
+            ErrorCode::from_code(response.topics[0].partitions[0].error_code)
+        }
         other => panic!("{other:?}"),
     }
 }
 
 impl Cluster {
     fn commit(&mut self, version: i16, offset: i64, member: &str, generation: i32) -> ErrorCode {
-        let token = self.send(version, Request::OffsetCommit(commit(TOPIC, offset, member, generation)));
+        let token =
+            self.send(version, Request::OffsetCommit(commit(TOPIC, offset, member, generation)));
         commit_error(self.responses.remove(&token))
     }
 
@@ -49,7 +57,8 @@ impl Cluster {
         let topic = OffsetFetchRequestTopic::default()
             .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_indexes(vec![0]);
-        let fetch = m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(vec![topic]));
+        let fetch =
+            m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(vec![topic]));
         call!(self, OffsetFetch, 1, fetch).topics[0].partitions[0].committed_offset
     }
 
@@ -63,10 +72,12 @@ impl Cluster {
         let topic = m::offset_delete_request::OffsetDeleteRequestTopic::default()
             .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partitions(vec![partition]);
-        let delete = m::OffsetDeleteRequest::default().with_group_id(group()).with_topics(vec![topic]);
+        let delete =
+            m::OffsetDeleteRequest::default().with_group_id(group()).with_topics(vec![topic]);
         match self.request(0, Request::OffsetDelete(delete)) {
             Response::OffsetDelete(response) => {
-                let of_partition = response.topics.first().map(|topic| topic.partitions[0].error_code);
+                let of_partition =
+                    response.topics.first().map(|topic| topic.partitions[0].error_code);
                 (ErrorCode::from_code(response.error_code), of_partition.map(ErrorCode::from_code))
             }
             other => panic!("{other:?}"),
@@ -90,15 +101,20 @@ impl Cluster {
 fn every_version_commits_and_fetches() {
     let mut cluster = Cluster::new();
     for version in 2..=9 {
-        assert_eq!(cluster.commit(version, i64::from(version), "", -1), ErrorCode::None, "version {version}");
+        assert_eq!(
+            cluster.commit(version, i64::from(version), "", -1),
+            ErrorCode::None,
+            "version {version}"
+        );
         assert_eq!(cluster.fetch_offset(), i64::from(version));
     }
     for version in 1..=7 {
         let mut fetch = m::OffsetFetchRequest::default().with_group_id(group());
         if version == 1 {
             let name = m::TopicName(to_str_bytes(TOPIC));
-            fetch.topics =
-                Some(vec![OffsetFetchRequestTopic::default().with_name(name).with_partition_indexes(vec![0])]);
+            fetch.topics = Some(vec![
+                OffsetFetchRequestTopic::default().with_name(name).with_partition_indexes(vec![0]),
+            ]);
         } else {
             fetch.topics = None;
         }
@@ -110,13 +126,19 @@ fn every_version_commits_and_fetches() {
         let topic = OffsetFetchRequestTopics::default()
             .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_indexes(vec![0, 1]);
-        let some = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(Some(vec![topic]));
-        let all =
-            OffsetFetchRequestGroup::default().with_group_id(m::GroupId(to_str_bytes("nobody"))).with_topics(None);
+        let some = OffsetFetchRequestGroup::default()
+            .with_group_id(group())
+            .with_topics(Some(vec![topic]));
+        let all = OffsetFetchRequestGroup::default()
+            .with_group_id(m::GroupId(to_str_bytes("nobody")))
+            .with_topics(None);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![some, all]);
         let response = call!(cluster, OffsetFetch, version, fetch);
-        let offsets: Vec<i64> =
-            response.groups[0].topics[0].partitions.iter().map(|partition| partition.committed_offset).collect();
+        let offsets: Vec<i64> = response.groups[0].topics[0]
+            .partitions
+            .iter()
+            .map(|partition| partition.committed_offset)
+            .collect();
         assert_eq!((offsets, response.groups[1].topics.len()), (vec![9, -1], 0));
     }
     assert_eq!(cluster.list_groups(), [(GROUP.to_owned(), "Empty".to_owned())]);
@@ -147,7 +169,11 @@ fn only_members_of_the_current_generation_can_commit() {
     for member in ["m", &b] {
         let unknown = cluster.send(8, Request::OffsetCommit(commit("nowhere", 1, member, 2)));
         let error = commit_error(cluster.responses.remove(&unknown));
-        assert_eq!(error, ErrorCode::UnknownTopicOrPartition, "no other member or generation would help");
+        assert_eq!(
+            error,
+            ErrorCode::UnknownTopicOrPartition,
+            "no other member or generation would help"
+        );
     }
 }
 
@@ -185,7 +211,9 @@ fn a_heartbeat_fails_while_an_earlier_commit_is_unreplicated() {
     assert!(cluster.responses.is_empty());
 
     cluster.advance(5_000);
-    let Some(Response::Heartbeat(response)) = cluster.responses.remove(&token) else { panic!("no response") };
+    let Some(Response::Heartbeat(response)) = cluster.responses.remove(&token) else {
+        panic!("no response")
+    };
     assert_eq!(response.error_code, ErrorCode::CoordinatorNotAvailable.code());
 }
 
@@ -208,7 +236,9 @@ fn groups_and_offsets_can_be_deleted_only_when_unused() {
     assert_eq!(cluster.delete_group(), ErrorCode::NonEmptyGroup);
     assert_eq!(cluster.delete_offset(), (ErrorCode::None, Some(ErrorCode::GroupSubscribedToTopic)));
     for member in [a, b] {
-        let leave = m::LeaveGroupRequest::default().with_group_id(group()).with_member_id(to_str_bytes(&member));
+        let leave = m::LeaveGroupRequest::default()
+            .with_group_id(group())
+            .with_member_id(to_str_bytes(&member));
         cluster.request(0, Request::LeaveGroup(leave));
         let rejoin = cluster.list_groups();
         assert_eq!(rejoin.len(), 1);
@@ -249,7 +279,8 @@ fn offsets_of_an_empty_group_expire_with_the_group() {
 fn offsets_of_a_deleted_topic_are_deleted() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.commit(8, 5, "", -1), ErrorCode::None);
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(TOPIC))]);
+    let delete =
+        m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(TOPIC))]);
     cluster.request(5, Request::DeleteTopics(delete));
     cluster.advance(100);
     assert_eq!(cluster.fetch_offset(), -1);
@@ -262,9 +293,13 @@ fn a_stalled_coordinator_returns_no_offsets_until_its_metadata_is_current() {
     cluster.request(2, Request::OffsetCommit(commit(TOPIC, 7, "", -1)));
     assert_eq!(cluster.fetch_offset(), 7);
     let config = &cluster.config;
-    cluster.now = cluster.now.plus_millis(config.broker_session_timeout_ms - config.broker_heartbeat_interval_ms);
+    cluster.now = cluster
+        .now
+        .plus_millis(config.broker_session_timeout_ms - config.broker_heartbeat_interval_ms);
     let topics = vec![
-        OffsetFetchRequestTopic::default().with_name(m::TopicName(to_str_bytes(TOPIC))).with_partition_indexes(vec![0]),
+        OffsetFetchRequestTopic::default()
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
+            .with_partition_indexes(vec![0]),
     ];
     let fetch = m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(topics));
     let response = call!(cluster, OffsetFetch, 2, fetch);
@@ -310,18 +345,30 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
     };
     assert_eq!(commit_error(ours, 0), ErrorCode::None);
     assert_eq!(commit_error(ours, 99), ErrorCode::UnknownTopicOrPartition);
-    assert_eq!(commit_error(other, 0), ErrorCode::UnknownTopicId, "a later topic of the same name has another id");
+    assert_eq!(
+        commit_error(other, 0),
+        ErrorCode::UnknownTopicId,
+        "a later topic of the same name has another id"
+    );
     let mut fetched = |requested: Option<Vec<TopicId>>| {
-        let topic =
-            |id| OffsetFetchRequestTopics::default().with_name(id_to_placeholder(id)).with_partition_indexes(vec![0]);
+        let topic = |id| {
+            OffsetFetchRequestTopics::default()
+                .with_name(id_to_placeholder(id))
+                .with_partition_indexes(vec![0])
+        };
         let requested = requested.map(|ids| ids.into_iter().map(topic).collect());
-        let group = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(requested);
+        let group =
+            OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(requested);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]);
         let mut response = call!(cluster, OffsetFetch, 10, fetch);
         let topics = response.groups.remove(0).topics.into_iter();
         let results = topics.map(|topic| {
             let one = &topic.partitions[0];
-            (placeholder_to_id(&topic.name), one.committed_offset, ErrorCode::from_code(one.error_code))
+            (
+                placeholder_to_id(&topic.name),
+                one.committed_offset,
+                ErrorCode::from_code(one.error_code),
+            )
         });
         results.collect::<Vec<_>>()
     };
@@ -343,13 +390,16 @@ fn a_group_that_is_named_twice_is_deleted_and_reported_once() {
 fn offsets_of_partitions_that_do_not_exist_are_not_deleted() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.commit(8, 1, "", -1), ErrorCode::None);
-    let partition =
-        |number| m::offset_delete_request::OffsetDeleteRequestPartition::default().with_partition_index(number);
+    let partition = |number| {
+        m::offset_delete_request::OffsetDeleteRequestPartition::default()
+            .with_partition_index(number)
+    };
     let topic = m::offset_delete_request::OffsetDeleteRequestTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition(0), partition(9)]);
     let delete = m::OffsetDeleteRequest::default().with_group_id(group()).with_topics(vec![topic]);
     let response = call!(cluster, OffsetDelete, 0, delete);
-    let errors = response.topics[0].partitions.iter().map(|one| ErrorCode::from_code(one.error_code));
+    let errors =
+        response.topics[0].partitions.iter().map(|one| ErrorCode::from_code(one.error_code));
     assert_eq!(errors.collect::<Vec<_>>(), [ErrorCode::None, ErrorCode::UnknownTopicOrPartition]);
 }

@@ -49,7 +49,14 @@ struct StreamsMember {
 
 impl StreamsMember {
     fn new(id: &'static str) -> StreamsMember {
-        StreamsMember { id, instance: None, epoch: 0, active: Vec::new(), standby: Vec::new(), topology: topology() }
+        StreamsMember {
+            id,
+            instance: None,
+            epoch: 0,
+            active: Vec::new(),
+            standby: Vec::new(),
+            topology: topology(),
+        }
     }
 
     fn request(&self) -> StreamsGroupHeartbeatRequest {
@@ -74,7 +81,8 @@ impl StreamsMember {
         if response.error_code == 0 {
             self.epoch = response.member_epoch;
             self.active = response.active_tasks.clone().unwrap_or(std::mem::take(&mut self.active));
-            self.standby = response.standby_tasks.clone().unwrap_or(std::mem::take(&mut self.standby));
+            self.standby =
+                response.standby_tasks.clone().unwrap_or(std::mem::take(&mut self.standby));
         }
         response
     }
@@ -87,12 +95,18 @@ impl StreamsMember {
 
 fn task_names(tasks: &[TaskIds]) -> Vec<String> {
     let format_ids = |ids: &TaskIds| {
-        ids.partitions.iter().map(|number| format!("{}_{number}", ids.subtopology_id.as_str())).collect()
+        ids.partitions
+            .iter()
+            .map(|number| format!("{}_{number}", ids.subtopology_id.as_str()))
+            .collect()
     };
     tasks.iter().flat_map(|ids| -> Vec<String> { format_ids(ids) }).collect()
 }
 
-fn send_heartbeat(cluster: &mut Cluster, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
+fn send_heartbeat(
+    cluster: &mut Cluster,
+    request: StreamsGroupHeartbeatRequest,
+) -> StreamsGroupHeartbeatResponse {
     call!(cluster, StreamsGroupHeartbeat, 0, request)
 }
 
@@ -101,8 +115,10 @@ fn error(response: &StreamsGroupHeartbeatResponse) -> ErrorCode {
 }
 
 fn state(cluster: &mut Cluster) -> String {
-    let describe =
-        StreamsGroupDescribeRequest { group_ids: vec![to_str_bytes(GROUP)], include_authorized_operations: false };
+    let describe = StreamsGroupDescribeRequest {
+        group_ids: vec![to_str_bytes(GROUP)],
+        include_authorized_operations: false,
+    };
     call!(cluster, StreamsGroupDescribe, 0, describe).groups[0].group_state.to_string()
 }
 
@@ -110,10 +126,18 @@ fn state(cluster: &mut Cluster) -> String {
 fn start_member(cluster: &mut Cluster) -> StreamsMember {
     let mut first = StreamsMember::new("a");
     let response = first.heartbeat(cluster);
-    assert_eq!(response.status.as_ref().map(|status| status[0].status_code), Some(3), "internal topics are missing");
+    assert_eq!(
+        response.status.as_ref().map(|status| status[0].status_code),
+        Some(3),
+        "internal topics are missing"
+    );
     assert_eq!((first.tasks().len(), state(cluster).as_str()), (0, "NotReady"));
     cluster.advance(100);
-    assert_eq!(first.heartbeat(cluster).status, Some(Vec::new()), "null would keep the old statuses");
+    assert_eq!(
+        first.heartbeat(cluster).status,
+        Some(Vec::new()),
+        "null would keep the old statuses"
+    );
     assert_eq!(first.tasks(), ["0_0", "0_1", "1_0", "1_1"]);
     first
 }
@@ -144,11 +168,17 @@ fn tasks_move_to_a_new_member_when_they_are_revoked() {
         first.heartbeat(&mut cluster);
         second.heartbeat(&mut cluster);
     }
-    assert_eq!((first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()), (2, 2, "Stable"));
+    assert_eq!(
+        (first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()),
+        (2, 2, "Stable")
+    );
     assert_eq!(first.epoch, second.epoch);
     let stale = StreamsGroupHeartbeatRequest { member_epoch: first.epoch - 2, ..first.request() };
     assert_eq!(error(&send_heartbeat(&mut cluster, stale)), ErrorCode::FencedMemberEpoch);
-    let left = send_heartbeat(&mut cluster, StreamsGroupHeartbeatRequest { member_epoch: -1, ..second.request() });
+    let left = send_heartbeat(
+        &mut cluster,
+        StreamsGroupHeartbeatRequest { member_epoch: -1, ..second.request() },
+    );
     assert_eq!((error(&left), left.member_epoch), (ErrorCode::None, -1));
     first.heartbeat(&mut cluster);
     assert_eq!(first.tasks().len(), 4);
@@ -169,7 +199,10 @@ fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
         other.heartbeat(&mut cluster);
     }
     assert_eq!(error(&new.heartbeat(&mut cluster)), ErrorCode::UnreleasedInstanceId);
-    let leave = |member: &StreamsMember| StreamsGroupHeartbeatRequest { member_epoch: -2, ..member.request() };
+    let leave = |member: &StreamsMember| StreamsGroupHeartbeatRequest {
+        member_epoch: -2,
+        ..member.request()
+    };
     assert_eq!(send_heartbeat(&mut cluster, leave(&old)).member_epoch, -2);
     cluster.advance(6_000);
     other.heartbeat(&mut cluster);
@@ -178,7 +211,11 @@ fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
     assert_eq!(error(&old.heartbeat(&mut cluster)), ErrorCode::FencedInstanceId);
     cluster.advance(6_000);
     other.heartbeat(&mut cluster);
-    assert_eq!((other.epoch, state(&mut cluster).as_str()), (old.epoch, "Stable"), "the old session has no timer");
+    assert_eq!(
+        (other.epoch, state(&mut cluster).as_str()),
+        (old.epoch, "Stable"),
+        "the old session has no timer"
+    );
     send_heartbeat(&mut cluster, leave(&new));
     cluster.advance(6_000);
     other.heartbeat(&mut cluster);
@@ -218,11 +255,17 @@ fn a_new_group_waits_for_more_members() {
     assert_eq!(codes(&first.heartbeat(&mut cluster)), [5, 3], "it waits, and topics are missing");
     cluster.advance(300);
     assert_eq!(codes(&second.heartbeat(&mut cluster)), [5]);
-    assert_eq!((first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()), (0, 0, "Assigning"));
+    assert_eq!(
+        (first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()),
+        (0, 0, "Assigning")
+    );
     cluster.advance(200);
     assert_eq!(codes(&first.heartbeat(&mut cluster)), [0_i8; 0]);
     second.heartbeat(&mut cluster);
-    assert_eq!((first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()), (2, 2, "Stable"));
+    assert_eq!(
+        (first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()),
+        (2, 2, "Stable")
+    );
     let mut third = StreamsMember::new("c");
     assert_eq!(codes(&third.heartbeat(&mut cluster)), [0_i8; 0], "it has members");
 }
@@ -234,12 +277,20 @@ fn a_member_that_leaves_can_shut_the_others_down() {
     let mut first = start_member(&mut cluster);
     let mut second = StreamsMember::new("b");
     second.heartbeat(&mut cluster);
-    let last = StreamsGroupHeartbeatRequest { member_epoch: -1, shutdown_application: true, ..second.request() };
+    let last = StreamsGroupHeartbeatRequest {
+        member_epoch: -1,
+        shutdown_application: true,
+        ..second.request()
+    };
     assert_eq!(error(&send_heartbeat(&mut cluster, last)), ErrorCode::None);
     let response = first.heartbeat(&mut cluster);
     let status = &response.status.expect("it is to shut down")[0];
     assert_eq!(status.status_code, 4);
-    assert!(status.status_detail.starts_with("Streams group member b "), "{}", status.status_detail.as_str());
+    assert!(
+        status.status_detail.starts_with("Streams group member b "),
+        "{}",
+        status.status_detail.as_str()
+    );
 }
 
 #[test]
@@ -250,15 +301,25 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
         change(&mut request);
         error(&send_heartbeat(cluster, request))
     };
-    assert_eq!(invalid(&|request| request.topology = None, &mut cluster), ErrorCode::InvalidRequest);
-    assert_eq!(invalid(&|request| request.standby_tasks = None, &mut cluster), ErrorCode::InvalidRequest);
-    assert_eq!(invalid(&|request| request.member_epoch = 3, &mut cluster), ErrorCode::InvalidRequest);
+    assert_eq!(
+        invalid(&|request| request.topology = None, &mut cluster),
+        ErrorCode::InvalidRequest
+    );
+    assert_eq!(
+        invalid(&|request| request.standby_tasks = None, &mut cluster),
+        ErrorCode::InvalidRequest
+    );
+    assert_eq!(
+        invalid(&|request| request.member_epoch = 3, &mut cluster),
+        ErrorCode::InvalidRequest
+    );
     assert_eq!(
         invalid(&|request| request.instance_id = Some(to_str_bytes("")), &mut cluster),
         ErrorCode::InvalidRequest
     );
     let fixed = |request: &mut StreamsGroupHeartbeatRequest| {
-        request.topology.as_mut().expect("it joins").subtopologies[1].state_changelog_topics[0].partitions = 2;
+        request.topology.as_mut().expect("it joins").subtopologies[1].state_changelog_topics[0]
+            .partitions = 2;
     };
     assert_eq!(invalid(&fixed, &mut cluster), ErrorCode::StreamsInvalidTopology);
     let without_source = |request: &mut StreamsGroupHeartbeatRequest| {
@@ -269,9 +330,16 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
     lost.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing")];
     let response = lost.heartbeat(&mut cluster);
     let status = &response.status.expect("something is wrong")[0];
-    assert_eq!((status.status_code, status.status_detail.as_str()), (1, "Source topics nothing are missing."));
+    assert_eq!(
+        (status.status_code, status.status_detail.as_str()),
+        (1, "Source topics nothing are missing.")
+    );
     let mut other = StreamsMember::new("b");
-    assert_eq!(error(&other.heartbeat(&mut cluster)), ErrorCode::InvalidRequest, "another topology of the same epoch");
+    assert_eq!(
+        error(&other.heartbeat(&mut cluster)),
+        ErrorCode::InvalidRequest,
+        "another topology of the same epoch"
+    );
     let mut off = Cluster::new();
     assert_eq!(error(&StreamsMember::new("a").heartbeat(&mut off)), ErrorCode::UnsupportedVersion);
 }
@@ -286,20 +354,26 @@ fn the_status_has_the_reason_why_internal_topics_are_not_created() {
         ..TopicInfo::default()
     };
     member.topology.subtopologies[1].state_changelog_topics = (1..=4).map(changelog).collect();
-    let mut detail =
-        |cluster: &mut Cluster| member.heartbeat(cluster).status.expect("a list")[0].status_detail.to_string();
-    assert_eq!(detail(&mut cluster), "Internal topics are missing: log-1, log-2, log-3 and 2 additional topics");
+    let mut detail = |cluster: &mut Cluster| {
+        member.heartbeat(cluster).status.expect("a list")[0].status_detail.to_string()
+    };
+    assert_eq!(
+        detail(&mut cluster),
+        "Internal topics are missing: log-1, log-2, log-3 and 2 additional topics"
+    );
     cluster.advance(100);
     let failed = detail(&mut cluster);
     assert!(
-        failed.contains("1 additional topics; Creation failed: log-1 (") && failed.ends_with(") and 1 more."),
+        failed.contains("1 additional topics; Creation failed: log-1 (")
+            && failed.ends_with(") and 1 more."),
         "{failed}"
     );
     assert!(failed.contains("replication factor"), "{failed}");
 }
 
 fn commit(cluster: &mut Cluster, member: &str, epoch: i32, partition: i32) -> ErrorCode {
-    let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_partition_index(partition);
+    let partition = m::offset_commit_request::OffsetCommitRequestPartition::default()
+        .with_partition_index(partition);
     let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition.with_committed_offset(5)]);
@@ -321,7 +395,11 @@ fn an_older_epoch_commits_for_the_tasks_that_the_member_has_had_since_then() {
     first.heartbeat(&mut cluster);
     assert_eq!((first.epoch, first.tasks()), (old + 1, vec!["0_0".to_owned(), "1_0".to_owned()]));
     assert_eq!(commit(&mut cluster, "a", old, 0), ErrorCode::None);
-    assert_eq!(commit(&mut cluster, "a", old, 1), ErrorCode::StaleMemberEpoch, "it has revoked that task");
+    assert_eq!(
+        commit(&mut cluster, "a", old, 1),
+        ErrorCode::StaleMemberEpoch,
+        "it has revoked that task"
+    );
     assert_eq!(commit(&mut cluster, "a", old + 2, 0), ErrorCode::StaleMemberEpoch);
     let mut cluster = cluster.assert_replay_equals_live();
     assert_eq!(commit(&mut cluster, "a", old, 0), ErrorCode::None);
@@ -365,11 +443,17 @@ fn a_topology_that_is_not_ready_is_described_and_its_subtopologies_have_no_order
         member.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing")];
     }
     members[1].topology.subtopologies.reverse();
-    assert_eq!(members.map(|mut member| error(&member.heartbeat(&mut cluster))), [ErrorCode::None; 2]);
-    let describe =
-        StreamsGroupDescribeRequest { group_ids: vec![to_str_bytes(GROUP)], include_authorized_operations: false };
+    assert_eq!(
+        members.map(|mut member| error(&member.heartbeat(&mut cluster))),
+        [ErrorCode::None; 2]
+    );
+    let describe = StreamsGroupDescribeRequest {
+        group_ids: vec![to_str_bytes(GROUP)],
+        include_authorized_operations: false,
+    };
     let described = call!(cluster, StreamsGroupDescribe, 0, describe).groups[0].topology.clone();
-    let subtopologies = described.and_then(|topology| topology.subtopologies).expect("its subtopologies");
+    let subtopologies =
+        described.and_then(|topology| topology.subtopologies).expect("its subtopologies");
     assert_eq!(subtopologies[0].source_topics, [to_str_bytes("nothing")]);
 }
 
@@ -403,10 +487,13 @@ fn members_of_other_group_types_are_rejected() {
     assert_eq!(join(&mut cluster, GROUP), ErrorCode::GroupIdNotFound);
     assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::None);
     assert_eq!(join(&mut cluster, "shared"), ErrorCode::None);
-    let streams =
-        StreamsGroupHeartbeatRequest { group_id: to_str_bytes("shared"), ..StreamsMember::new("a").request() };
+    let streams = StreamsGroupHeartbeatRequest {
+        group_id: to_str_bytes("shared"),
+        ..StreamsMember::new("a").request()
+    };
     assert_eq!(error(&send_heartbeat(&mut cluster, streams)), ErrorCode::GroupIdNotFound);
-    let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);
+    let partition =
+        m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);
     let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition]);

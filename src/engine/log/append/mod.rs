@@ -94,16 +94,18 @@ impl PartitionLog {
         }
 
         let uses_append_time = config.message_timestamp_type == TimestampType::LogAppendTime;
-        let trusts_client =
-            cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover) && self.is_producer_new_in_epoch(&batches[0].header);
+        let trusts_client = cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover)
+            && self.is_producer_new_in_epoch(&batches[0].header);
         // A duplicate is looked for first, because its sequence numbers would be out of order.
         if from_client
             && !trusts_client
             && let Some(original) = self.producers.find_duplicate(&batches[0].header)
         {
             // Kafka's snapshots of producers have only the last batch of each.
-            if self.producers.has_batch_in(batches[0].header.producer_id, original.last_offset + 1..self.recovered_end)
-            {
+            if self.producers.has_batch_in(
+                batches[0].header.producer_id,
+                original.last_offset + 1..self.recovered_end,
+            ) {
                 let difference = FailoverDifference::OlderBatchRecognized;
                 cx.emit(EventKind::KafkaDiffers { partition: self.partition, difference });
             }
@@ -123,7 +125,8 @@ impl PartitionLog {
         self.configure_segments(config);
         let first_offset = self.end_offset;
         for batch in batches {
-            let batch = if uses_append_time { batch.with_log_append_time(cx.wall.0) } else { batch };
+            let batch =
+                if uses_append_time { batch.with_log_append_time(cx.wall.0) } else { batch };
             let batch = batch.with_offset_and_epoch(self.end_offset, leader_epoch);
             let header = batch.header;
             self.write_batch(cx, batch);
@@ -141,7 +144,12 @@ impl PartitionLog {
         self.track_pending_write(cx);
 
         let log_append_time_ms = uses_append_time.then_some(cx.wall.0);
-        Ok(LogAppendInfo { first_offset, last_offset: self.end_offset - 1, log_append_time_ms, is_duplicate: false })
+        Ok(LogAppendInfo {
+            first_offset,
+            last_offset: self.end_offset - 1,
+            log_append_time_ms,
+            is_duplicate: false,
+        })
     }
 
     /// Appends batches from the leader with their own offsets and epochs. Offsets have to rise. Gaps are valid, because
@@ -150,7 +158,11 @@ impl PartitionLog {
     /// # Errors
     /// `CorruptMessage` for a wrong CRC or falling epochs, `OffsetOutOfRange` for batches that start before the log end
     /// offset. Then nothing is written.
-    pub(crate) fn append_as_follower(&mut self, cx: &mut Ctx<'_>, batches: &[Batch]) -> Result<(), AppendError> {
+    pub(crate) fn append_as_follower(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        batches: &[Batch],
+    ) -> Result<(), AppendError> {
         let Some(first) = batches.first() else { return Ok(()) };
 
         // The leader's log may start within a batch (DeleteRecords). A replica that starts there gets all of it.
@@ -160,15 +172,24 @@ impl PartitionLog {
 
         // All batches are checked before the first is written.
         let mut end_offset = if starts_within { first.header.base_offset } else { self.end_offset };
-        let mut epoch = self.epochs.epoch_at(self.end_offset - 1).filter(|_| self.start_offset < self.end_offset);
+        let mut epoch = self
+            .epochs
+            .epoch_at(self.end_offset - 1)
+            .filter(|_| self.start_offset < self.end_offset);
         for batch in batches {
             let header = &batch.header;
             if header.base_offset < end_offset {
-                let message = format!("a batch at offset {} for a log that ends at {end_offset}", header.base_offset);
+                let message = format!(
+                    "a batch at offset {} for a log that ends at {end_offset}",
+                    header.base_offset
+                );
                 return Err(AppendError::new(ErrorCode::OffsetOutOfRange, message));
             }
             if header.leader_epoch < 0 || epoch.is_some_and(|epoch| header.leader_epoch < epoch) {
-                let message = format!("a batch of epoch {} after one of epoch {epoch:?}", header.leader_epoch);
+                let message = format!(
+                    "a batch of epoch {} after one of epoch {epoch:?}",
+                    header.leader_epoch
+                );
                 return Err(AppendError::new(ErrorCode::CorruptMessage, message));
             }
             require_valid_crc(batch.crc_is_valid())?;
@@ -226,9 +247,10 @@ impl PartitionLog {
         match batches.len() {
             0 => Err(AppendError::new(ErrorCode::InvalidRecord, "there is no record batch")),
             1 => Ok(()),
-            _ if from_client => {
-                Err(AppendError::new(ErrorCode::InvalidRecord, "a partition takes exactly one record batch a request"))
-            }
+            _ if from_client => Err(AppendError::new(
+                ErrorCode::InvalidRecord,
+                "a partition takes exactly one record batch a request",
+            )),
             _ => Ok(()),
         }
     }
@@ -239,7 +261,8 @@ impl PartitionLog {
         if batch.size() <= limit || self.partition == PartitionId::METADATA {
             return Ok(());
         }
-        let message = format!("the batch has {} bytes, and max.message.bytes is {limit}", batch.size());
+        let message =
+            format!("the batch has {} bytes, and max.message.bytes is {limit}", batch.size());
         Err(AppendError::new(ErrorCode::MessageTooLarge, message))
     }
 
@@ -247,8 +270,9 @@ impl PartitionLog {
     fn check_producers(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
         for batch in batches.iter().filter(|batch| batch.header.has_producer_id()) {
             if EndTxnMarker::is_marker_batch(&batch.header) {
-                let marker = EndTxnMarker::from_batch(batch)
-                    .ok_or_else(|| AppendError::new(ErrorCode::InvalidRecord, "the control record is not a marker"))?;
+                let marker = EndTxnMarker::from_batch(batch).ok_or_else(|| {
+                    AppendError::new(ErrorCode::InvalidRecord, "the control record is not a marker")
+                })?;
                 self.producers.check_marker(&batch.header, marker)?;
             }
             self.producers.check_batch(&batch.header, from_client)?;
@@ -288,10 +312,15 @@ impl PartitionLog {
     }
 
     /// Updates the log's state for a batch at its end. A marker's content has to be resolved later.
-    pub(super) fn apply_batch_header(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<PartlyAppliedTxnMarker> {
+    pub(super) fn apply_batch_header(
+        &mut self,
+        header: &BatchHeader,
+        wall_ms: i64,
+    ) -> Option<PartlyAppliedTxnMarker> {
         self.segments.append(header, wall_ms);
         self.time_index.append(header);
-        self.bytes_since_checkpoint += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
+        self.bytes_since_checkpoint +=
+            u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
         self.last_batch = Some(BatchFingerprint::from_header(header));
         self.end_offset = header.next_offset();
         self.producers.apply_header(header)

@@ -3,7 +3,8 @@
 use super::*;
 use crate::io::Effect;
 use crate::log::testing::{
-    LOG, NOW_MS, TestLog, batch_at_times, idempotent_batch, marker, plain_batch, transactional_batch,
+    LOG, NOW_MS, TestLog, batch_at_times, idempotent_batch, marker, plain_batch,
+    transactional_batch,
 };
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::records::BatchBuilder;
@@ -28,25 +29,38 @@ fn a_leader_assigns_offsets_stamps_its_epoch_and_copies_nothing() {
     fixture.append_plain(2, 3);
     let sent = plain_batch(2);
     let appended = fixture.append(5, sent.clone()).expect("appended");
-    let expected = LogAppendInfo { first_offset: 3, last_offset: 4, log_append_time_ms: None, is_duplicate: false };
+    let expected = LogAppendInfo {
+        first_offset: 3,
+        last_offset: 4,
+        log_append_time_ms: None,
+        is_duplicate: false,
+    };
     assert_eq!(appended, expected);
     let stored = &fixture.batches()[1];
-    assert_eq!((stored.header.base_offset, stored.header.leader_epoch, stored.crc_is_valid()), (3, 5, true));
+    assert_eq!(
+        (stored.header.base_offset, stored.header.leader_epoch, stored.crc_is_valid()),
+        (3, 5, true)
+    );
     assert_eq!(stored.body().as_ptr(), sent.body().as_ptr());
     assert_eq!(
         (fixture.log.last_epoch(), fixture.log.epoch_at(2), fixture.log.epoch_at(3)),
         (Some(5), Some(2), Some(5))
     );
-    let reported = fixture.harness.take_effects().into_iter().rev().find_map(|effect| match effect {
-        Effect::Emit(event) => Some(event.kind),
-        _ => None,
-    });
-    assert!(matches!(reported, Some(EventKind::Appended { leader_epoch: 5, first: 3, last: 4, .. })), "{reported:?}");
+    let reported =
+        fixture.harness.take_effects().into_iter().rev().find_map(|effect| match effect {
+            Effect::Emit(event) => Some(event.kind),
+            _ => None,
+        });
+    assert!(
+        matches!(reported, Some(EventKind::Appended { leader_epoch: 5, first: 3, last: 4, .. })),
+        "{reported:?}"
+    );
 }
 
 #[test]
 fn invalid_client_batches_are_rejected_with_kafkas_error_code() {
-    let mut fixture = TestLog::with_config(TopicConfig { max_message_bytes: 200, ..TopicConfig::default() });
+    let mut fixture =
+        TestLog::with_config(TopicConfig { max_message_bytes: 200, ..TopicConfig::default() });
     let cut = plain_batch(1).to_bytes();
     let mut bytes = cut.to_vec();
     *bytes.last_mut().expect("bytes") ^= 1;
@@ -56,8 +70,14 @@ fn invalid_client_batches_are_rejected_with_kafkas_error_code() {
         (plain_batch(30), ErrorCode::MessageTooLarge),
         (edit_header(plain_batch(2), |header| header.record_count = 1), ErrorCode::InvalidRecord),
         (edit_header(plain_batch(1), |header| header.record_count = 0), ErrorCode::InvalidRecord),
-        (edit_header(plain_batch(1), |header| header.last_offset_delta = i32::MAX), ErrorCode::InvalidRecord),
-        (edit_header(plain_batch(1), |header| header.attributes |= 5), ErrorCode::UnsupportedCompressionType),
+        (
+            edit_header(plain_batch(1), |header| header.last_offset_delta = i32::MAX),
+            ErrorCode::InvalidRecord,
+        ),
+        (
+            edit_header(plain_batch(1), |header| header.attributes |= 5),
+            ErrorCode::UnsupportedCompressionType,
+        ),
         (edit_header(plain_batch(1), |header| header.attributes |= 0x10), ErrorCode::InvalidRecord),
         (plain_batch(1).with_offset_and_epoch(4, -1), ErrorCode::InvalidRecord),
         (marker(1, 0, true), ErrorCode::InvalidRecord),
@@ -78,7 +98,11 @@ fn invalid_client_batches_are_rejected_with_kafkas_error_code() {
 
 #[test]
 fn timestamps_too_far_from_the_brokers_time_are_refused() {
-    let config = TopicConfig { timestamp_before_max_ms: 1_000, timestamp_after_max_ms: 500, ..TopicConfig::default() };
+    let config = TopicConfig {
+        timestamp_before_max_ms: 1_000,
+        timestamp_after_max_ms: 500,
+        ..TopicConfig::default()
+    };
     let mut fixture = TestLog::with_config(config);
     for (timestamp, fine) in [(-1_001, false), (-1_000, true), (500, true), (501, false)] {
         let result = fixture.append(0, batch_at_times(&[NOW_MS + timestamp]));
@@ -86,24 +110,36 @@ fn timestamps_too_far_from_the_brokers_time_are_refused() {
             Ok(_) => assert!(fine, "{timestamp}"),
             Err(error) => {
                 assert!(!fine, "{timestamp}");
-                assert_eq!((error.code, error.record_errors.len()), (ErrorCode::InvalidTimestamp, 1));
+                assert_eq!(
+                    (error.code, error.record_errors.len()),
+                    (ErrorCode::InvalidTimestamp, 1)
+                );
             }
         }
     }
     fixture.append(0, batch_at_times(&[-1])).expect("no timestamp is no fault");
     let times = batch_at_times(&[NOW_MS, NOW_MS + 501, NOW_MS, NOW_MS - 1_001]);
     let one_of_them = fixture.append(0, times).expect_err("each counts");
-    let invalid_indexes: Vec<i32> = one_of_them.record_errors.iter().map(|error| error.batch_index).collect();
+    let invalid_indexes: Vec<i32> =
+        one_of_them.record_errors.iter().map(|error| error.batch_index).collect();
     assert_eq!((one_of_them.code, invalid_indexes), (ErrorCode::InvalidTimestamp, vec![1, 3]));
-    fixture.append_internal(0, vec![batch_at_times(&[5])]).expect("coordinators write what they want");
+    fixture
+        .append_internal(0, vec![batch_at_times(&[5])])
+        .expect("coordinators write what they want");
 }
 
 #[test]
 fn log_append_time_is_set_and_a_duplicate_returns_the_first_timestamp() {
-    let config = TopicConfig { message_timestamp_type: TimestampType::LogAppendTime, ..TopicConfig::default() };
+    let config = TopicConfig {
+        message_timestamp_type: TimestampType::LogAppendTime,
+        ..TopicConfig::default()
+    };
     let mut fixture = TestLog::with_config(config);
     let batch = edit_header(idempotent_batch(1, 0, 0, 2), |header| header.max_timestamp = 3);
-    assert_eq!(fixture.append(0, batch.clone()).expect("appended").log_append_time_ms, Some(NOW_MS));
+    assert_eq!(
+        fixture.append(0, batch.clone()).expect("appended").log_append_time_ms,
+        Some(NOW_MS)
+    );
     let stored = &fixture.batches()[0];
     assert!(stored.crc_is_valid() && stored.header.is_log_append_time());
     assert_eq!(stored.header.max_timestamp, NOW_MS);
@@ -122,10 +158,19 @@ fn a_duplicate_writes_nothing_and_a_gap_is_refused() {
     let again = fixture.append(1, idempotent_batch(4, 0, 2, 2)).expect("a duplicate");
     assert_eq!((again.first_offset, again.last_offset, again.is_duplicate), (2, 3, true));
     assert_eq!(fixture.harness.store.ops().len(), ops);
-    assert_eq!(append_error(&mut fixture, idempotent_batch(4, 0, 7, 1)), ErrorCode::OutOfOrderSequenceNumber);
-    assert_eq!(append_error(&mut fixture, idempotent_batch(4, 0, 5, 1)), ErrorCode::OutOfOrderSequenceNumber);
+    assert_eq!(
+        append_error(&mut fixture, idempotent_batch(4, 0, 7, 1)),
+        ErrorCode::OutOfOrderSequenceNumber
+    );
+    assert_eq!(
+        append_error(&mut fixture, idempotent_batch(4, 0, 5, 1)),
+        ErrorCode::OutOfOrderSequenceNumber
+    );
     fixture.append(0, idempotent_batch(4, 1, 0, 1)).expect("a new epoch");
-    assert_eq!(append_error(&mut fixture, idempotent_batch(4, 0, 6, 1)), ErrorCode::InvalidProducerEpoch);
+    assert_eq!(
+        append_error(&mut fixture, idempotent_batch(4, 0, 6, 1)),
+        ErrorCode::InvalidProducerEpoch
+    );
 }
 
 #[test]
@@ -192,25 +237,43 @@ fn a_replica_that_starts_within_a_batch_appends_all_of_it() {
 fn coordinators_write_markers_and_an_older_coordinator_is_fenced() {
     let mut fixture = TestLog::new();
     fixture.append(0, transactional_batch(5, 0, 0, 2)).expect("appended");
-    assert_eq!(append_error(&mut fixture, idempotent_batch(5, 0, 2, 1)), ErrorCode::InvalidTxnState);
+    assert_eq!(
+        append_error(&mut fixture, idempotent_batch(5, 0, 2, 1)),
+        ErrorCode::InvalidTxnState
+    );
     let mut newer = BatchBuilder::new().with_producer(5, 1, -1).mark_transactional().mark_control();
     newer.push(NOW_MS, Some(&[0, 0, 0, 1]), Some(&[0, 0, 0, 0, 0, 8]), &[]);
     fixture.append_internal(0, vec![newer.build().expect("a batch")]).expect("a marker");
-    let fenced = fixture.append_internal(0, vec![marker(5, 1, true)]).expect_err("coordinator epoch 0 after 8");
+    let fenced = fixture
+        .append_internal(0, vec![marker(5, 1, true)])
+        .expect_err("coordinator epoch 0 after 8");
     assert_eq!(fenced.code, ErrorCode::TransactionCoordinatorFenced);
-    let stale = fixture.append_internal(0, vec![marker(5, 0, true)]).expect_err("an old producer epoch");
-    assert!(stale.code == ErrorCode::TransactionCoordinatorFenced || stale.code == ErrorCode::InvalidProducerEpoch);
+    let stale =
+        fixture.append_internal(0, vec![marker(5, 0, true)]).expect_err("an old producer epoch");
+    assert!(
+        stale.code == ErrorCode::TransactionCoordinatorFenced
+            || stale.code == ErrorCode::InvalidProducerEpoch
+    );
     let summary = fixture.log.producers().next().expect("a producer");
-    assert_eq!((summary.producer_epoch, summary.coordinator_epoch, summary.transaction_start_offset), (1, 8, -1));
+    assert_eq!(
+        (summary.producer_epoch, summary.coordinator_epoch, summary.transaction_start_offset),
+        (1, 8, -1)
+    );
     assert_eq!(fixture.log.aborted_transactions(0, 100), []);
 }
 
 #[test]
 fn the_metadata_log_is_synced_and_has_no_limit_of_size() {
-    let mut fixture = TestLog::with_config(TopicConfig { max_message_bytes: 10, ..TopicConfig::default() });
-    fixture.log = fixture
-        .harness
-        .step(|cx| PartitionLog::create(cx, kafkarium_protocol::ids::LogId::METADATA, PartitionId::METADATA, "m"));
+    let mut fixture =
+        TestLog::with_config(TopicConfig { max_message_bytes: 10, ..TopicConfig::default() });
+    fixture.log = fixture.harness.step(|cx| {
+        PartitionLog::create(
+            cx,
+            kafkarium_protocol::ids::LogId::METADATA,
+            PartitionId::METADATA,
+            "m",
+        )
+    });
     fixture.harness.take_effects();
     fixture.append_internal(1, vec![plain_batch(3)]).expect("appended");
     assert!(matches!(fixture.harness.take_effects()[0], Effect::Persist { sync: true, .. }));

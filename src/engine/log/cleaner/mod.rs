@@ -168,8 +168,10 @@ impl PartitionLog {
         }
 
         let lag_ms = i64::try_from(config.max_compaction_lag_ms).unwrap_or(i64::MAX);
-        let is_due = oldest_dirty_ms.is_some_and(|oldest_dirty_ms| wall.0.saturating_sub(oldest_dirty_ms) > lag_ms);
-        let ratio = u128::from(dirty_bytes) * u128::from(MILLION) / u128::from(clean_bytes + dirty_bytes);
+        let is_due = oldest_dirty_ms
+            .is_some_and(|oldest_dirty_ms| wall.0.saturating_sub(oldest_dirty_ms) > lag_ms);
+        let ratio =
+            u128::from(dirty_bytes) * u128::from(MILLION) / u128::from(clean_bytes + dirty_bytes);
         let ratio_millionths = u64::try_from(ratio).expect("at most a million");
 
         let is_enough = is_due || ratio_millionths > config.min_cleanable_dirty_millionths;
@@ -177,23 +179,39 @@ impl PartitionLog {
     }
 
     /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in milliseconds of wall time.
-    pub(crate) fn next_cleaning_check_ms(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
+    pub(crate) fn next_cleaning_check_ms(
+        &self,
+        wall: WallTime,
+        config: &TopicConfig,
+    ) -> Option<i64> {
         let (_, closed) = self.segments.as_slice().split_last().expect("a log has a segment");
         let min_lag_ms = config.min_compaction_lag_ms;
         let max_lag_ms = config.max_compaction_lag_ms;
-        let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
+        let after =
+            |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
 
-        let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.first_dirty_offset());
+        let dirty = closed
+            .iter()
+            .filter(|segment| self.segments.end_offset_of(segment) > self.first_dirty_offset());
         let deadlines = dirty.flat_map(|segment| {
-            let old_enough = segment.retention_timestamp().filter(|_| min_lag_ms > 0).map(|at| after(at, min_lag_ms));
-            let overdue = segment.first_record_time_ms().map(|at| after(at, max_lag_ms).saturating_add(1));
+            let old_enough = segment
+                .retention_timestamp()
+                .filter(|_| min_lag_ms > 0)
+                .map(|at| after(at, min_lag_ms));
+            let overdue =
+                segment.first_record_time_ms().map(|at| after(at, max_lag_ms).saturating_add(1));
             old_enough.into_iter().chain(overdue)
         });
         deadlines.filter(|at| *at > wall.0 && *at < i64::MAX).min()
     }
 
     /// Starts a pass over the part of the log that can be compacted now.
-    pub fn begin_cleaning(&self, cx: &Ctx<'_>, high_watermark: i64, config: &TopicConfig) -> CleaningPass {
+    pub fn begin_cleaning(
+        &self,
+        cx: &Ctx<'_>,
+        high_watermark: i64,
+        config: &TopicConfig,
+    ) -> CleaningPass {
         let stable_end = match cx.has_mutant(Mutant::CompactionBeyondHighWatermark) {
             false => self.last_stable_offset(high_watermark),
             true => self.end_offset,
@@ -240,13 +258,15 @@ impl PartitionLog {
             true => cx.log_reader().read(self.id, cleaning.position, SLICE_BYTES)?,
             false => Vec::new(),
         };
-        batches.truncate(batches.partition_point(|batch| batch.header.next_offset() <= cleaning.end));
+        batches
+            .truncate(batches.partition_point(|batch| batch.header.next_offset() <= cleaning.end));
         if let Some(last) = batches.last() {
             cleaning.position = last.header.next_offset();
         }
 
         if !cleaning.is_rewriting {
-            let is_map_complete = batches.is_empty() || !batches.iter().all(|batch| cleaning.add_to_offset_map(batch));
+            let is_map_complete = batches.is_empty()
+                || !batches.iter().all(|batch| cleaning.add_to_offset_map(batch));
             if is_map_complete {
                 cleaning.begin_rewriting(self.start_offset);
                 if cleaning.end <= cleaning.first_dirty {
@@ -359,9 +379,14 @@ impl PartitionLog {
 
     /// A batch without records stays if it has its producer's last sequence number, or its epoch in a last marker, or
     /// if the log would end in a gap without it.
-    fn decide_empty_batch_retention(&self, cleaning: &CleaningPass, batch: &Batch) -> BatchRetention {
+    fn decide_empty_batch_retention(
+        &self,
+        cleaning: &CleaningPass,
+        batch: &Batch,
+    ) -> BatchRetention {
         let header = &batch.header;
-        let is_last_of_producer = self.producers.is_last_batch_of_producer(header, cleaning.high_watermark);
+        let is_last_of_producer =
+            self.producers.is_last_batch_of_producer(header, cleaning.high_watermark);
         match is_last_of_producer || header.next_offset() == cleaning.end {
             true if header.record_count == 0 => BatchRetention::Retain,
             true => BatchRetention::Replace(batch.without_records()),
@@ -417,13 +442,17 @@ impl CleaningPass {
     /// Adds the keys of a batch to the offset map. False if the map is full: then the pass ends after this batch.
     fn add_to_offset_map(&mut self, batch: &Batch) -> bool {
         let header = &batch.header;
-        if let Some(last) = self.last_markers.as_mut().filter(|_| EndTxnMarker::is_marker_batch(header)) {
+        if let Some(last) =
+            self.last_markers.as_mut().filter(|_| EndTxnMarker::is_marker_batch(header))
+        {
             last.insert(header.producer_id, header.base_offset);
         }
 
         if !header.is_control() && !self.is_aborted_batch(header) {
             for record in records::iter_records(batch).into_iter().flatten().map_while(Result::ok) {
-                let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else { continue };
+                let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else {
+                    continue;
+                };
                 let key = self.offset_map_key(&key);
                 match self.offset_map.get_mut(key) {
                     Some(last) => *last = record.offset,
@@ -480,7 +509,9 @@ impl CleaningPass {
         }
 
         // Only now is it known that the batch needs a horizon, so it is filtered a second time.
-        records::filter_batch(batch, Some(new_horizon_ms), |record| self.should_retain_record(record, drops_tombstones))
+        records::filter_batch(batch, Some(new_horizon_ms), |record| {
+            self.should_retain_record(record, drops_tombstones)
+        })
     }
 
     /// The part of a key that the offset map uses: all of it, without the planted bug.
@@ -494,7 +525,8 @@ impl CleaningPass {
     /// Whether a record stays (`Cleaner.shouldRetainRecord`).
     fn should_retain_record(&self, record: &records::Record, drops_tombstones: bool) -> bool {
         let Some(key) = &record.key else { return false };
-        let is_latest = self.offset_map.get(self.offset_map_key(key)).is_none_or(|last| record.offset >= *last);
+        let is_latest =
+            self.offset_map.get(self.offset_map_key(key)).is_none_or(|last| record.offset >= *last);
         is_latest && (record.value.is_some() || !drops_tombstones)
     }
 
@@ -520,11 +552,14 @@ impl CleaningPass {
     /// Whether a batch has records of an aborted transaction.
     fn is_aborted_batch(&self, header: &BatchHeader) -> bool {
         // The transactions are ordered by their markers, and those that ended before the batch cannot contain it.
-        let first = self.aborted.partition_point(|aborted| aborted.last_offset < header.base_offset);
+        let first =
+            self.aborted.partition_point(|aborted| aborted.last_offset < header.base_offset);
         let contains_batch = |aborted: &AbortedTransaction| {
             aborted.producer_id == header.producer_id && aborted.first_offset <= header.base_offset
         };
-        header.is_transactional() && !header.is_control() && self.aborted[first..].iter().any(contains_batch)
+        header.is_transactional()
+            && !header.is_control()
+            && self.aborted[first..].iter().any(contains_batch)
     }
 }
 

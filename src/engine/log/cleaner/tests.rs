@@ -44,7 +44,11 @@ fn clean_up_to(fixture: &mut TestLog, high_watermark: i64) -> Option<CleanerStat
     log.cleaning_priority(fixture.harness.wall, high_watermark, config)?;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, high_watermark, config));
     loop {
-        match fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, config)).expect("readable") {
+        match fixture
+            .harness
+            .step(|cx| log.continue_cleaning(cx, &mut cleaning, config))
+            .expect("readable")
+        {
             CleaningStepResult::InProgress => {}
             CleaningStepResult::Done(done) => return Some(done),
             CleaningStepResult::Aborted => return None,
@@ -73,7 +77,8 @@ fn formatted_records(fixture: &TestLog) -> Vec<(i64, String)> {
 }
 
 fn assert_records(fixture: &TestLog, expected: &[(i64, &str)]) {
-    let expected: Vec<(i64, String)> = expected.iter().map(|(offset, text)| (*offset, (*text).to_owned())).collect();
+    let expected: Vec<(i64, String)> =
+        expected.iter().map(|(offset, text)| (*offset, (*text).to_owned())).collect();
     assert_eq!(formatted_records(fixture), expected);
 }
 
@@ -112,7 +117,10 @@ fn a_tombstone_and_its_key_are_removed_at_the_delete_horizon() {
     put(&mut fixture, &[("c", Some("1"))]);
     clean(&mut fixture).expect("dirty");
     assert_records(&fixture, &[(1, "a=-"), (2, "b=1"), (3, "c=1")]);
-    assert_eq!(batches(&fixture)[0].header.delete_horizon_ms(), Some(fixture.harness.wall.0 + 1_000));
+    assert_eq!(
+        batches(&fixture)[0].header.delete_horizon_ms(),
+        Some(fixture.harness.wall.0 + 1_000)
+    );
     assert_eq!(remaining_records(&fixture)[0].timestamp, NOW_MS);
     fixture.harness.advance(999);
     put(&mut fixture, &[("c", Some("2"))]);
@@ -146,8 +154,10 @@ fn an_open_transaction_is_kept_and_an_aborted_one_is_removed() {
     put(&mut fixture, &[("x", Some("2"))]);
     clean(&mut fixture).expect("dirty");
     // The producer's last batch stays for its sequence number, and so does its marker.
-    let headers =
-        batches(&fixture).iter().map(|batch| (batch.header.base_offset, batch.header.record_count)).collect::<Vec<_>>();
+    let headers = batches(&fixture)
+        .iter()
+        .map(|batch| (batch.header.base_offset, batch.header.record_count))
+        .collect::<Vec<_>>();
     assert_eq!(headers, [(2, 0), (3, 1), (4, 1), (5, 1), (6, 1)]);
     assert_eq!(fixture.log.last_stable_offset(7), 7);
     fixture.restart();
@@ -155,13 +165,20 @@ fn an_open_transaction_is_kept_and_an_aborted_one_is_removed() {
     // It is removed when the producer has written another batch, and the marker some time later.
     fixture.append(1, batch_for("b", 1).expect("a batch")).expect("appended");
     let log = &mut fixture.log;
-    fixture.harness.step(|cx| log.append_as_leader(cx, vec![marker(7, 0, true)], 1, &config, false)).expect("appended");
+    fixture
+        .harness
+        .step(|cx| log.append_as_leader(cx, vec![marker(7, 0, true)], 1, &config, false))
+        .expect("appended");
     for round in 0..3 {
         put(&mut fixture, &[("y", Some("1"))]);
         fixture.harness.advance(1_001);
         clean(&mut fixture).unwrap_or_else(|| panic!("dirty in round {round}"));
     }
-    assert!(batches(&fixture).iter().all(|batch| batch.header.base_offset != 2 && batch.header.base_offset != 5));
+    assert!(
+        batches(&fixture)
+            .iter()
+            .all(|batch| batch.header.base_offset != 2 && batch.header.base_offset != 5)
+    );
     assert!(fixture.log.aborted_transactions(0, 20).is_empty());
 }
 
@@ -185,7 +202,8 @@ fn aborted_and_committed() -> TestLog {
 fn a_listed_aborted_transaction_keeps_its_marker() {
     let mut fixture = aborted_and_committed();
     let config = fixture.config.clone();
-    let has_marker = |fixture: &TestLog| batches(fixture).iter().any(|batch| batch.header.base_offset == 1);
+    let has_marker =
+        |fixture: &TestLog| batches(fixture).iter().any(|batch| batch.header.base_offset == 1);
     let is_listed = |fixture: &TestLog| !fixture.log.aborted_transactions(0, 20).is_empty();
     put(&mut fixture, &[("x", Some("1"))]);
     clean(&mut fixture).expect("dirty");
@@ -196,10 +214,16 @@ fn a_listed_aborted_transaction_keeps_its_marker() {
     let end = 6;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, end, &config));
     for _ in 0..3 {
-        fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
+        fixture
+            .harness
+            .step(|cx| log.continue_cleaning(cx, &mut cleaning, &config))
+            .expect("readable");
     }
     fixture.restart();
-    assert!(batches(&fixture).iter().any(|batch| batch.header.delete_horizon_ms().is_some()) && is_listed(&fixture));
+    assert!(
+        batches(&fixture).iter().any(|batch| batch.header.delete_horizon_ms().is_some())
+            && is_listed(&fixture)
+    );
     for _ in 0..3 {
         fixture.harness.advance(1_001);
         put(&mut fixture, &[("x", Some("3"))]);
@@ -221,7 +245,10 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
     let log = &mut fixture.log;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, listed, &config));
     for _ in 0..2 {
-        fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
+        fixture
+            .harness
+            .step(|cx| log.continue_cleaning(cx, &mut cleaning, &config))
+            .expect("readable");
     }
     put(&mut fixture, &[("x", Some("3"))]);
     let log = &mut fixture.log;
@@ -232,10 +259,16 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
     fixture.harness.advance(1_001);
     put(&mut fixture, &[("x", Some("4"))]);
     clean(&mut fixture).expect("dirty");
-    assert!(batches(&fixture).iter().all(|batch| batch.header.base_offset != 1), "the marker is gone");
+    assert!(
+        batches(&fixture).iter().all(|batch| batch.header.base_offset != 1),
+        "the marker is gone"
+    );
     assert!(fixture.log.checkpoints.contains(&listed));
     let log = &mut fixture.log;
-    fixture.harness.step(|cx| log.truncate(cx, listed, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
+    fixture
+        .harness
+        .step(|cx| log.truncate(cx, listed, crate::observe::TruncationReason::DivergingEpoch))
+        .expect("cut");
     assert!(fixture.log.aborted_transactions(0, 20).is_empty());
 }
 
@@ -243,7 +276,10 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
 fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
     let mut fixture = TestLog::with_config(compacted_config());
     for sequence in 0..4 {
-        let batch = keyed_batch(&[("a", Some("1"))]).with_producer(7, 2, sequence).build().expect("a batch");
+        let batch = keyed_batch(&[("a", Some("1"))])
+            .with_producer(7, 2, sequence)
+            .build()
+            .expect("a batch");
         fixture.append(1, batch).expect("appended");
     }
     put(&mut fixture, &[("a", Some("2"))]);
@@ -253,7 +289,9 @@ fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
     let before: Vec<DescribedProducerState> = fixture.log.producers().collect();
     let checkpoints = fixture.log.checkpoints.clone();
     let log = &fixture.log;
-    fixture.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
+    fixture
+        .harness
+        .step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
     fixture.restart();
     assert_eq!(fixture.log.producers().collect::<Vec<_>>(), before);
     let next = keyed_batch(&[("a", Some("4"))]).with_producer(7, 2, 4).build().expect("a batch");
@@ -264,8 +302,9 @@ fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
 fn a_producer_is_known_when_its_last_batches_were_not_committed_and_are_cut_off() {
     for uncommitted in [1, 6] {
         let mut fixture = TestLog::with_config(compacted_config());
-        let batch_for =
-            |sequence| keyed_batch(&[("a", Some("1"))]).with_producer(7, 2, sequence).build().expect("a batch");
+        let batch_for = |sequence| {
+            keyed_batch(&[("a", Some("1"))]).with_producer(7, 2, sequence).build().expect("a batch")
+        };
         for sequence in 0..4 {
             fixture.append(1, batch_for(sequence)).expect("appended");
         }
@@ -278,27 +317,47 @@ fn a_producer_is_known_when_its_last_batches_were_not_committed_and_are_cut_off(
         fixture.truncate(committed);
         let checkpoints = fixture.log.checkpoints.clone();
         let log = &fixture.log;
-        fixture.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
+        fixture
+            .harness
+            .step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
         fixture.restart();
         let repeated = fixture.append(1, batch_for(3)).expect("it is there already");
-        assert_eq!((repeated.first_offset, repeated.is_duplicate), (3, true), "{uncommitted} were cut off");
-        assert_eq!(fixture.append(1, batch_for(4)).expect("the next sequence number").first_offset, committed);
+        assert_eq!(
+            (repeated.first_offset, repeated.is_duplicate),
+            (3, true),
+            "{uncommitted} were cut off"
+        );
+        assert_eq!(
+            fixture.append(1, batch_for(4)).expect("the next sequence number").first_offset,
+            committed
+        );
     }
 }
 
 #[test]
 fn compaction_respects_the_min_and_max_lag() {
-    let lag = TopicConfig { min_compaction_lag_ms: 500, min_cleanable_dirty_millionths: 999_999, ..compacted_config() };
+    let lag = TopicConfig {
+        min_compaction_lag_ms: 500,
+        min_cleanable_dirty_millionths: 999_999,
+        ..compacted_config()
+    };
     let mut fixture = TestLog::with_config(TopicConfig { max_compaction_lag_ms: 2_000, ..lag });
     for value in ["1", "2", "3"] {
         put(&mut fixture, &[("a", Some(value))]);
     }
     let to_clean = |fixture: &TestLog| {
-        fixture.log.cleaning_priority(fixture.harness.wall, fixture.log.end_offset(), &fixture.config)
+        fixture.log.cleaning_priority(
+            fixture.harness.wall,
+            fixture.log.end_offset(),
+            &fixture.config,
+        )
     };
     assert_eq!(to_clean(&fixture), None, "too young");
     fixture.harness.advance(501);
-    assert_eq!(to_clean(&fixture), Some(CleaningPriority { is_due: false, ratio_millionths: 1_000_000 }));
+    assert_eq!(
+        to_clean(&fixture),
+        Some(CleaningPriority { is_due: false, ratio_millionths: 1_000_000 })
+    );
     clean(&mut fixture).expect("dirty");
     put(&mut fixture, &[("a", Some("4"))]);
     fixture.harness.advance(501);
@@ -318,8 +377,14 @@ fn a_truncation_aborts_the_current_pass() {
     let log = &mut fixture.log;
     let config = &fixture.config;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, 3, config));
-    fixture.harness.step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
-    let progress = fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, config)).expect("readable");
+    fixture
+        .harness
+        .step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch))
+        .expect("cut");
+    let progress = fixture
+        .harness
+        .step(|cx| log.continue_cleaning(cx, &mut cleaning, config))
+        .expect("readable");
     assert_eq!(progress, CleaningStepResult::Aborted);
 }
 
@@ -341,7 +406,9 @@ fn a_replica_that_copies_a_compacted_log_dates_an_epoch_from_where_the_one_befor
     put(&mut leader, &[("a", Some("1"))]);
     // The first batch of epoch 2 is compacted away.
     for value in ["2", "3"] {
-        leader.append(2, keyed_batch(&[("b", Some(value))]).build().expect("a batch")).expect("appended");
+        leader
+            .append(2, keyed_batch(&[("b", Some(value))]).build().expect("a batch"))
+            .expect("appended");
     }
     leader.append(2, keyed_batch(&[("c", Some("1"))]).build().expect("a batch")).expect("appended");
     clean(&mut leader).expect("dirty");
@@ -381,7 +448,9 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
 
 /// The last value of each key after a read of the complete log.
 fn latest_values(records: &[Record]) -> BTreeMap<Bytes, (i64, Option<Bytes>)> {
-    let entry = |record: &Record| (record.key.clone().expect("a key"), (record.offset, record.value.clone()));
+    let entry = |record: &Record| {
+        (record.key.clone().expect("a key"), (record.offset, record.value.clone()))
+    };
     records.iter().map(entry).collect()
 }
 

@@ -41,7 +41,14 @@ impl PartitionLog {
 
 /// The writes that remove a damaged range from a log with the offsets from `start` to `end`. `epoch` is that of its
 /// last record.
-fn removal_ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, range: &Range<i64>) -> Vec<StorageOp> {
+fn removal_ops(
+    cx: &Ctx<'_>,
+    log: LogId,
+    start: i64,
+    end: i64,
+    epoch: i32,
+    range: &Range<i64>,
+) -> Vec<StorageOp> {
     let mut is_at_end = true;
     let scanned = cx.log_reader().scan_headers(log, range.end, &mut |_| {
         is_at_end = false;
@@ -50,12 +57,20 @@ fn removal_ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, range
 
     let first_offset = range.start.max(start);
     if !is_at_end || scanned.is_err() {
-        return vec![StorageOp::Rewrite { log, first_offset, end_offset: range.end, batches: Vec::new() }];
+        return vec![StorageOp::Rewrite {
+            log,
+            first_offset,
+            end_offset: range.end,
+            batches: Vec::new(),
+        }];
     }
 
     // The last batch of a log is never removed: an empty one keeps the log end offset.
     let last = empty_batch(end - 1, epoch, cx.wall.0);
-    vec![StorageOp::Truncate { log, end_offset: first_offset }, StorageOp::Append { log, batch: last }]
+    vec![
+        StorageOp::Truncate { log, end_offset: first_offset },
+        StorageOp::Append { log, batch: last },
+    ]
 }
 
 /// A batch without records that occupies one offset.

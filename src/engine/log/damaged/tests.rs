@@ -11,9 +11,13 @@ fn create_log(harness: &mut StepHarness, batches: usize) -> PartitionLog {
         let mut log = PartitionLog::create(cx, LogId(4), PartitionId::METADATA, "orders");
         log.begin_epoch(cx, 3);
         for _ in 0..batches {
-            let batch =
-                BatchBuilder::new().with_keyless_record(1, b"a").with_keyless_record(1, b"b").build().expect("a batch");
-            log.append_as_leader(cx, vec![batch], 3, &TopicConfig::default(), false).expect("it fits");
+            let batch = BatchBuilder::new()
+                .with_keyless_record(1, b"a")
+                .with_keyless_record(1, b"b")
+                .build()
+                .expect("a batch");
+            log.append_as_leader(cx, vec![batch], 3, &TopicConfig::default(), false)
+                .expect("it fits");
         }
         log
     })
@@ -26,13 +30,16 @@ fn offsets(harness: &StepHarness) -> Vec<(i64, i32)> {
 
 #[test]
 fn removing_any_range_keeps_the_log_end_offset() {
-    for (range, left) in [(2..4, vec![(1, 2), (5, 2)]), (4..6, vec![(1, 2), (3, 2), (5, 0)]), (0..6, vec![(5, 0)])] {
+    for (range, left) in
+        [(2..4, vec![(1, 2), (5, 2)]), (4..6, vec![(1, 2), (3, 2), (5, 0)]), (0..6, vec![(5, 0)])]
+    {
         let mut harness = StepHarness::new(1);
         let mut log = create_log(&mut harness, 3);
         harness.step(|cx| log.remove_damaged_range(cx, &range));
         assert_eq!((offsets(&harness), log.end_offset()), (left, 6), "{range:?}");
         let info = harness.store.log_summaries().remove(0);
-        let recovered = PartitionLog::recover(&info, &harness.store, &TopicConfig::default()).expect("readable");
+        let recovered = PartitionLog::recover(&info, &harness.store, &TopicConfig::default())
+            .expect("readable");
         assert_eq!((recovered.end_offset(), recovered.last_epoch()), (6, Some(3)));
     }
 }

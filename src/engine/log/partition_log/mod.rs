@@ -33,7 +33,11 @@ pub(super) struct BatchFingerprint {
 
 impl BatchFingerprint {
     pub(super) fn from_header(header: &BatchHeader) -> BatchFingerprint {
-        BatchFingerprint { base_offset: header.base_offset, leader_epoch: header.leader_epoch, crc: header.crc }
+        BatchFingerprint {
+            base_offset: header.base_offset,
+            leader_epoch: header.leader_epoch,
+            crc: header.crc,
+        }
     }
 }
 
@@ -105,9 +109,17 @@ impl PartitionLog {
     }
 
     /// Creates an empty log in the store, with Kafka's defaults for segments until [`PartitionLog::configure_segments`].
-    pub fn create(cx: &mut Ctx<'_>, id: LogId, partition: PartitionId, topic: &str) -> PartitionLog {
+    pub fn create(
+        cx: &mut Ctx<'_>,
+        id: LogId,
+        partition: PartitionId,
+        topic: &str,
+    ) -> PartitionLog {
         let log = PartitionLog::empty(id, partition, 0);
-        log.write_storage_op(cx, StorageOp::CreateLog { log: id, partition, topic: topic.to_owned() });
+        log.write_storage_op(
+            cx,
+            StorageOp::CreateLog { log: id, partition, topic: topic.to_owned() },
+        );
         log
     }
 
@@ -179,7 +191,11 @@ impl PartitionLog {
     /// # Panics
     /// If the log has a later epoch.
     pub(crate) fn begin_epoch(&mut self, cx: &mut Ctx<'_>, epoch: i32) {
-        assert!(self.last_epoch().is_none_or(|last| last <= epoch), "epoch {epoch} after {:?}", self.last_epoch());
+        assert!(
+            self.last_epoch().is_none_or(|last| last <= epoch),
+            "epoch {epoch} after {:?}",
+            self.last_epoch()
+        );
         let is_new = self.epochs.assign(epoch, self.end_offset);
         self.write_epochs(cx, is_new);
     }
@@ -198,8 +214,8 @@ impl PartitionLog {
     ) -> Result<bool, LogReadError> {
         if end_offset >= self.end_offset {
             // No record is removed, but epochs without records may be.
-            let epochs_changed =
-                !cx.has_mutant(Mutant::EpochCacheNotTruncated) && self.epochs.truncate_from_end(end_offset);
+            let epochs_changed = !cx.has_mutant(Mutant::EpochCacheNotTruncated)
+                && self.epochs.truncate_from_end(end_offset);
             self.write_epochs(cx, epochs_changed);
             return Ok(false);
         }
@@ -241,7 +257,11 @@ impl PartitionLog {
     }
 
     /// Finds what a truncation to an offset removes, from the headers of the batches.
-    fn plan_truncation(&self, cx: &Ctx<'_>, end_offset: i64) -> Result<TruncationPlan, LogReadError> {
+    fn plan_truncation(
+        &self,
+        cx: &Ctx<'_>,
+        end_offset: i64,
+    ) -> Result<TruncationPlan, LogReadError> {
         let mut plan = TruncationPlan { end_offset, bytes: 0, had_producers: false };
         cx.log_reader().scan_headers(self.id, end_offset, &mut |header| {
             plan.end_offset = plan.end_offset.min(header.base_offset);
@@ -273,7 +293,12 @@ impl PartitionLog {
     }
 
     /// Deletes all records and restarts at an offset: for a replica that is too far behind, or after a snapshot.
-    pub(crate) fn reset_to_offset(&mut self, cx: &mut Ctx<'_>, offset: i64, reason: TruncationReason) {
+    pub(crate) fn reset_to_offset(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        offset: i64,
+        reason: TruncationReason,
+    ) {
         let from = self.end_offset;
         let held_records = self.start_offset < self.end_offset;
         self.clear(cx, offset);
@@ -309,7 +334,8 @@ impl PartitionLog {
 
     /// Records were removed or replaced from an offset on.
     pub(super) fn mark_changed_from(&mut self, offset: i64) {
-        self.first_changed_offset = Some(self.first_changed_offset.map_or(offset, |first| first.min(offset)));
+        self.first_changed_offset =
+            Some(self.first_changed_offset.map_or(offset, |first| first.min(offset)));
     }
 
     /// The lowest offset from which on records were removed or replaced since the last call: a copy of the log is valid up to there.
@@ -319,7 +345,12 @@ impl PartitionLog {
 
     /// The same log with another id, under which the store has all of its batches, and perhaps earlier ones from `stored_start` on.
     #[must_use]
-    pub(crate) fn move_to_log_id(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
+    pub(crate) fn move_to_log_id(
+        &self,
+        cx: &mut Ctx<'_>,
+        id: LogId,
+        stored_start: i64,
+    ) -> PartitionLog {
         let mut log = PartitionLog { id, checkpoints: Vec::new(), ..self.clone() };
         if stored_start < self.start_offset {
             log.write_storage_op(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
@@ -329,7 +360,10 @@ impl PartitionLog {
 
         for &offset in &self.checkpoints {
             if let Some(value) = cx.log_reader().meta_value(&self.checkpoint_key(offset)) {
-                log.write_storage_op(cx, StorageOp::PutMeta { key: log.checkpoint_key(offset), value });
+                log.write_storage_op(
+                    cx,
+                    StorageOp::PutMeta { key: log.checkpoint_key(offset), value },
+                );
                 log.checkpoints.push(offset);
             }
         }

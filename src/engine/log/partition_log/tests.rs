@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::io::{Effect, LogReader};
-use crate::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
+use crate::log::testing::{
+    LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch,
+};
 
 fn take_state_changes(fixture: &mut TestLog) -> Vec<EventKind> {
     fixture
@@ -37,7 +39,9 @@ fn a_fetcher_diverges_if_its_epoch_is_missing_or_ends_earlier() {
     for (epoch, records) in [(1, 5), (3, 5), (6, 5)] {
         fixture.append_plain(epoch, records);
     }
-    let diverging = |epoch, offset| fixture.log.diverging_epoch(epoch, offset).map(|end| (end.epoch, end.end_offset));
+    let diverging = |epoch, offset| {
+        fixture.log.diverging_epoch(epoch, offset).map(|end| (end.epoch, end.end_offset))
+    };
     assert_eq!(diverging(-1, 0), None);
     assert_eq!(diverging(6, 15), None);
     assert_eq!(diverging(3, 10), None, "the fetcher has not seen epoch 6 yet");
@@ -62,7 +66,10 @@ fn truncation_removes_all_state_beyond_the_new_end() {
     assert_eq!(fixture.log.producers, before.producers);
     assert_eq!(fixture.log.last_stable_offset(4), 3, "the transaction is open again");
     assert_eq!(fixture.log.size_bytes(), before.size_bytes());
-    assert_eq!((fixture.log.last_batch, &fixture.log.time_index), (before.last_batch, &before.time_index));
+    assert_eq!(
+        (fixture.log.last_batch, &fixture.log.time_index),
+        (before.last_batch, &before.time_index)
+    );
     let to = EventKind::Truncated {
         partition: fixture.log.partition(),
         from: 6,
@@ -70,7 +77,9 @@ fn truncation_removes_all_state_beyond_the_new_end() {
         reason: TruncationReason::DivergingEpoch,
     };
     assert_eq!(take_state_changes(&mut fixture), [to]);
-    fixture.append(2, idempotent_batch(4, 0, 3, 1)).expect("its first copy is gone, so that this is no duplicate");
+    fixture
+        .append(2, idempotent_batch(4, 0, 3, 1))
+        .expect("its first copy is gone, so that this is no duplicate");
 }
 
 #[test]
@@ -79,13 +88,22 @@ fn a_truncation_within_a_batch_removes_the_whole_batch() {
     fixture.append_plain(1, 2);
     fixture.append_plain(2, 5);
     assert!(fixture.truncate(4));
-    assert_eq!((fixture.batches().len(), fixture.log.end_offset(), fixture.log.last_epoch()), (1, 2, Some(1)));
-    assert_eq!(fixture.log.size_bytes(), u64::try_from(fixture.batches()[0].size()).expect("small"));
+    assert_eq!(
+        (fixture.batches().len(), fixture.log.end_offset(), fixture.log.last_epoch()),
+        (1, 2, Some(1))
+    );
+    assert_eq!(
+        fixture.log.size_bytes(),
+        u64::try_from(fixture.batches()[0].size()).expect("small")
+    );
     fixture.append_plain(3, 1);
     assert_eq!(fixture.batches()[1].header.base_offset, 2);
     fixture.trim(1);
     assert!(fixture.truncate(1), "the start lies within a batch that goes whole");
-    assert_eq!((fixture.log.start_offset(), fixture.log.end_offset(), fixture.batches().len()), (1, 1, 0));
+    assert_eq!(
+        (fixture.log.start_offset(), fixture.log.end_offset(), fixture.batches().len()),
+        (1, 1, 0)
+    );
     assert_eq!(fixture.recovered().end_offset(), 1);
 }
 
@@ -136,8 +154,14 @@ fn a_reset_or_a_truncation_below_the_start_empties_the_log() {
     fixture.append(1, idempotent_batch(4, 0, 3, 3)).expect("appended");
     fixture.trim(3);
     assert!(fixture.truncate(2));
-    assert_eq!((fixture.log.start_offset(), fixture.log.end_offset(), fixture.log.persisted_end()), (2, 2, 2));
-    assert_eq!((fixture.log.last_epoch(), fixture.log.producers().count(), fixture.log.size_bytes()), (None, 0, 0));
+    assert_eq!(
+        (fixture.log.start_offset(), fixture.log.end_offset(), fixture.log.persisted_end()),
+        (2, 2, 2)
+    );
+    assert_eq!(
+        (fixture.log.last_epoch(), fixture.log.producers().count(), fixture.log.size_bytes()),
+        (None, 0, 0)
+    );
     let log = &mut fixture.log;
     fixture.harness.take_effects();
     fixture.harness.step(|cx| log.reset_to_offset(cx, 50, TruncationReason::Snapshot));
@@ -167,7 +191,10 @@ fn idle_producers_expire() {
     assert_eq!(fixture.log.producers().count(), 2);
     fixture.harness.advance(1_000);
     fixture.log.expire_producers(fixture.harness.wall, 1_000);
-    assert_eq!(fixture.log.producers().map(|producer| producer.producer_id).collect::<Vec<_>>(), [5]);
+    assert_eq!(
+        fixture.log.producers().map(|producer| producer.producer_id).collect::<Vec<_>>(),
+        [5]
+    );
 }
 
 #[test]
@@ -178,7 +205,13 @@ fn a_deleted_log_leaves_nothing() {
         fixture.log.checkpoint_if_changed(cx);
         fixture.log.clone().delete(cx);
     });
-    assert_eq!((fixture.harness.store.log_summaries().len(), fixture.harness.store.meta_keys("log/").len()), (0, 0));
+    assert_eq!(
+        (
+            fixture.harness.store.log_summaries().len(),
+            fixture.harness.store.meta_keys("log/").len()
+        ),
+        (0, 0)
+    );
 }
 
 #[test]

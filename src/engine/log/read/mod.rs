@@ -69,16 +69,22 @@ impl PartitionLog {
             return Ok(None);
         }
 
-        let mut from =
-            self.time_index.search_start_offset(timestamp_ms).unwrap_or(self.start_offset).max(self.start_offset);
+        let mut from = self
+            .time_index
+            .search_start_offset(timestamp_ms)
+            .unwrap_or(self.start_offset)
+            .max(self.start_offset);
         loop {
             let found = self.find_batch_header(read, from, |header| {
                 // The search also stops at the limit.
                 header.base_offset >= limit_offset || header.max_timestamp >= timestamp_ms
             })?;
-            let Some(header) = found.filter(|header| header.base_offset < limit_offset) else { return Ok(None) };
+            let Some(header) = found.filter(|header| header.base_offset < limit_offset) else {
+                return Ok(None);
+            };
 
-            let record = self.find_record_by_timestamp(read, &header, |timestamp| timestamp >= timestamp_ms)?;
+            let record = self
+                .find_record_by_timestamp(read, &header, |timestamp| timestamp >= timestamp_ms)?;
             if let Some(record) = record {
                 return Ok(Some(record).filter(|record| record.offset < limit_offset));
             }
@@ -122,7 +128,9 @@ impl PartitionLog {
             if header.base_offset >= limit_offset {
                 return ControlFlow::Break(());
             }
-            if header.max_timestamp >= 0 && best.is_none_or(|best| header.max_timestamp > best.max_timestamp) {
+            if header.max_timestamp >= 0
+                && best.is_none_or(|best| header.max_timestamp > best.max_timestamp)
+            {
                 best = Some(*header);
             }
             ControlFlow::Continue(())
@@ -162,12 +170,21 @@ impl PartitionLog {
         let batch = read.read(self.id, header.base_offset, 1)?.into_iter().next();
         let Some(Ok(records)) = batch.map(|batch| records::decode(&batch)) else {
             let offset = header.base_offset.max(self.start_offset);
-            return Ok(Some(TimestampAndOffset { offset, timestamp: header.max_timestamp, leader_epoch }));
+            return Ok(Some(TimestampAndOffset {
+                offset,
+                timestamp: header.max_timestamp,
+                leader_epoch,
+            }));
         };
 
-        let record =
-            records.into_iter().find(|record| record.offset >= self.start_offset && predicate(record.timestamp));
-        Ok(record.map(|record| TimestampAndOffset { offset: record.offset, timestamp: record.timestamp, leader_epoch }))
+        let record = records
+            .into_iter()
+            .find(|record| record.offset >= self.start_offset && predicate(record.timestamp));
+        Ok(record.map(|record| TimestampAndOffset {
+            offset: record.offset,
+            timestamp: record.timestamp,
+            leader_epoch,
+        }))
     }
 }
 

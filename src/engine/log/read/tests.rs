@@ -5,17 +5,20 @@ use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::records::{BatchBuilder, Compression};
 
 fn base_offsets(fixture: &TestLog, from: i64, max_bytes: usize, limit: i64) -> Vec<i64> {
-    let batches = fixture.log.read(&fixture.harness.store, from, max_bytes, limit).expect("readable");
+    let batches =
+        fixture.log.read(&fixture.harness.store, from, max_bytes, limit).expect("readable");
     batches.iter().map(|batch| batch.header.base_offset).collect()
 }
 
 fn offset_for_time(fixture: &TestLog, timestamp: i64, limit: i64) -> Option<(i64, i64)> {
-    let found = fixture.log.offset_for_time(&fixture.harness.store, timestamp, limit).expect("readable");
+    let found =
+        fixture.log.offset_for_time(&fixture.harness.store, timestamp, limit).expect("readable");
     found.map(|found| (found.offset, found.timestamp))
 }
 
 fn max_timestamp(fixture: &TestLog, limit: i64) -> Option<(i64, i64)> {
-    let found = fixture.log.offset_of_max_timestamp(&fixture.harness.store, limit).expect("readable");
+    let found =
+        fixture.log.offset_of_max_timestamp(&fixture.harness.store, limit).expect("readable");
     found.map(|found| (found.offset, found.timestamp))
 }
 
@@ -30,7 +33,8 @@ fn batches_are_complete_and_below_the_limit() {
     assert_eq!(base_offsets(&fixture, 4, 1, 9), [3], "one at least");
     assert_eq!(base_offsets(&fixture, 5, usize::MAX, 5), [0_i64; 0]);
     assert_eq!(base_offsets(&fixture, 9, usize::MAX, 99), [0_i64; 0]);
-    let header = fixture.log.batch_header_at(&fixture.harness.store, 6).expect("readable").expect("a batch");
+    let header =
+        fixture.log.batch_header_at(&fixture.harness.store, 6).expect("readable").expect("a batch");
     assert_eq!(header.base_offset, 5);
 }
 
@@ -41,9 +45,12 @@ fn a_timestamp_search_finds_the_exact_record_in_any_order() {
     for timestamp in [40, 30, 60] {
         packed.push(timestamp, None, Some(b"v"), &[]);
     }
-    for batch in
-        [batch_at_times(&[10, 20]), packed.build().expect("a batch"), batch_at_times(&[50, 70]), batch_at_times(&[-1])]
-    {
+    for batch in [
+        batch_at_times(&[10, 20]),
+        packed.build().expect("a batch"),
+        batch_at_times(&[50, 70]),
+        batch_at_times(&[-1]),
+    ] {
         fixture.append(2, batch).expect("appended");
     }
     assert_eq!(offset_for_time(&fixture, 5, 99), Some((0, 10)));
@@ -77,7 +84,8 @@ fn a_body_that_cannot_be_read_counts_as_its_first_record() {
     let mut fixture = TestLog::new();
     let good = batch_at_times(&[10, 20]);
     // Not from a client: a leader that trusts compressed records may have such a batch, or logs of earlier builds.
-    let odd = kafkarium_protocol::batch::Batch::from_parts(good.header, bytes::Bytes::from_static(b"?"));
+    let odd =
+        kafkarium_protocol::batch::Batch::from_parts(good.header, bytes::Bytes::from_static(b"?"));
     fixture.append_internal(2, vec![odd]).expect("appended");
     assert_eq!(offset_for_time(&fixture, 15, 99), Some((0, 20)));
 }
@@ -88,11 +96,20 @@ fn a_long_log_is_not_read_from_its_beginning() {
     let value = vec![7; 20_000];
     for i in 0..100 {
         fixture
-            .append(1, BatchBuilder::new().with_keyless_record(NOW_MS + i, &value).build().expect("a batch"))
+            .append(
+                1,
+                BatchBuilder::new()
+                    .with_keyless_record(NOW_MS + i, &value)
+                    .build()
+                    .expect("a batch"),
+            )
             .expect("appended");
     }
     for target in [0, 37, 99] {
-        assert_eq!(offset_for_time(&fixture, NOW_MS + target, 999), Some((target, NOW_MS + target)));
+        assert_eq!(
+            offset_for_time(&fixture, NOW_MS + target, 999),
+            Some((target, NOW_MS + target))
+        );
     }
     assert!(fixture.log.time_index.search_start_offset(NOW_MS + 99).is_some_and(|from| from > 90));
     assert_eq!(max_timestamp(&fixture, 50), Some((49, NOW_MS + 49)));

@@ -44,12 +44,19 @@ impl LogRecoveryCheckpoint {
         let base_offset = from.try_get_i64().ok()?;
         let leader_epoch = from.try_get_i32().ok()?;
         let crc = from.try_get_u32().ok()?;
-        let last_batch = (base_offset >= 0).then_some(BatchFingerprint { base_offset, leader_epoch, crc });
+        let last_batch =
+            (base_offset >= 0).then_some(BatchFingerprint { base_offset, leader_epoch, crc });
 
         let segments = LogSegments::decode(&mut from, config)?;
         let time_index = TimeIndex::decode(&mut from)?;
         let producers = ProducerStateManager::decode(&mut from)?;
-        from.is_empty().then_some(LogRecoveryCheckpoint { offset, last_batch, segments, time_index, producers })
+        from.is_empty().then_some(LogRecoveryCheckpoint {
+            offset,
+            last_batch,
+            segments,
+            time_index,
+            producers,
+        })
     }
 }
 
@@ -70,7 +77,8 @@ impl PartitionLog {
 
         let stored_epochs = read.meta_value(&epochs_key(log.id)).and_then(LeaderEpochCache::decode);
         // Without stored epochs a checkpoint does not help: only the headers have them.
-        let checkpoint = if stored_epochs.is_some() { log.read_last_checkpoint(read, config)? } else { None };
+        let checkpoint =
+            if stored_epochs.is_some() { log.read_last_checkpoint(read, config)? } else { None };
         log.epochs = stored_epochs.clone().unwrap_or_default();
         // An epoch that starts at the log end has no records. But if retention has deleted all records, it is the epoch
         // of the last one.
@@ -137,7 +145,9 @@ impl PartitionLog {
     /// Rebuilds the state of producers from the store.
     pub(super) fn rebuild_producers(&mut self, read: &dyn LogReader) -> Result<(), LogReadError> {
         let checkpoint = self.read_last_checkpoint(read, &TopicConfig::default())?;
-        let from = checkpoint.as_ref().map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
+        let from = checkpoint
+            .as_ref()
+            .map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
         self.producers = checkpoint.map(|checkpoint| checkpoint.producers).unwrap_or_default();
 
         let producers = &mut self.producers;
@@ -163,7 +173,9 @@ impl PartitionLog {
         checkpoint_offset: i64,
     ) -> Result<(), LogReadError> {
         let mut removed = BTreeSet::new();
-        for aborted in self.producers.transactions.aborted_between(self.start_offset, checkpoint_offset) {
+        for aborted in
+            self.producers.transactions.aborted_between(self.start_offset, checkpoint_offset)
+        {
             let marker_offset = aborted.last_offset;
             if marker_offset >= checkpoint_offset {
                 continue;
@@ -208,7 +220,8 @@ impl PartitionLog {
 
     /// Whether recovery would have to read records after the last checkpoint.
     pub(crate) fn needs_checkpoint(&self) -> bool {
-        let is_covered = self.checkpoints.last() == Some(&self.end_offset) || self.start_offset == self.end_offset;
+        let is_covered = self.checkpoints.last() == Some(&self.end_offset)
+            || self.start_offset == self.end_offset;
         self.bytes_since_checkpoint > 0 || !is_covered
     }
 
@@ -219,7 +232,9 @@ impl PartitionLog {
         self.write_epochs(cx, false);
 
         // Checkpoints beyond the log end describe records that are gone. One at the end is overwritten.
-        let stale = self.checkpoints.split_off(self.checkpoints.partition_point(|&offset| offset < self.end_offset));
+        let stale = self
+            .checkpoints
+            .split_off(self.checkpoints.partition_point(|&offset| offset < self.end_offset));
         for offset in stale.into_iter().filter(|&offset| offset != self.end_offset) {
             self.delete_checkpoint(cx, offset);
         }
@@ -247,7 +262,11 @@ impl PartitionLog {
 
     /// The stored form of the log's present state.
     fn encode_checkpoint(&self) -> Bytes {
-        let fingerprint = self.last_batch.unwrap_or(BatchFingerprint { base_offset: -1, leader_epoch: -1, crc: 0 });
+        let fingerprint = self.last_batch.unwrap_or(BatchFingerprint {
+            base_offset: -1,
+            leader_epoch: -1,
+            crc: 0,
+        });
         let mut to = BytesMut::new();
         to.put_u8(VERSION);
         to.put_i64(fingerprint.base_offset);
@@ -283,7 +302,9 @@ impl PartitionLog {
     ) -> Result<Option<LogRecoveryCheckpoint>, LogReadError> {
         for &offset in self.checkpoints.iter().rev().filter(|&&offset| offset <= self.end_offset) {
             let value = read.meta_value(&self.checkpoint_key(offset));
-            let Some(checkpoint) = value.and_then(|value| LogRecoveryCheckpoint::decode(offset, value, config)) else {
+            let Some(checkpoint) =
+                value.and_then(|value| LogRecoveryCheckpoint::decode(offset, value, config))
+            else {
                 continue;
             };
             if self.is_valid_checkpoint(read, &checkpoint)? {
@@ -300,7 +321,9 @@ impl PartitionLog {
         checkpoint: &LogRecoveryCheckpoint,
     ) -> Result<bool, LogReadError> {
         // The batch before the checkpoint may be deleted by retention.
-        let Some(fingerprint) = checkpoint.last_batch.filter(|last| last.base_offset >= self.start_offset) else {
+        let Some(fingerprint) =
+            checkpoint.last_batch.filter(|last| last.base_offset >= self.start_offset)
+        else {
             return Ok(true);
         };
 

@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::io::{Effect, LogStore};
-use crate::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
+use crate::log::testing::{
+    LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch,
+};
 use crate::observe::{BrokerEvent, EventKind};
 use crate::testing::MemoryStore;
 use std::cell::Cell;
@@ -51,20 +53,25 @@ impl LogReader for ReadCountingStore<'_> {
 }
 
 fn assert_same(recovered: &PartitionLog, live: &PartitionLog) {
-    assert_eq!((recovered.start_offset, recovered.end_offset), (live.start_offset, live.end_offset));
+    assert_eq!(
+        (recovered.start_offset, recovered.end_offset),
+        (live.start_offset, live.end_offset)
+    );
     assert_eq!(recovered.epochs, live.epochs);
     assert_eq!(recovered.producers, live.producers);
     assert_eq!(recovered.time_index, live.time_index);
     assert_eq!(recovered.size_bytes(), live.size_bytes());
     assert_eq!(recovered.last_batch, live.last_batch);
-    let bases =
-        |log: &PartitionLog| log.segments.as_slice().iter().map(|s| (s.base_offset, s.size_bytes)).collect::<Vec<_>>();
+    let bases = |log: &PartitionLog| {
+        log.segments.as_slice().iter().map(|s| (s.base_offset, s.size_bytes)).collect::<Vec<_>>()
+    };
     assert_eq!(bases(recovered), bases(live));
 }
 
 /// A log of several segments with all kinds of batches.
 fn busy_log() -> TestLog {
-    let mut fixture = TestLog::with_config(TopicConfig { segment_bytes: 400, ..TopicConfig::default() });
+    let mut fixture =
+        TestLog::with_config(TopicConfig { segment_bytes: 400, ..TopicConfig::default() });
     for i in 0..20 {
         fixture.append(1 + i / 6, idempotent_batch(4, 0, i * 2, 2)).expect("appended");
         fixture.append(1 + i / 6, transactional_batch(5, 0, i, 1)).expect("appended");
@@ -98,7 +105,12 @@ fn recovery_reads_what_came_after_the_last_checkpoint() {
     let counting = ReadCountingStore { store: &fixture.harness.store, headers: Cell::new(0) };
     let info = counting.log_summaries().remove(0);
     PartitionLog::recover(&info, &counting, &fixture.config).expect("readable");
-    assert!(counting.headers.get() < 8, "{} of {} headers", counting.headers.get(), fixture.batches().len());
+    assert!(
+        counting.headers.get() < 8,
+        "{} of {} headers",
+        counting.headers.get(),
+        fixture.batches().len()
+    );
 }
 
 #[test]
@@ -118,7 +130,9 @@ fn any_prefix_of_the_writes_is_a_log() {
         let from_headers = crate::log::testing::recover(&fresh, &fixture.config);
         assert_eq!(lost.log.epochs, from_headers.epochs, "after {ops} writes");
         assert_eq!(lost.log.end_offset, from_headers.end_offset);
-        let ends = |log: &PartitionLog| log.producers().map(|p| (p.producer_id, p.last_sequence)).collect::<Vec<_>>();
+        let ends = |log: &PartitionLog| {
+            log.producers().map(|p| (p.producer_id, p.last_sequence)).collect::<Vec<_>>()
+        };
         if lost.log.start_offset == 0 {
             assert_eq!(ends(&lost.log), ends(&from_headers), "after {ops} writes");
             assert_eq!(lost.log.producers.transactions, from_headers.producers.transactions);
@@ -134,7 +148,11 @@ fn a_checkpoint_beyond_the_end_or_of_another_history_is_ignored() {
     let key = fixture.harness.store.meta_keys("log/7/checkpoint/").remove(0);
     let value = fixture.harness.store.meta_value(&key).expect("written");
     fixture.truncate(0);
-    assert_eq!(fixture.harness.store.meta_keys("log/7/checkpoint/"), [""; 0], "it goes before the log is cut");
+    assert_eq!(
+        fixture.harness.store.meta_keys("log/7/checkpoint/"),
+        [""; 0],
+        "it goes before the log is cut"
+    );
     fixture.harness.store.write(StorageOp::PutMeta { key: key.clone(), value: value.clone() });
     assert_eq!(fixture.recovered().producers().count(), 0, "beyond the end");
     fixture.append_plain(2, 5);
@@ -209,13 +227,12 @@ fn a_duplicate_that_kafka_forgets_in_a_restart_is_reported() {
             fixture.restart();
         }
         fixture.harness.take_effects();
-        let appended = fixture.append(1, idempotent_batch(4, 0, sequence, 1)).expect("new or a duplicate");
+        let appended =
+            fixture.append(1, idempotent_batch(4, 0, sequence, 1)).expect("new or a duplicate");
         assert_eq!(appended.first_offset, i64::from(sequence));
-        fixture
-            .harness
-            .take_effects()
-            .iter()
-            .any(|effect| matches!(effect, Effect::Emit(BrokerEvent { kind: EventKind::KafkaDiffers { .. }, .. })))
+        fixture.harness.take_effects().iter().any(|effect| {
+            matches!(effect, Effect::Emit(BrokerEvent { kind: EventKind::KafkaDiffers { .. }, .. }))
+        })
     };
 
     assert_eq!([0, 1, 0].map(|sequence| is_reported(false, sequence)), [false; 3]);

@@ -23,7 +23,10 @@ impl PartitionLog {
 
     /// Deletes the records below an offset within the log, with what is known of them. Emits no event.
     pub(super) fn set_start_offset(&mut self, cx: &mut Ctx<'_>, start_offset: i64) {
-        assert!((self.start_offset..=self.end_offset).contains(&start_offset), "a log start within the log");
+        assert!(
+            (self.start_offset..=self.end_offset).contains(&start_offset),
+            "a log start within the log"
+        );
         if !self.producers.is_empty() {
             // Producers are remembered longer than their batches: their state must not depend on deleted ones.
             self.checkpoint_if_changed(cx);
@@ -78,7 +81,8 @@ impl PartitionLog {
 
         // Segments are deleted in order, so the first one decides.
         let first = self.segments.as_slice().first().expect("a log has a segment");
-        let excess = config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
+        let excess =
+            config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
         if excess > 0 && excess >= first.size_bytes {
             // It is due by its size, at any time.
             return Some(i64::MIN);
@@ -89,15 +93,23 @@ impl PartitionLog {
     }
 
     /// The number of segments to delete, from the first on.
-    fn deletable_segment_count(&self, wall_ms: i64, high_watermark: i64, config: &TopicConfig) -> usize {
+    fn deletable_segment_count(
+        &self,
+        wall_ms: i64,
+        high_watermark: i64,
+        config: &TopicConfig,
+    ) -> usize {
         let segments = self.segments.as_slice();
-        let retention_ms = config.retention_ms.map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
+        let retention_ms =
+            config.retention_ms.map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
         // The bytes to delete by size. Segments that are deleted by time count too, because Kafka deletes by time
         // first.
-        let mut excess = config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
+        let mut excess =
+            config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
 
         for (index, segment) in segments.iter().enumerate() {
-            let end_offset = segments.get(index + 1).map_or(self.end_offset, |next| next.base_offset);
+            let end_offset =
+                segments.get(index + 1).map_or(self.end_offset, |next| next.base_offset);
             let too_old = retention_ms
                 .zip(segment.retention_timestamp())
                 .is_some_and(|(limit, timestamp)| wall_ms.saturating_sub(timestamp) > limit);

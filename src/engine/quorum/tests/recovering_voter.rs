@@ -28,9 +28,11 @@ fn damage_log(world: &mut World, broker: BrokerId, left: i64) {
     let store = world.store_mut(broker);
     store.write(StorageOp::Truncate { log: LogId::METADATA, end_offset: left });
     store.write(StorageOp::DeleteMeta { key: STATE_KEY.to_owned() });
-    let loss = LostLogRange { from: left, until: None, is_certain: true, reason: "a bad byte".to_owned() };
+    let loss =
+        LostLogRange { from: left, until: None, is_certain: true, reason: "a bad byte".to_owned() };
     let partitions = [(PartitionId::METADATA, loss)].into();
-    let losses = StoreDataLoss { partitions, values: Some("a bad byte".to_owned()), everything: None };
+    let losses =
+        StoreDataLoss { partitions, values: Some("a bad byte".to_owned()), everything: None };
     losses.to_ops().into_iter().for_each(|op| store.write(op));
 }
 
@@ -74,7 +76,8 @@ fn a_recovering_voter_waits_for_all_other_voters() {
 /// The last records are on the disks of the leader and of one other voter, which then loses them; the third never had them. All were killed.
 fn world_with_lost_records() -> (World, [BrokerId; 3]) {
     let (mut world, leader) = world_with_leader(3);
-    let others: Vec<BrokerId> = world.ids().into_iter().filter(|broker| *broker != leader).collect();
+    let others: Vec<BrokerId> =
+        world.ids().into_iter().filter(|broker| *broker != leader).collect();
     let damaged = others[0];
     let lagging = others[1];
     world.isolate(lagging);
@@ -82,7 +85,9 @@ fn world_with_lost_records() -> (World, [BrokerId; 3]) {
     for _ in 0..3 {
         assert!(world.write(leader));
     }
-    world.run_until(SECOND, "they are committed", |world| world.quorum(leader).high_watermark() > end);
+    world.run_until(SECOND, "they are committed", |world| {
+        world.quorum(leader).high_watermark() > end
+    });
     kill_all(&mut world);
     world.heal();
     damage_log(&mut world, damaged, end);
@@ -96,7 +101,11 @@ fn a_recovering_voter_elects_no_candidate_that_is_behind_another_voter() {
     world.cut_links.extend([(leader, lagging), (damaged, leader)]);
     world.start_all();
     world.advance(60 * SECOND);
-    assert_eq!(world.leader(), None, "the voter with all records does not learn that it is elected");
+    assert_eq!(
+        world.leader(),
+        None,
+        "the voter with all records does not learn that it is elected"
+    );
     assert!(world.quorum(damaged).is_recovering());
     world.heal();
     world.run_until(10 * SECOND, "a leader is elected", |world| world.leader().is_some());
@@ -123,7 +132,13 @@ fn a_recovering_voter_does_not_vote_in_an_epoch_that_another_has_reached() {
     let rejection = |world: &mut World, candidate, epoch, end| {
         let request = vote(world, candidate, epoch, end);
         world.request_as_peer(damaged, candidate, request);
-        world.quorum(damaged).status().vote_decisions.last().expect("a vote was requested").rejection
+        world
+            .quorum(damaged)
+            .status()
+            .vote_decisions
+            .last()
+            .expect("a vote was requested")
+            .rejection
     };
     assert_eq!(
         rejection(&mut world, leader, epoch, 100),
@@ -137,7 +152,11 @@ fn a_recovering_voter_does_not_vote_in_an_epoch_that_another_has_reached() {
         Some(VoteRejection::Recovering),
         "it may have voted in that epoch"
     );
-    assert_eq!(rejection(&mut world, lagging, epoch + 1, 90), Some(VoteRejection::Recovering), "another is further");
+    assert_eq!(
+        rejection(&mut world, lagging, epoch + 1, 90),
+        Some(VoteRejection::Recovering),
+        "another is further"
+    );
     assert_eq!(rejection(&mut world, leader, epoch + 1, 100), None);
 }
 
@@ -151,7 +170,8 @@ fn when_most_voters_are_damaged_the_intact_one_leads_in_the_end() {
     world.start_all();
     world.run_until(60 * SECOND, "somebody leads", |world| world.leader().is_some());
     assert_eq!(world.leader(), Some(leader));
-    let all_are_repaired = |world: &World| world.ids().iter().all(|broker| losses(world, *broker).is_empty());
+    let all_are_repaired =
+        |world: &World| world.ids().iter().all(|broker| losses(world, *broker).is_empty());
     world.run_until(SECOND, "all have caught up", all_are_repaired);
 }
 
@@ -165,11 +185,16 @@ fn recovering_voters_and_one_intact_voter_elect_the_longest_log() {
         let end = world.nodes[&longest].synced_end;
         for (broker, node) in world.nodes.iter_mut() {
             if *broker != longest {
-                node.harness.store.write(StorageOp::Truncate { log: LogId::METADATA, end_offset: end - 1 });
+                node.harness
+                    .store
+                    .write(StorageOp::Truncate { log: LogId::METADATA, end_offset: end - 1 });
             }
             if *broker != intact {
                 // The stored election stays, with its leader.
-                let losses = StoreDataLoss { values: Some("a short file".to_owned()), ..StoreDataLoss::default() };
+                let losses = StoreDataLoss {
+                    values: Some("a short file".to_owned()),
+                    ..StoreDataLoss::default()
+                };
                 losses.to_ops().into_iter().for_each(|op| node.harness.store.write(op));
             }
         }
@@ -201,9 +226,11 @@ fn a_single_damaged_voter_leads_at_once_and_reports_the_loss() {
     world.node(id(1)).events.clear();
     damage_log(&mut world, id(1), 0);
     world.start(id(1));
-    let is_reported = world.events(id(1)).any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
+    let is_reported =
+        world.events(id(1)).any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
     world.run_until(20, "it leads again", |world| world.quorum(id(1)).is_leader());
-    let is_reported = is_reported || world.events(id(1)).any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
+    let is_reported = is_reported
+        || world.events(id(1)).any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
     assert!(is_reported && losses(&world, id(1)).is_empty());
 }
 

@@ -53,7 +53,11 @@ fn a_voter_reports_why_it_rejects_a_vote() {
     let short = VoteRequest { last_epoch_end_offset: log_end - 1, ..real_vote.clone() };
     let behind = VoteRejection::LogBehind { theirs: (epoch, log_end - 1), ours: (epoch, log_end) };
     assert_eq!(reason(requester, short), Some(behind));
-    assert_eq!(reason(requester, real_vote.clone()), None, "the first whose log is long enough has the vote");
+    assert_eq!(
+        reason(requester, real_vote.clone()),
+        None,
+        "the first whose log is long enough has the vote"
+    );
     let second = VoteRequest { candidate: leader, ..real_vote.clone() };
     assert_eq!(reason(leader, second), Some(VoteRejection::VotedFor(requester)));
     let late = VoteRequest { epoch: epoch - 1, ..real_vote };
@@ -63,10 +67,16 @@ fn a_voter_reports_why_it_rejects_a_vote() {
 #[test]
 fn every_role_reports_its_timer_and_requests() {
     let (mut world, leader, others) = world_with_leader();
-    assert_eq!(snapshot(&world, leader).timer.expect("others may fall silent").reason, "a majority is silent");
+    assert_eq!(
+        snapshot(&world, leader).timer.expect("others may fall silent").reason,
+        "a majority is silent"
+    );
     let report = snapshot(&world, others[0]);
     assert_eq!(report.timer.expect("it may miss its leader").reason, "fetch timeout");
-    assert_eq!(report.requests, [(leader, PendingQuorumRequestKind::Fetch { offset: report.log_end })]);
+    assert_eq!(
+        report.requests,
+        [(leader, PendingQuorumRequestKind::Fetch { offset: report.log_end })]
+    );
     world.kill(leader);
     world.kill(others[1]);
     let is_prospective = |world: &World| world.role(others[0]) == QuorumRole::Prospective;
@@ -83,19 +93,24 @@ fn every_role_reports_its_timer_and_requests() {
 #[test]
 fn a_leader_reports_appended_records_and_others_committed_ones() {
     let (mut world, leader, others) = world_with_leader();
-    let first = snapshot(&world, leader).recent_records.first().cloned().expect("it wrote that it leads");
+    let first =
+        snapshot(&world, leader).recent_records.first().cloned().expect("it wrote that it leads");
     assert!(matches!(*first.record, MetadataRecord::LeaderChange { .. }));
     world.isolate(leader);
     assert!(world.write(leader));
-    let last =
-        |world: &World, id| snapshot(world, id).recent_records.last().map(|record| (record.offset, record.epoch));
+    let last = |world: &World, id| {
+        snapshot(world, id).recent_records.last().map(|record| (record.offset, record.epoch))
+    };
     let end = world.quorum(leader).log_end();
     let epoch = world.quorum(leader).epoch();
     assert_eq!(last(&world, leader), Some((end - 1, epoch)), "committed or not");
-    world.run_until(2_000, "another leads", |world| world.leader().is_some_and(|other| other != leader));
+    world.run_until(2_000, "another leads", |world| {
+        world.leader().is_some_and(|other| other != leader)
+    });
     let new = world.leader().expect("it was just there");
     world.heal();
-    let is_committed = |world: &World| world.quorum(leader).high_watermark() == world.quorum(new).log_end();
+    let is_committed =
+        |world: &World| world.quorum(leader).high_watermark() == world.quorum(new).log_end();
     world.run_until(1_000, "the old one follows", is_committed);
     assert_eq!(
         snapshot(&world, leader).recent_records,

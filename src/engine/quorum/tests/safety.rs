@@ -49,7 +49,8 @@ fn run_seed(seed: u64) -> World {
             start_competing_elections(&mut world, &swarm, &mut rng);
         }
         for _ in 0..rng.next_between(1, 3) {
-            let leaders: Vec<_> = world.ids().into_iter().filter(|id| is_leader(&world, *id)).collect();
+            let leaders: Vec<_> =
+                world.ids().into_iter().filter(|id| is_leader(&world, *id)).collect();
             for leader in leaders {
                 world.write(leader);
             }
@@ -93,7 +94,8 @@ fn inject_fault(world: &mut World, swarm: &SwarmConfig, rng: &mut Prng) {
 fn start_competing_elections(world: &mut World, swarm: &SwarmConfig, rng: &mut Prng) {
     let mut ids = world.ids();
     rng.shuffle(&mut ids);
-    let can_be_candidate = |process: &QuorumProcess| process.quorum.is_voter() && !process.quorum.is_leader();
+    let can_be_candidate =
+        |process: &QuorumProcess| process.quorum.is_voter() && !process.quorum.is_leader();
     let can = |id: &&BrokerId| world.nodes[*id].process.as_ref().is_some_and(can_be_candidate);
     let candidates: Vec<BrokerId> = ids.iter().filter(can).take(2).copied().collect();
     let [a, b] = candidates[..] else { return };
@@ -162,13 +164,20 @@ fn heal_and_check(world: &mut World) {
     let end = world.quorum(leader).log_end();
     world.run_until(5_000, "all brokers commit and vote", |world| {
         world.ids().iter().all(|id| world.quorum(*id).high_watermark() >= end)
-            && world.quorum(leader).voters().iter().all(|(id, directory)| world.nodes[id].directory == *directory)
+            && world
+                .quorum(leader)
+                .voters()
+                .iter()
+                .all(|(id, directory)| world.nodes[id].directory == *directory)
     });
     world.check_log_matching();
     let image = &world.process(leader).image;
     for node in world.nodes.values() {
         let theirs = &node.process.as_ref().expect("it runs").image;
-        assert!(theirs.end_offset != image.end_offset || theirs == image, "the same log gives the same image");
+        assert!(
+            theirs.end_offset != image.end_offset || theirs == image,
+            "the same log gives the same image"
+        );
     }
 }
 

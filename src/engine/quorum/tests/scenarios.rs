@@ -6,8 +6,8 @@ use crate::quorum::VoterChangeError;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::{
-    BeginQuorumEpochRequest, FetchSnapshotRequest, PeerRequest, PeerResponse, QuorumFetchRequest, SnapshotId,
-    VoteRequest,
+    BeginQuorumEpochRequest, FetchSnapshotRequest, PeerRequest, PeerResponse, QuorumFetchRequest,
+    SnapshotId, VoteRequest,
 };
 use uuid::Uuid;
 
@@ -27,7 +27,8 @@ fn other_brokers(world: &World, leader: BrokerId) -> Vec<BrokerId> {
 fn write_and_commit(world: &mut World, leader: BrokerId) {
     assert!(world.write(leader), "{leader} leads");
     let end = world.quorum(leader).log_end();
-    world.run_until(SECOND, "it is committed", |world| world.quorum(leader).high_watermark() >= end);
+    world
+        .run_until(SECOND, "it is committed", |world| world.quorum(leader).high_watermark() >= end);
 }
 
 fn has_event(world: &World, id: BrokerId, predicate: impl Fn(&EventKind) -> bool) -> bool {
@@ -42,7 +43,9 @@ fn a_single_voter_leads_without_waiting_for_a_timeout() {
     assert_eq!(world.quorum(id(1)).epoch(), 1);
     world.kill(id(1));
     world.start(id(1));
-    world.run_until(20, "it leads again, in an epoch of its own", |world| world.leader() == Some(id(1)));
+    world.run_until(20, "it leads again, in an epoch of its own", |world| {
+        world.leader() == Some(id(1))
+    });
     assert_eq!(world.quorum(id(1)).epoch(), 2);
 }
 
@@ -53,7 +56,9 @@ fn three_fresh_brokers_have_a_leader_before_an_election_timeout_has_passed() {
     assert_eq!(world.quorum(id(1)).epoch(), 1);
     let end = world.quorum(id(1)).log_end();
     assert_eq!(world.quorum(id(1)).voters().len(), 3);
-    world.run_until(100, "all have it", |world| world.ids().iter().all(|id| world.quorum(*id).high_watermark() == end));
+    world.run_until(100, "all have it", |world| {
+        world.ids().iter().all(|id| world.quorum(*id).high_watermark() == end)
+    });
 }
 
 #[test]
@@ -64,7 +69,11 @@ fn an_idle_quorum_holds_no_election_and_sends_few_messages() {
     let steps = world.steps;
     world.advance(10 * SECOND);
     assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
-    assert!(world.steps - steps < 1_200, "{} steps in ten idle seconds with three fetchers", world.steps - steps);
+    assert!(
+        world.steps - steps < 1_200,
+        "{} steps in ten idle seconds with three fetchers",
+        world.steps - steps
+    );
 }
 
 #[test]
@@ -79,7 +88,10 @@ fn a_flapping_link_does_not_depose_the_leader() {
         world.advance(200);
         write_and_commit(&mut world, leader);
     }
-    assert!(has_event(&world, flapping, |e| matches!(e, EventKind::QuorumRole { to: QuorumRole::Prospective, .. })));
+    assert!(has_event(&world, flapping, |e| matches!(
+        e,
+        EventKind::QuorumRole { to: QuorumRole::Prospective, .. }
+    )));
     assert_eq!((world.leader(), world.quorum(flapping).epoch()), (Some(leader), epoch));
 }
 
@@ -93,7 +105,9 @@ fn a_link_cut_in_one_direction_does_not_depose_the_leader() {
         world.advance(5 * SECOND);
         assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
         world.heal();
-        world.run_until(SECOND, "it follows again", |world| world.quorum(victim).leader() == Some(leader));
+        world.run_until(SECOND, "it follows again", |world| {
+            world.quorum(victim).leader() == Some(leader)
+        });
     }
 }
 
@@ -102,7 +116,9 @@ fn a_leader_cut_off_resigns_and_the_others_elect_another() {
     let (mut world, old) = world_with_leader(3, 0);
     world.isolate(old);
     world.run_until(500, "it resigns", |world| world.role(old) == QuorumRole::Resigned);
-    world.run_until(SECOND, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
+    world.run_until(SECOND, "another leads", |world| {
+        world.leader().is_some_and(|leader| leader != old)
+    });
     let new = world.leader().expect("it was just there");
     write_and_commit(&mut world, new);
     world.heal();
@@ -115,7 +131,9 @@ fn a_leader_whose_process_ends_is_replaced_soon_after_the_fetch_timeout() {
     let (mut world, old) = world_with_leader(3, 0);
     world.advance(SECOND);
     world.kill(old);
-    world.run_until(600, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
+    world.run_until(600, "another leads", |world| {
+        world.leader().is_some_and(|leader| leader != old)
+    });
 }
 
 #[test]
@@ -123,7 +141,9 @@ fn observers_find_the_next_leader_while_the_last_one_is_unreachable() {
     let (mut world, old) = world_with_leader(3, 12);
     world.advance(SECOND);
     world.kill(old);
-    world.run_until(600, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
+    world.run_until(600, "another leads", |world| {
+        world.leader().is_some_and(|leader| leader != old)
+    });
     let new = world.leader();
     // One request to the dead voter may be pending. The next goes to another.
     world.run_until(300, "all know it", |world| {
@@ -137,7 +157,9 @@ fn a_leader_that_stops_hands_over_at_once() {
     write_and_commit(&mut world, old);
     world.advance(200);
     world.step(old, |process, cx| process.quorum.resign_for_shutdown(cx, &mut process.rpc));
-    world.run_until(100, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
+    world.run_until(100, "another leads", |world| {
+        world.leader().is_some_and(|leader| leader != old)
+    });
     world.advance(5 * SECOND);
     assert!(world.leader() != Some(old), "a stopping broker is no candidate again");
     assert!(world.quorum(old).leader().is_some(), "it continues to follow");
@@ -159,7 +181,9 @@ fn a_split_vote_resolves() {
         world.run_until(20, "both lose", |world| {
             [id(2), id(3)].iter().all(|broker| {
                 let snapshot = world.quorum(*broker).status();
-                snapshot.role == QuorumRole::Candidate && snapshot.voted_for == Some(*broker) && snapshot.epoch == 1
+                snapshot.role == QuorumRole::Candidate
+                    && snapshot.voted_for == Some(*broker)
+                    && snapshot.epoch == 1
             })
         });
         world.run_until(3 * SECOND, "one of them leads", |world| world.leader().is_some());
@@ -199,11 +223,15 @@ fn a_vote_is_synced_before_its_response_and_survives_a_crash() {
     world.power_loss_of_all_unsynced(id(2));
     world.start(id(2));
     world.advance(20);
-    let Some(PeerResponse::Vote(refused)) = world.request_as_peer(id(2), id(3), vote_request(3, None, 5)) else {
+    let Some(PeerResponse::Vote(refused)) =
+        world.request_as_peer(id(2), id(3), vote_request(3, None, 5))
+    else {
         panic!("a response")
     };
     assert!(!refused.vote_granted && refused.epoch == 5);
-    let Some(PeerResponse::Vote(again)) = world.request_as_peer(id(2), id(1), vote_request(1, None, 5)) else {
+    let Some(PeerResponse::Vote(again)) =
+        world.request_as_peer(id(2), id(1), vote_request(1, None, 5))
+    else {
         panic!("a response")
     };
     assert!(again.vote_granted, "the same candidate may repeat its request");
@@ -217,7 +245,9 @@ fn a_minority_cannot_commit_and_its_records_are_truncated() {
     assert!(world.write(old));
     let end = world.quorum(old).log_end();
     let committed = world.quorum(old).high_watermark();
-    world.run_until(2 * SECOND, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
+    world.run_until(2 * SECOND, "another leads", |world| {
+        world.leader().is_some_and(|leader| leader != old)
+    });
     let new = world.leader().expect("it was just there");
     write_and_commit(&mut world, new);
     assert_eq!(world.quorum(old).high_watermark(), committed);
@@ -253,7 +283,11 @@ fn records_of_earlier_epochs_are_committed_only_with_one_of_the_leaders_own() {
     world.run_until(SECOND, "it leads again", |world| world.leader() == Some(leader));
     // A response holds one batch, so that a majority had the old record before it had the one that starts the epoch.
     assert!(world.quorum(leader).high_watermark() > end);
-    assert!(!has_event(&world, leader, |e| matches!(e, EventKind::MetadataCommitted { offset, .. } if *offset <= end)));
+    assert!(!has_event(
+        &world,
+        leader,
+        |e| matches!(e, EventKind::MetadataCommitted { offset, .. } if *offset <= end)
+    ));
 }
 
 #[test]
@@ -276,7 +310,9 @@ fn an_observer_far_behind_fetches_the_snapshot() {
     );
     assert!(world.quorum(leader).snapshots.len() == 2, "one older snapshot stays");
     world.start(observer);
-    world.run_until(SECOND, "it has caught up", |world| world.quorum(observer).high_watermark() >= snapshot.log_end);
+    world.run_until(SECOND, "it has caught up", |world| {
+        world.quorum(observer).high_watermark() >= snapshot.log_end
+    });
     assert!(has_event(&world, observer, |e| matches!(e, EventKind::SnapshotLoaded { .. })));
     assert_eq!(world.process(observer).image, world.process(leader).image);
     world.power_loss_of_all_unsynced(leader);
@@ -284,7 +320,11 @@ fn an_observer_far_behind_fetches_the_snapshot() {
     world.run_until(2 * SECOND, "a leader is elected", |world| world.leader().is_some());
     world.advance(SECOND);
     let image = |id| &world.process(id).image;
-    assert_eq!(image(leader), image(observer), "a snapshot and the log behind it give the same image after a crash");
+    assert_eq!(
+        image(leader),
+        image(observer),
+        "a snapshot and the log behind it give the same image after a crash"
+    );
 }
 
 /// It loads a snapshot, which may take longer than a leader may be without a majority.
@@ -313,7 +353,9 @@ fn a_voter_that_cannot_use_the_log_yet_counts_as_alive() {
         world.advance(100);
         assert_eq!(world.role(leader), QuorumRole::Leader);
     }
-    world.run_until(2 * SECOND, "now it is silent", |world| world.role(leader) == QuorumRole::Resigned);
+    world.run_until(2 * SECOND, "now it is silent", |world| {
+        world.role(leader) == QuorumRole::Resigned
+    });
 }
 
 #[test]
@@ -337,7 +379,10 @@ fn a_wiped_voter_is_readmitted_when_it_has_caught_up() {
         _ => None,
     };
     let changes: Vec<usize> = world.events(leader).filter_map(change).collect();
-    assert!(changes.ends_with(&[2, 3]), "the old disk goes first, then the new one comes: {changes:?}");
+    assert!(
+        changes.ends_with(&[2, 3]),
+        "the old disk goes first, then the new one comes: {changes:?}"
+    );
     write_and_commit(&mut world, leader);
     // From here on it votes: it can commit with the leader, and elect another.
     world.kill(bystander);
@@ -364,24 +409,31 @@ fn a_wiped_voter_is_not_readmitted_without_a_majority_of_intact_ones() {
     assert_eq!(world.leader(), None, "one intact voter of three is no majority");
     assert_eq!(world.quorum(leader).voters()[&wiped], old);
     world.start(stopped);
-    world.run_until(3 * SECOND, "two intact voters readmit the third", |world| world.quorum(wiped).is_voter());
+    world.run_until(3 * SECOND, "two intact voters readmit the third", |world| {
+        world.quorum(wiped).is_voter()
+    });
 }
 
 #[test]
 fn the_voters_change_only_by_a_leader_that_knows_what_is_committed() {
     let (mut world, leader) = world_with_leader(3, 1);
-    world.run_until(SECOND, "the observer follows", |world| world.role(id(4)) == QuorumRole::Observer);
+    world.run_until(SECOND, "the observer follows", |world| {
+        world.role(id(4)) == QuorumRole::Observer
+    });
     world.advance(300);
     let new = DirectoryId(Uuid::from_u128(77));
     let mut change = |broker, voter, directory| {
-        world.step(broker, |process, cx| process.quorum.replace_voter_directory(cx, voter, directory))
+        world.step(broker, |process, cx| {
+            process.quorum.replace_voter_directory(cx, voter, directory)
+        })
     };
     let follower = if leader == id(1) { id(2) } else { id(1) };
     assert_eq!(change(follower, id(3), new), Err(VoterChangeError::NotLeader));
     assert_eq!(change(leader, id(9), new), Err(VoterChangeError::NoSuchVoter));
     assert_eq!(change(leader, id(3), new), Err(VoterChangeError::NotCaughtUp));
     let current = world.quorum(leader).voters()[&id(3)];
-    let same = world.step(leader, |process, cx| process.quorum.replace_voter_directory(cx, id(3), current));
+    let same = world
+        .step(leader, |process, cx| process.quorum.replace_voter_directory(cx, id(3), current));
     assert_eq!(same, Err(VoterChangeError::NoChange));
     let described = world.quorum(leader).describe(world.now).expect("it leads");
     assert_eq!(described.observers.iter().map(|o| o.broker).collect::<Vec<_>>(), [id(4)]);
@@ -410,16 +462,22 @@ fn a_stopped_voter_is_removed_and_added_again_after_its_restart() {
     let own = world.quorum(leader).voters()[&leader];
     assert_eq!(remove(&mut world, leader, own), Err(VoterChangeError::IsLeader));
     world.kill(stopped);
-    let offset = remove(&mut world, stopped, directory).expect("two of three voters can commit the change");
+    let offset =
+        remove(&mut world, stopped, directory).expect("two of three voters can commit the change");
     assert_eq!(remove(&mut world, stopped, directory), Err(VoterChangeError::NotCommitted));
-    world.run_until(SECOND, "it is committed", |world| world.quorum(leader).high_watermark() > offset);
+    world.run_until(SECOND, "it is committed", |world| {
+        world.quorum(leader).high_watermark() > offset
+    });
     assert_eq!(world.quorum(left).voters().len(), 2);
     let add = world.step(leader, |process, cx| process.quorum.add_voter(cx, stopped, directory));
     assert_eq!(add, Err(VoterChangeError::NotCaughtUp));
     world.start(stopped);
     world.run_until(3 * SECOND, "it votes again", |world| world.quorum(stopped).is_voter());
     let add = world.step(leader, |process, cx| process.quorum.add_voter(cx, left, directory));
-    assert!(matches!(add, Err(VoterChangeError::NoChange | VoterChangeError::NotCommitted)), "{add:?}");
+    assert!(
+        matches!(add, Err(VoterChangeError::NoChange | VoterChangeError::NotCommitted)),
+        "{add:?}"
+    );
 }
 
 #[test]
@@ -435,7 +493,8 @@ fn no_voter_is_removed_if_the_others_could_not_commit_it() {
         world.advance(100);
         assert!(still_leads(&world), "two of three are a majority");
     }
-    let removed = world.step(leader, |process, cx| process.quorum.remove_voter(cx, left, directory));
+    let removed =
+        world.step(leader, |process, cx| process.quorum.remove_voter(cx, left, directory));
     assert_eq!(removed, Err(VoterChangeError::NoIntactMajority));
 }
 
@@ -475,15 +534,23 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
     };
     assert_eq!(vote_error(3, None, epoch - 1), ErrorCode::FencedLeaderEpoch);
     assert_eq!(vote_error(9, None, epoch + 1), ErrorCode::InconsistentVoterSet);
-    assert_eq!(vote_error(3, Some(DirectoryId(Uuid::nil())), epoch + 1), ErrorCode::InvalidVoterKey);
+    assert_eq!(
+        vote_error(3, Some(DirectoryId(Uuid::nil())), epoch + 1),
+        ErrorCode::InvalidVoterKey
+    );
     assert_eq!(vote_error(3, None, epoch), ErrorCode::None);
     let begin = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: epoch - 1, leader });
     let reply = world.request_as_peer(follower, leader, begin);
-    assert!(matches!(reply, Some(PeerResponse::BeginQuorumEpoch(r)) if r.error == ErrorCode::FencedLeaderEpoch));
+    assert!(
+        matches!(reply, Some(PeerResponse::BeginQuorumEpoch(r)) if r.error == ErrorCode::FencedLeaderEpoch)
+    );
     let snapshot = SnapshotId { end_offset: 1, epoch };
-    let request = FetchSnapshotRequest { epoch, replica: follower, snapshot, position: 0, max_bytes: 9 };
+    let request =
+        FetchSnapshotRequest { epoch, replica: follower, snapshot, position: 0, max_bytes: 9 };
     let reply = world.request_as_peer(leader, follower, PeerRequest::FetchSnapshot(request));
-    assert!(matches!(reply, Some(PeerResponse::FetchSnapshot(r)) if r.error == ErrorCode::SnapshotNotFound));
+    assert!(
+        matches!(reply, Some(PeerResponse::FetchSnapshot(r)) if r.error == ErrorCode::SnapshotNotFound)
+    );
     assert_eq!(world.quorum(follower).epoch(), epoch, "none of these requests changed a role");
 }
 
@@ -505,10 +572,14 @@ fn a_follower_with_an_active_leader_rejects_pre_votes() {
     };
     for voter in [follower, leader] {
         let response = world.request_as_peer(voter, requester, PeerRequest::Vote(request.clone()));
-        assert!(matches!(response, Some(PeerResponse::Vote(r)) if !r.vote_granted && r.leader == Some(leader)));
+        assert!(
+            matches!(response, Some(PeerResponse::Vote(r)) if !r.vote_granted && r.leader == Some(leader))
+        );
     }
     world.kill(leader);
-    world.run_until(SECOND, "it misses its leader", |world| world.role(follower) == QuorumRole::Prospective);
+    world.run_until(SECOND, "it misses its leader", |world| {
+        world.role(follower) == QuorumRole::Prospective
+    });
     let response = world.request_as_peer(follower, requester, PeerRequest::Vote(request));
     assert!(matches!(response, Some(PeerResponse::Vote(r)) if r.vote_granted));
 }

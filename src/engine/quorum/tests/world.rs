@@ -55,11 +55,16 @@ impl Fixture for QuorumFixture {
         let now = world.now;
         let harness = &mut world.node(id).harness;
         let losses = StoreDataLoss::read(&harness.store);
-        let mut quorum = Quorum::recover(&config, &harness.store, &losses, now, &mut harness.rng).expect("readable");
+        let mut quorum = Quorum::recover(&config, &harness.store, &losses, now, &mut harness.rng)
+            .expect("readable");
         quorum.settings.fetch_max_bytes = world.fixture.fetch_max_bytes;
         let high_watermark = quorum.high_watermark();
-        let process =
-            QuorumProcess { quorum, rpc: RpcTracker::default(), image: MetadataImage::default(), high_watermark };
+        let process = QuorumProcess {
+            quorum,
+            rpc: RpcTracker::default(),
+            image: MetadataImage::default(),
+            high_watermark,
+        };
         world.node(id).process = Some(process);
         world.step(id, |process, cx| process.quorum.start(cx, &mut process.rpc));
     }
@@ -74,7 +79,8 @@ impl Fixture for QuorumFixture {
                 Input::Persisted { seq } => quorum.on_persisted(cx, rpc, seq),
                 Input::Peer {
                     from,
-                    message: PeerMessage { correlation_id, body: PeerMessageBody::Request(request), .. },
+                    message:
+                        PeerMessage { correlation_id, body: PeerMessageBody::Request(request), .. },
                 } => {
                     quorum.on_request(cx, rpc, from, correlation_id, to_quorum_request(request));
                 }
@@ -117,7 +123,8 @@ impl World {
     pub(super) fn power_loss(&mut self, id: BrokerId) {
         let synced = self.nodes[&id].synced_ops;
         let written = self.store(id).ops().len();
-        let left = usize::try_from(self.latency().rng.next_between(synced as u64, written as u64)).expect("a count");
+        let left = usize::try_from(self.latency().rng.next_between(synced as u64, written as u64))
+            .expect("a count");
         self.power_loss_after(id, left);
     }
 
@@ -137,7 +144,8 @@ impl World {
 
     /// The leader of the highest epoch, once it may act.
     pub(super) fn leader(&self) -> Option<BrokerId> {
-        let running = self.nodes.iter().filter_map(|(id, node)| Some((id, &node.process.as_ref()?.quorum)));
+        let running =
+            self.nodes.iter().filter_map(|(id, node)| Some((id, &node.process.as_ref()?.quorum)));
         let leaders = running.filter(|(_, quorum)| quorum.is_leader_caught_up());
         leaders.max_by_key(|(_, quorum)| quorum.epoch()).map(|(id, _)| *id)
     }
@@ -146,12 +154,21 @@ impl World {
     pub(super) fn write(&mut self, id: BrokerId) -> bool {
         self.fixture.writes += 1;
         let value = Some(self.fixture.writes.to_string());
-        let record = MetadataRecord::Config { resource: ConfigResource::Cluster, key: "n".to_owned(), value };
+        let record = MetadataRecord::Config {
+            resource: ConfigResource::Cluster,
+            key: "n".to_owned(),
+            value,
+        };
         self.step(id, |process, cx| process.quorum.append(cx, &[record]).is_ok())
     }
 
     /// Lets time pass until a condition holds.
-    pub(super) fn run_until(&mut self, limit_ms: u64, what: &str, mut condition: impl FnMut(&World) -> bool) {
+    pub(super) fn run_until(
+        &mut self,
+        limit_ms: u64,
+        what: &str,
+        mut condition: impl FnMut(&World) -> bool,
+    ) {
         let limit = self.now.plus_millis(limit_ms);
         while !condition(self) {
             assert!(self.run_next(limit), "after {limit_ms} ms: {what}: {}", self.describe());
@@ -167,7 +184,11 @@ impl World {
     }
 
     /// Runs one step of a broker, and applies what it committed.
-    pub(super) fn step<T>(&mut self, id: BrokerId, run: impl FnOnce(&mut QuorumProcess, &mut Ctx<'_>) -> T) -> T {
+    pub(super) fn step<T>(
+        &mut self,
+        id: BrokerId,
+        run: impl FnOnce(&mut QuorumProcess, &mut Ctx<'_>) -> T,
+    ) -> T {
         assert!(self.steps < 1_000_000, "the world turns and turns: {}", self.describe());
         let was_leader = self.quorum(id).is_leader();
         let result = self.with_node(id, |node, fixture, _| {
@@ -177,11 +198,14 @@ impl World {
                 apply_committed(process, cx, &mut fixture.committed);
                 result
             });
-            let is_for_peers =
-                |effect: &_| matches!(effect, Effect::Send { .. } | Effect::Persist { .. } | Effect::Emit(_));
+            let is_for_peers = |effect: &_| {
+                matches!(effect, Effect::Send { .. } | Effect::Persist { .. } | Effect::Emit(_))
+            };
             assert!(node.harness.effects.iter().all(is_for_peers), "a quorum has no clients");
             for offset in fixture.committed_in.len()..fixture.committed.len() {
-                fixture.committed_in.insert(i64::try_from(offset).expect("an offset"), process.quorum.epoch());
+                fixture
+                    .committed_in
+                    .insert(i64::try_from(offset).expect("an offset"), process.quorum.epoch());
             }
             result
         });
@@ -195,7 +219,10 @@ impl World {
         let quorum = &process.quorum;
         let high_watermark = quorum.high_watermark();
         assert!(high_watermark >= process.high_watermark, "HighWatermarkMonotonic: of {id}");
-        assert!(high_watermark <= quorum.log_end(), "the high watermark of {id} lies within its log");
+        assert!(
+            high_watermark <= quorum.log_end(),
+            "the high watermark of {id} lies within its log"
+        );
         let has_committed = quorum.is_leader() && high_watermark > process.high_watermark;
         process.high_watermark = high_watermark;
         if quorum.is_leader() {
@@ -211,7 +238,10 @@ impl World {
                 node.synced_end >= high_watermark || node.directory != **directory
             });
             let holders = holders.count();
-            assert!(holders > voters.len() / 2, "{high_watermark} is committed on the disks of {holders} only");
+            assert!(
+                holders > voters.len() / 2,
+                "{high_watermark} is committed on the disks of {holders} only"
+            );
         }
         if is_new_leader {
             self.check_leader_completeness(id);
@@ -226,45 +256,77 @@ impl World {
     fn check_leader_completeness(&self, id: BrokerId) {
         let quorum = self.quorum(id);
         let is_required = |(_, epoch): &(&i64, &i32)| **epoch < quorum.epoch();
-        let last = self.fixture.committed_in.iter().rev().find(is_required).map_or(0, |(last, _)| last + 1);
-        assert!(quorum.log_end() >= last, "LeaderCompleteness: {id} leads without what is committed below {last}");
+        let last = self
+            .fixture
+            .committed_in
+            .iter()
+            .rev()
+            .find(is_required)
+            .map_or(0, |(last, _)| last + 1);
+        assert!(
+            quorum.log_end() >= last,
+            "LeaderCompleteness: {id} leads without what is committed below {last}"
+        );
         let mut epochs = BTreeMap::new();
         for batch in self.store(id).batches(LogId::METADATA) {
-            epochs
-                .extend((batch.header.base_offset..batch.header.next_offset()).map(|o| (o, batch.header.leader_epoch)));
+            epochs.extend(
+                (batch.header.base_offset..batch.header.next_offset())
+                    .map(|o| (o, batch.header.leader_epoch)),
+            );
         }
-        for (offset, (epoch, _)) in self.fixture.committed.range(quorum.status().log_start.min(last)..last) {
+        for (offset, (epoch, _)) in
+            self.fixture.committed.range(quorum.status().log_start.min(last)..last)
+        {
             assert_eq!(epochs.get(offset), Some(epoch), "LeaderCompleteness: of {id} at {offset}");
         }
     }
 
     /// If two logs hold a batch of the same offset and epoch, they are the same up to there.
     pub(super) fn check_log_matching(&self) {
-        let logs: Vec<_> = self.nodes.values().filter(|node| !node.harness.store.log_summaries().is_empty()).collect();
+        let logs: Vec<_> = self
+            .nodes
+            .values()
+            .filter(|node| !node.harness.store.log_summaries().is_empty())
+            .collect();
         for (n, a) in logs.iter().enumerate() {
             for b in &logs[n + 1..] {
                 let a = a.harness.store.batches(LogId::METADATA);
                 let b = b.harness.store.batches(LogId::METADATA);
-                let theirs: BTreeMap<i64, _> = b.iter().map(|batch| (batch.header.base_offset, batch)).collect();
-                let shared = a.iter().filter_map(|batch| Some((batch, *theirs.get(&batch.header.base_offset)?)));
+                let theirs: BTreeMap<i64, _> =
+                    b.iter().map(|batch| (batch.header.base_offset, batch)).collect();
+                let shared = a
+                    .iter()
+                    .filter_map(|batch| Some((batch, *theirs.get(&batch.header.base_offset)?)));
                 let mut must_match = false;
                 for (ours, theirs) in shared.rev() {
                     must_match |= ours.header.leader_epoch == theirs.header.leader_epoch;
-                    assert!(!must_match || ours == theirs, "LogMatching: at {}", ours.header.base_offset);
+                    assert!(
+                        !must_match || ours == theirs,
+                        "LogMatching: at {}",
+                        ours.header.base_offset
+                    );
                 }
             }
         }
     }
 }
 
-fn apply_committed(process: &mut QuorumProcess, cx: &mut Ctx<'_>, known: &mut BTreeMap<i64, (i32, MetadataRecord)>) {
+fn apply_committed(
+    process: &mut QuorumProcess,
+    cx: &mut Ctx<'_>,
+    known: &mut BTreeMap<i64, (i32, MetadataRecord)>,
+) {
     for committed in process.quorum.take_committed(cx.log_reader(), usize::MAX).expect("readable") {
         match committed {
             CommittedMetadata::Snapshot(image) => process.image = image,
             CommittedMetadata::Records { base_offset, epoch, records } => {
                 for (offset, record) in (base_offset..).zip(records) {
                     let agreed = known.entry(offset).or_insert_with(|| (epoch, record.clone()));
-                    assert_eq!(*agreed, (epoch, record.clone()), "two brokers differ in what is committed at {offset}");
+                    assert_eq!(
+                        *agreed,
+                        (epoch, record.clone()),
+                        "two brokers differ in what is committed at {offset}"
+                    );
                     process.image.apply(offset, epoch, &record, &mut MetadataDelta::default());
                 }
             }

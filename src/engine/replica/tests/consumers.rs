@@ -1,10 +1,14 @@
 //! Tests Fetch and its sessions, ListOffsets, DeleteRecords, and the APIs that describe, one rule at a time.
 
 use super::*;
-use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use kafka_protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsTopic,
+};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use kafka_protocol::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition};
 
 /// A fetch of some partitions from an offset each, by name; waits for a byte, up to half a second.
@@ -17,8 +21,9 @@ fn fetch_request(session: (i32, i32), partitions: &[(i32, i64)]) -> m::FetchRequ
             .with_last_fetched_epoch(-1)
             .with_partition_max_bytes(1 << 20)
     };
-    let topic =
-        FetchTopic::default().with_topic(topic_name()).with_partitions(partitions.iter().map(partition).collect());
+    let topic = FetchTopic::default()
+        .with_topic(topic_name())
+        .with_partitions(partitions.iter().map(partition).collect());
     m::FetchRequest::default()
         .with_session_id(session.0)
         .with_session_epoch(session.1)
@@ -45,7 +50,11 @@ impl World {
     }
 
     pub(super) fn fetch_one(&mut self, broker: i32, offset: i64) -> FetchReplyPartition {
-        self.fetch_now(broker, fetch_request(NO_SESSION, &[(0, offset)])).topics.remove(0).partitions.remove(0)
+        self.fetch_now(broker, fetch_request(NO_SESSION, &[(0, offset)]))
+            .topics
+            .remove(0)
+            .partitions
+            .remove(0)
     }
 
     fn list_offset(&mut self, broker: i32, version: i16, timestamp: i64) -> (ErrorCode, i64) {
@@ -53,8 +62,11 @@ impl World {
             .with_partition_index(0)
             .with_timestamp(timestamp)
             .with_current_leader_epoch(-1);
-        let topic = ListOffsetsTopic::default().with_name(topic_name()).with_partitions(vec![partition]);
-        let request = m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(-1)).with_topics(vec![topic]);
+        let topic =
+            ListOffsetsTopic::default().with_name(topic_name()).with_partitions(vec![partition]);
+        let request = m::ListOffsetsRequest::default()
+            .with_replica_id(m::BrokerId(-1))
+            .with_topics(vec![topic]);
         let token = self.submit(broker, version, Request::ListOffsets(request));
         let Some(Response::ListOffsets(response)) = self.responses.remove(&token) else {
             panic!("an immediate response")
@@ -64,21 +76,30 @@ impl World {
     }
 
     fn delete_records(&mut self, broker: i32, offset: i64) -> u64 {
-        let partition = DeleteRecordsPartition::default().with_partition_index(0).with_offset(offset);
-        let topic = DeleteRecordsTopic::default().with_name(topic_name()).with_partitions(vec![partition]);
-        let request = m::DeleteRecordsRequest::default().with_timeout_ms(5_000).with_topics(vec![topic]);
+        let partition =
+            DeleteRecordsPartition::default().with_partition_index(0).with_offset(offset);
+        let topic =
+            DeleteRecordsTopic::default().with_name(topic_name()).with_partitions(vec![partition]);
+        let request =
+            m::DeleteRecordsRequest::default().with_timeout_ms(5_000).with_topics(vec![topic]);
         self.submit(broker, 2, Request::DeleteRecords(request))
     }
 
     fn delete_response(&mut self, token: u64) -> Option<(ErrorCode, i64)> {
-        let Some(Response::DeleteRecords(response)) = self.responses.remove(&token) else { return None };
+        let Some(Response::DeleteRecords(response)) = self.responses.remove(&token) else {
+            return None;
+        };
         let result = &response.topics[0].partitions[0];
         Some((ErrorCode::from_code(result.error_code), result.low_watermark))
     }
 }
 
 fn partition_indexes(reply: &ClientFetchResponse) -> Vec<i32> {
-    reply.topics.iter().flat_map(|topic| topic.partitions.iter().map(|partition| partition.partition)).collect()
+    reply
+        .topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(|partition| partition.partition))
+        .collect()
 }
 
 #[test]
@@ -115,8 +136,15 @@ fn an_invalid_fetch_is_rejected_and_a_partition_is_returned_once() {
         assert_eq!(errors, (ErrorCode::InvalidRequest, ErrorCode::InvalidRequest));
     }
     let unknown = world.fetch_now(1, fetch_request(NO_SESSION, &[(9, 0)]));
-    assert_eq!(unknown.topics[0].partitions[0].aborted, Some(Vec::new()), "a list, as Kafka has it");
-    assert_eq!(world.fetch_now(1, fetch_request((0, -5), &[(0, 0)])).error, ErrorCode::FetchSessionIdNotFound);
+    assert_eq!(
+        unknown.topics[0].partitions[0].aborted,
+        Some(Vec::new()),
+        "a list, as Kafka has it"
+    );
+    assert_eq!(
+        world.fetch_now(1, fetch_request((0, -5), &[(0, 0)])).error,
+        ErrorCode::FetchSessionIdNotFound
+    );
 }
 
 #[test]
@@ -129,12 +157,21 @@ fn a_fetch_waits_for_its_bytes_or_its_time_and_a_new_record_ends_the_wait() {
     world.run_until_idle();
     let reply = world.fetch_response(token).expect("a response without further waiting");
     assert_eq!(reply.topics[0].partitions[0].records.len(), 1);
-    let token = world.submit(1, 12, Request::Fetch(fetch_request(NO_SESSION, &[(0, 1)]).with_min_bytes(100_000)));
+    let token = world.submit(
+        1,
+        12,
+        Request::Fetch(fetch_request(NO_SESSION, &[(0, 1)]).with_min_bytes(100_000)),
+    );
     world.produce(1, -1, &["b"]);
     world.advance(499);
     assert_eq!(world.fetch_response(token), None, "one record is not enough");
     world.advance(2);
-    assert_eq!(world.fetch_response(token).expect("its time is over").topics[0].partitions[0].records.len(), 1);
+    assert_eq!(
+        world.fetch_response(token).expect("its time is over").topics[0].partitions[0]
+            .records
+            .len(),
+        1
+    );
     assert_eq!(world.process(1).replicas.parked_request_count(), 0);
 }
 
@@ -145,7 +182,8 @@ fn a_session_returns_only_changed_partitions() {
         world.create_partition(PartitionId::new(TOPIC, partition), &[1]);
     }
     world.run_until_idle();
-    let first = world.fetch_now(1, fetch_request((0, 0), &[(0, 0), (1, 0), (2, 0), (3, 0), (4, 0)]));
+    let first =
+        world.fetch_now(1, fetch_request((0, 0), &[(0, 0), (1, 0), (2, 0), (3, 0), (4, 0)]));
     assert_eq!(partition_indexes(&first), [0, 1, 2, 3, 4]);
     let id = first.session_id;
     assert_ne!(id, 0);
@@ -162,7 +200,11 @@ fn a_session_returns_only_changed_partitions() {
     let reply = world.fetch_response(token).expect("a response");
     assert_eq!(partition_indexes(&reply), [0]);
     let again = world.fetch_now(1, fetch_request((id, 3), &[]));
-    assert_eq!(partition_indexes(&again), [0], "a fetch without a new offset returns the records again");
+    assert_eq!(
+        partition_indexes(&again),
+        [0],
+        "a fetch without a new offset returns the records again"
+    );
     let after = world.fetch_now(1, fetch_request((id, 4), &[(0, 1)]));
     assert_eq!(partition_indexes(&after), [0_i32; 0]);
 }
@@ -183,12 +225,25 @@ fn a_session_can_be_changed_and_closed_and_refuses_what_does_not_fit() {
         [0_i32; 0],
         "partition 0 was forgotten"
     );
-    assert_eq!(world.fetch_now(1, fetch_request((id, 7), &[])).error, ErrorCode::InvalidFetchSessionEpoch);
-    assert_eq!(world.fetch_now(1, fetch_request((id ^ 1, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
-    let token = world.submit(1, 13, Request::Fetch(fetch_request((id, 3), &[]).with_max_wait_ms(0)));
-    assert_eq!(world.fetch_response(token).expect("a response").error, ErrorCode::FetchSessionTopicIdError);
+    assert_eq!(
+        world.fetch_now(1, fetch_request((id, 7), &[])).error,
+        ErrorCode::InvalidFetchSessionEpoch
+    );
+    assert_eq!(
+        world.fetch_now(1, fetch_request((id ^ 1, 1), &[])).error,
+        ErrorCode::FetchSessionIdNotFound
+    );
+    let token =
+        world.submit(1, 13, Request::Fetch(fetch_request((id, 3), &[]).with_max_wait_ms(0)));
+    assert_eq!(
+        world.fetch_response(token).expect("a response").error,
+        ErrorCode::FetchSessionTopicIdError
+    );
     world.fetch_now(1, fetch_request((id, -1), &[(0, 0)]));
-    assert_eq!(world.fetch_now(1, fetch_request((id, 3), &[])).error, ErrorCode::FetchSessionIdNotFound);
+    assert_eq!(
+        world.fetch_now(1, fetch_request((id, 3), &[])).error,
+        ErrorCode::FetchSessionIdNotFound
+    );
     let replica = &world.process(1).replicas.partitions.get(&P0).expect("a replica");
     assert!(replica.readers.is_empty(), "no watcher is left");
 }
@@ -200,10 +255,17 @@ fn the_number_of_sessions_is_limited_and_only_an_old_one_is_evicted() {
     let first = world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id;
     world.advance(1);
     world.fetch_now(1, fetch_request((0, 0), &[(0, 0)]));
-    assert_eq!(world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id, 0, "both are in use");
+    assert_eq!(
+        world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id,
+        0,
+        "both are in use"
+    );
     world.advance(121_000);
     assert_ne!(world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id, 0);
-    assert_eq!(world.fetch_now(1, fetch_request((first, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
+    assert_eq!(
+        world.fetch_now(1, fetch_request((first, 1), &[])).error,
+        ErrorCode::FetchSessionIdNotFound
+    );
     assert_eq!(world.process(1).replicas.client_fetches.session_count(), 2);
 }
 
@@ -213,16 +275,29 @@ fn partitions_rotate_when_a_response_is_full() {
     world.create_partition(PartitionId::new(TOPIC, 1), &[1]);
     world.run_until_idle();
     for number in 0..2 {
-        let data = PartitionProduceData::default().with_index(number).with_records(Some(batch(&["value"]).to_bytes()));
-        let topic = TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
-        world.submit(1, 9, Request::Produce(m::ProduceRequest::default().with_acks(1).with_topic_data(vec![topic])));
+        let data = PartitionProduceData::default()
+            .with_index(number)
+            .with_records(Some(batch(&["value"]).to_bytes()));
+        let topic =
+            TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
+        world.submit(
+            1,
+            9,
+            Request::Produce(
+                m::ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]),
+            ),
+        );
     }
     world.run_until_idle();
-    let small = |session, partitions: &[(i32, i64)]| fetch_request(session, partitions).with_max_bytes(1);
+    let small =
+        |session, partitions: &[(i32, i64)]| fetch_request(session, partitions).with_max_bytes(1);
     let first = world.fetch_now(1, small((0, 0), &[(0, 0), (1, 0)]));
     let with_records = |reply: &ClientFetchResponse| -> Vec<i32> {
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
-        partitions.filter(|partition| !partition.records.is_empty()).map(|partition| partition.partition).collect()
+        partitions
+            .filter(|partition| !partition.records.is_empty())
+            .map(|partition| partition.partition)
+            .collect()
     };
     assert_eq!(with_records(&first), [0], "one whole batch, however small the limit");
     let second = world.fetch_now(1, small((first.session_id, 1), &[]));
@@ -244,7 +319,10 @@ fn a_parked_fetch_fails_at_once_when_the_leader_changes() {
     let reply = world.fetch_response(new_client).expect("a response");
     let result = &reply.topics[0].partitions[0];
     assert_eq!(result.error, ErrorCode::FencedLeaderEpoch);
-    assert_eq!(result.current_leader.map(|hint| (hint.broker, hint.epoch)), Some((Some(BrokerId(2)), 1)));
+    assert_eq!(
+        result.current_leader.map(|hint| (hint.broker, hint.epoch)),
+        Some((Some(BrokerId(2)), 1))
+    );
     assert_eq!(reply.node_endpoints[0].broker, BrokerId(2));
 }
 
@@ -288,7 +366,11 @@ fn a_follower_serves_up_to_its_high_watermark_and_returns_an_error_above_it() {
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::None);
     let token = world.submit(2, 10, Request::Fetch(fetch_request(NO_SESSION, &[(0, 0)])));
     let reply = world.fetch_response(token).expect("a response");
-    assert_eq!(reply.topics[0].partitions[0].error, ErrorCode::NotLeaderOrFollower, "old clients go to the leader");
+    assert_eq!(
+        reply.topics[0].partitions[0].error,
+        ErrorCode::NotLeaderOrFollower,
+        "old clients go to the leader"
+    );
 }
 
 #[test]
@@ -296,10 +378,14 @@ fn a_client_with_a_rack_is_sent_to_the_replica_in_it() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    let in_rack =
-        |rack: &'static str| fetch_request(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str(rack));
+    let in_rack = |rack: &'static str| {
+        fetch_request(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str(rack))
+    };
     let reply = world.fetch_now(1, in_rack("rack-3"));
-    assert_eq!(reply.topics[0].partitions[0].preferred_read_replica, None, "without replica.selector.class");
+    assert_eq!(
+        reply.topics[0].partitions[0].preferred_read_replica, None,
+        "without replica.selector.class"
+    );
     world.config.clients.selects_by_rack = true;
     let reply = world.fetch_now(1, in_rack("rack-3"));
     let result = &reply.topics[0].partitions[0];
@@ -309,7 +395,10 @@ fn a_client_with_a_rack_is_sent_to_the_replica_in_it() {
         assert_eq!(reply.topics[0].partitions[0].records.len(), 1);
     }
     world.set_fenced(3, true);
-    assert_eq!(world.fetch_now(1, in_rack("rack-3")).topics[0].partitions[0].preferred_read_replica, None);
+    assert_eq!(
+        world.fetch_now(1, in_rack("rack-3")).topics[0].partitions[0].preferred_read_replica,
+        None
+    );
 }
 
 #[test]
@@ -318,8 +407,13 @@ fn a_follower_with_readers_gets_the_high_watermark_at_once() {
     world.config.clients.selects_by_rack = true;
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!((world.replica(2).high_watermark, world.replica(3).high_watermark), (0, 0), "with the next records");
-    let from_rack = fetch_request(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str("rack-3"));
+    assert_eq!(
+        (world.replica(2).high_watermark, world.replica(3).high_watermark),
+        (0, 0),
+        "with the next records"
+    );
+    let from_rack =
+        fetch_request(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str("rack-3"));
     let reply = world.fetch_now(1, from_rack);
     assert_eq!(reply.topics[0].partitions[0].preferred_read_replica, Some(BrokerId(3)));
     world.run_until_idle();
@@ -330,7 +424,9 @@ fn a_follower_with_readers_gets_the_high_watermark_at_once() {
         world.run_until_idle();
         assert_eq!(world.replica(3).high_watermark, end);
         assert_eq!(
-            world.fetch_response(token).expect("a reader waited for it").topics[0].partitions[0].records.len(),
+            world.fetch_response(token).expect("a reader waited for it").topics[0].partitions[0]
+                .records
+                .len(),
             1
         );
     }
@@ -359,7 +455,10 @@ fn offsets_do_not_go_backwards_while_a_new_leader_learns_its_high_watermark() {
 fn offsets_are_found_by_time_and_by_name() {
     let mut world = World::with_topic(2, &[1, 2]);
     for offset in [10, 30, 20] {
-        let batch = BatchBuilder::new().with_keyless_record(NOW_MS + offset, b"v").build().expect("a batch");
+        let batch = BatchBuilder::new()
+            .with_keyless_record(NOW_MS + offset, b"v")
+            .build()
+            .expect("a batch");
         world.produce_batch(1, -1, 1_000, &batch);
         world.run_until_idle();
     }
@@ -385,14 +484,21 @@ fn deleting_records_waits_for_the_in_sync_replicas_to_follow() {
     world.cut(1, 3);
     let token = world.delete_records(1, 2);
     world.run_until_idle();
-    assert_eq!((world.delete_response(token), world.replica(1).log_start, world.replica(2).log_start), (None, 2, 2));
+    assert_eq!(
+        (world.delete_response(token), world.replica(1).log_start, world.replica(2).log_start),
+        (None, 2, 2)
+    );
     world.cut_links.clear();
     world.advance(900);
     assert_eq!(world.delete_response(token), Some((ErrorCode::None, 2)));
     assert_eq!(world.replica(3).log_start, 2);
     let token = world.delete_records(1, -1);
     world.run_until_idle();
-    assert_eq!(world.delete_response(token), Some((ErrorCode::None, 3)), "without waiting for a fetch to time out");
+    assert_eq!(
+        world.delete_response(token),
+        Some((ErrorCode::None, 3)),
+        "without waiting for a fetch to time out"
+    );
     let token = world.delete_records(1, 9);
     assert_eq!(world.delete_response(token), Some((ErrorCode::OffsetOutOfRange, -1)));
     assert_eq!(world.fetch_one(1, 0).error, ErrorCode::OffsetOutOfRange);
@@ -403,7 +509,10 @@ fn deleting_records_waits_for_the_in_sync_replicas_to_follow() {
 /// Three records with timestamps of 1970.
 fn produce_old_records(world: &mut World) {
     for value in ["a", "b", "c"] {
-        let old = BatchBuilder::new().with_keyless_record(1_000, value.as_bytes()).build().expect("a batch");
+        let old = BatchBuilder::new()
+            .with_keyless_record(1_000, value.as_bytes())
+            .build()
+            .expect("a batch");
         world.produce_batch(1, -1, 1_000, &old);
         world.run_until_idle();
     }
@@ -446,8 +555,12 @@ fn a_consumer_can_request_the_end_offset_of_an_epoch() {
     world.run_until_idle();
     world.elect(2, &[1, 2, 3]);
     let mut end_of_epoch = |current: i32, epoch: i32| {
-        let partition = OffsetForLeaderPartition::default().with_current_leader_epoch(current).with_leader_epoch(epoch);
-        let topic = OffsetForLeaderTopic::default().with_topic(topic_name()).with_partitions(vec![partition]);
+        let partition = OffsetForLeaderPartition::default()
+            .with_current_leader_epoch(current)
+            .with_leader_epoch(epoch);
+        let topic = OffsetForLeaderTopic::default()
+            .with_topic(topic_name())
+            .with_partitions(vec![partition]);
         let request = m::OffsetForLeaderEpochRequest::default().with_topics(vec![topic]);
         let token = world.submit(2, 4, Request::OffsetForLeaderEpoch(request));
         let Some(Response::OffsetForLeaderEpoch(response)) = world.responses.remove(&token) else {
@@ -466,8 +579,11 @@ fn a_consumer_can_request_the_end_offset_of_an_epoch() {
 fn records_of_internal_topics_cannot_be_deleted() {
     let mut world = World::with_topic(1, &[1]);
     let name = m::TopicName(StrBytes::from_static_str("__consumer_offsets"));
-    let topic = DeleteRecordsTopic::default().with_name(name).with_partitions(vec![DeleteRecordsPartition::default()]);
-    let request = m::DeleteRecordsRequest::default().with_timeout_ms(5_000).with_topics(vec![topic]);
+    let topic = DeleteRecordsTopic::default()
+        .with_name(name)
+        .with_partitions(vec![DeleteRecordsPartition::default()]);
+    let request =
+        m::DeleteRecordsRequest::default().with_timeout_ms(5_000).with_topics(vec![topic]);
     let token = world.submit(1, 2, Request::DeleteRecords(request));
     assert_eq!(world.delete_response(token), Some((ErrorCode::InvalidTopicException, -1)));
 }
@@ -488,18 +604,37 @@ fn producers_and_log_directories_are_described() {
         .with_partition_indexes(vec![0, 1]);
     let request = m::DescribeProducersRequest::default().with_topics(vec![topic]);
     let token = world.submit(1, 0, Request::DescribeProducers(request));
-    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("a response") };
-    let [known, unknown] = response.topics[0].partitions.as_slice() else { panic!("two partitions") };
+    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else {
+        panic!("a response")
+    };
+    let [known, unknown] = response.topics[0].partitions.as_slice() else {
+        panic!("two partitions")
+    };
     let producer = &known.active_producers[0];
-    assert_eq!((producer.producer_id.0, producer.producer_epoch, producer.last_sequence), (7, 3, 1));
+    assert_eq!(
+        (producer.producer_id.0, producer.producer_epoch, producer.last_sequence),
+        (7, 3, 1)
+    );
     assert_eq!(ErrorCode::from_code(unknown.error_code), ErrorCode::UnknownTopicOrPartition);
     assert!(known.error_message.is_none() && unknown.error_message.is_some());
-    let token = world.submit(1, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
-    let Some(Response::DescribeLogDirs(response)) = world.responses.remove(&token) else { panic!("a response") };
+    let token = world.submit(
+        1,
+        4,
+        Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)),
+    );
+    let Some(Response::DescribeLogDirs(response)) = world.responses.remove(&token) else {
+        panic!("a response")
+    };
     let described = &response.results[0].topics[0];
     let size = i64::try_from(batch.size()).expect("small");
-    assert_eq!((described.name.as_str(), described.partitions[0].partition_size), (TOPIC_NAME, size));
-    assert_eq!((world.process(1).replicas.bytes_in(), world.process(1).replicas.bytes_out()), (size.unsigned_abs(), 0));
+    assert_eq!(
+        (described.name.as_str(), described.partitions[0].partition_size),
+        (TOPIC_NAME, size)
+    );
+    assert_eq!(
+        (world.process(1).replicas.bytes_in(), world.process(1).replicas.bytes_out()),
+        (size.unsigned_abs(), 0)
+    );
     world.fetch_one(1, 0);
     assert_eq!(world.process(1).replicas.bytes_out(), size.unsigned_abs());
 }
@@ -507,27 +642,41 @@ fn producers_and_log_directories_are_described() {
 #[test]
 fn a_follower_describes_its_producers_too() {
     let mut world = World::with_topic(2, &[1, 2]);
-    let batch = BatchBuilder::new().with_producer(7, 3, 0).with_keyless_record(NOW_MS, b"v").build().expect("a batch");
+    let batch = BatchBuilder::new()
+        .with_producer(7, 3, 0)
+        .with_keyless_record(NOW_MS, b"v")
+        .build()
+        .expect("a batch");
     world.produce_batch(1, -1, 1_000, &batch);
     world.run_until_idle();
-    let topic =
-        m::describe_producers_request::TopicRequest::default().with_name(topic_name()).with_partition_indexes(vec![0]);
+    let topic = m::describe_producers_request::TopicRequest::default()
+        .with_name(topic_name())
+        .with_partition_indexes(vec![0]);
     let request = m::DescribeProducersRequest::default().with_topics(vec![topic]);
     let token = world.submit(2, 0, Request::DescribeProducers(request));
-    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("a response") };
+    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else {
+        panic!("a response")
+    };
     let described = &response.topics[0].partitions[0];
-    assert_eq!((ErrorCode::from_code(described.error_code), described.active_producers.len()), (ErrorCode::None, 1));
+    assert_eq!(
+        (ErrorCode::from_code(described.error_code), described.active_producers.len()),
+        (ErrorCode::None, 1)
+    );
 }
 
 #[test]
 fn a_replica_is_already_in_the_only_directory_of_its_broker() {
-    use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+    use kafka_protocol::messages::alter_replica_log_dirs_request::{
+        AlterReplicaLogDir, AlterReplicaLogDirTopic,
+    };
     let mut world = World::with_topic(3, &[1, 2]);
     world.run_until_idle();
     let mut move_to = |broker, path: &'static str, topic: &'static str| {
         let name = m::TopicName(StrBytes::from_static_str(topic));
         let topic = AlterReplicaLogDirTopic::default().with_name(name).with_partitions(vec![0]);
-        let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_static_str(path)).with_topics(vec![topic]);
+        let dir = AlterReplicaLogDir::default()
+            .with_path(StrBytes::from_static_str(path))
+            .with_topics(vec![topic]);
         let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
         let token = world.submit(broker, 2, Request::AlterReplicaLogDirs(request));
         let Some(Response::AlterReplicaLogDirs(response)) = world.responses.remove(&token) else {
@@ -537,7 +686,13 @@ fn a_replica_is_already_in_the_only_directory_of_its_broker() {
     };
     assert_eq!(move_to(1, "/kafkarium/broker-1", TOPIC_NAME), 0);
     assert_eq!(move_to(2, "/kafkarium/broker-2", TOPIC_NAME), 0);
-    assert_eq!(move_to(3, "/kafkarium/broker-3", TOPIC_NAME), ErrorCode::ReplicaNotAvailable.code());
-    assert_eq!(move_to(1, "/kafkarium/broker-1", "others"), ErrorCode::UnknownTopicOrPartition.code());
+    assert_eq!(
+        move_to(3, "/kafkarium/broker-3", TOPIC_NAME),
+        ErrorCode::ReplicaNotAvailable.code()
+    );
+    assert_eq!(
+        move_to(1, "/kafkarium/broker-1", "others"),
+        ErrorCode::UnknownTopicOrPartition.code()
+    );
     assert_eq!(move_to(1, "/elsewhere", TOPIC_NAME), ErrorCode::LogDirNotFound.code());
 }

@@ -52,7 +52,10 @@ fn a_damaged_replica_leaves_the_isr_until_it_has_fetched_the_batch_again() {
     apply_controller_decision(&mut world, 1, 2, &[2, 3]);
     assert_eq!(world.replica(1).log_end, 1, "it is truncated at the damage");
     world.run_until_idle();
-    assert_eq!((world.isr(), stored_loss(&world, 1), world.log(1) == world.log(2)), ([1, 2, 3].into(), None, true));
+    assert_eq!(
+        (world.isr(), stored_loss(&world, 1), world.log(1) == world.log(2)),
+        ([1, 2, 3].into(), None, true)
+    );
     assert!(world.events(1).any(|event| *event == EventKind::LogRepaired { partition: P0 }));
     assert!(world.process(1).replicas.damages.unreported_losses().is_empty());
 }
@@ -77,11 +80,18 @@ fn the_only_replica_continues_to_lead_without_the_damaged_range() {
         world.store_mut(1).damaged = Some((log, range.clone()));
         assert_eq!(world.fetch_one(1, range.start).error, ErrorCode::KafkaStorageError);
         apply_controller_decision(&mut world, 1, 1, &[1]);
-        let lost =
-            EventKind::LeadsWithLoss { partition: P0, from: range.start, until: Some(range.end), is_certain: true };
+        let lost = EventKind::LeadsWithLoss {
+            partition: P0,
+            from: range.start,
+            until: Some(range.end),
+            is_certain: true,
+        };
         assert!(world.events(1).any(|event| *event == lost));
         let left = world.fetch_one(1, 0).records;
-        let left = left.iter().filter(|batch| batch.header.record_count > 0).map(|batch| batch.header.base_offset);
+        let left = left
+            .iter()
+            .filter(|batch| batch.header.record_count > 0)
+            .map(|batch| batch.header.base_offset);
         assert_eq!((left.collect::<Vec<_>>(), stored_loss(&world, 1)), (readable, None));
         world.produce(1, -1, &["d"]);
         world.run_until_idle();
@@ -97,9 +107,16 @@ fn a_partly_unreadable_log_is_marked_and_does_not_stop_the_broker() {
     store.are_headers_damaged = true;
     world.start(2);
     assert_eq!(stored_loss(&world, 2).map(|loss| loss.from), Some(1));
-    assert_eq!(world.process(2).replicas.damages.all_losses().partitions, BTreeMap::from([(P0, 1)]));
+    assert_eq!(
+        world.process(2).replicas.damages.all_losses().partitions,
+        BTreeMap::from([(P0, 1)])
+    );
     assert!(!has_failed(&world, 2));
-    assert_eq!(world.fetch_one(2, 1).error, ErrorCode::KafkaStorageError, "a reader would skip what is missing");
+    assert_eq!(
+        world.fetch_one(2, 1).error,
+        ErrorCode::KafkaStorageError,
+        "a reader would skip what is missing"
+    );
 }
 
 #[test]
@@ -107,16 +124,25 @@ fn a_lost_store_marks_each_replica_except_those_of_deleted_topics() {
     let mut world = world_with_damage(&[1, 2, 3], 2);
     world.kill(2);
     let deleted = PartitionId::new(TopicId(uuid::Uuid::from_u128(99)), 0);
-    let loss = LostLogRange { from: 4, until: None, is_certain: false, reason: "a bad byte".to_owned() };
-    let losses =
-        StoreDataLoss { everything: Some("no table".to_owned()), partitions: [(deleted, loss)].into(), values: None };
+    let loss =
+        LostLogRange { from: 4, until: None, is_certain: false, reason: "a bad byte".to_owned() };
+    let losses = StoreDataLoss {
+        everything: Some("no table".to_owned()),
+        partitions: [(deleted, loss)].into(),
+        values: None,
+    };
     let mut store = MemoryStore::new();
     losses.to_ops().into_iter().for_each(|op| store.write(op));
     *world.store_mut(2) = store;
-    world.change_partition(P0, |state| state.damaged = vec![DamagedReplica { broker: BrokerId(2), end_offset: -1 }]);
+    world.change_partition(P0, |state| {
+        state.damaged = vec![DamagedReplica { broker: BrokerId(2), end_offset: -1 }]
+    });
     world.start(2);
     let store = world.store(2);
     let losses = StoreDataLoss::read(store);
-    assert_eq!((losses.everything, losses.partitions.keys().copied().collect::<Vec<_>>()), (None, vec![P0]));
+    assert_eq!(
+        (losses.everything, losses.partitions.keys().copied().collect::<Vec<_>>()),
+        (None, vec![P0])
+    );
     assert_eq!(store.meta_keys("lost/").len(), 1);
 }

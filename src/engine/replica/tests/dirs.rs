@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::io::{LogReader, StorageOp};
-use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+use kafka_protocol::messages::alter_replica_log_dirs_request::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic,
+};
 use kafkarium_base::prng::Prng;
 use kafkarium_protocol::ids::LogDirNumber;
 
@@ -20,11 +22,16 @@ impl World {
             1 => format!("/kafkarium/broker-{broker}"),
             _ => format!("/kafkarium/broker-{broker}/log-dir-{dir}"),
         };
-        let topic = AlterReplicaLogDirTopic::default().with_name(topic_name()).with_partitions(vec![0]);
-        let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_string(path)).with_topics(vec![topic]);
+        let topic =
+            AlterReplicaLogDirTopic::default().with_name(topic_name()).with_partitions(vec![0]);
+        let dir = AlterReplicaLogDir::default()
+            .with_path(StrBytes::from_string(path))
+            .with_topics(vec![topic]);
         let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
         let token = self.submit(broker, 2, Request::AlterReplicaLogDirs(request));
-        let Some(Response::AlterReplicaLogDirs(response)) = self.responses.remove(&token) else { panic!("a response") };
+        let Some(Response::AlterReplicaLogDirs(response)) = self.responses.remove(&token) else {
+            panic!("a response")
+        };
         ErrorCode::from_code(response.results[0].partitions[0].error_code)
     }
 
@@ -35,14 +42,22 @@ impl World {
 
     /// What DescribeLogDirs returns of the partition: directory, size, lag, and whether it is a future log.
     fn describe_log_dirs(&mut self, broker: i32) -> Vec<(usize, i64, i64, bool)> {
-        let token =
-            self.submit(broker, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
-        let Some(Response::DescribeLogDirs(response)) = self.responses.remove(&token) else { panic!("a response") };
+        let token = self.submit(
+            broker,
+            4,
+            Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)),
+        );
+        let Some(Response::DescribeLogDirs(response)) = self.responses.remove(&token) else {
+            panic!("a response")
+        };
         let dirs = response.results.iter().enumerate();
         let logs = dirs.flat_map(|(index, dir)| {
-            dir.topics.iter().flat_map(move |topic| topic.partitions.iter().map(move |log| (index + 1, log)))
+            dir.topics
+                .iter()
+                .flat_map(move |topic| topic.partitions.iter().map(move |log| (index + 1, log)))
         });
-        logs.map(|(dir, log)| (dir, log.partition_size, log.offset_lag, log.is_future_key)).collect()
+        logs.map(|(dir, log)| (dir, log.partition_size, log.offset_lag, log.is_future_key))
+            .collect()
     }
 
     /// A power loss after which each directory has kept more or less of what was not safe.
@@ -54,9 +69,11 @@ impl World {
             let most = ops.len() as u64;
             usize::try_from(rng.next_between(least, most)).expect("a length")
         });
-        let survives =
-            |(at, op): &(usize, StorageOp)| *at < op.dir().map_or(node.persisted_ops, |dir| ends[dir.index()]);
-        let surviving: Vec<StorageOp> = ops.into_iter().enumerate().filter(survives).map(|(_, op)| op).collect();
+        let survives = |(at, op): &(usize, StorageOp)| {
+            *at < op.dir().map_or(node.persisted_ops, |dir| ends[dir.index()])
+        };
+        let surviving: Vec<StorageOp> =
+            ops.into_iter().enumerate().filter(survives).map(|(_, op)| op).collect();
         node.harness.store = MemoryStore::from_ops(&surviving);
         node.persisted_ops = surviving.len();
     }
@@ -72,8 +89,10 @@ fn a_new_log_goes_to_the_directory_with_the_fewest() {
     let logs = world.store(1).log_summaries();
     let in_dir = |dir| logs.iter().filter(|info| info.log.dir() == LogDirNumber(dir)).count();
     assert_eq!([in_dir(1), in_dir(2), in_dir(3)], [3, 2, 2]);
-    let again =
-        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
+    let again = world.nodes[&BrokerId(1)]
+        .harness
+        .clone()
+        .step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
     assert_eq!(
         again.expect("a readable store").dirs.dir_with_fewest_logs(3),
         LogDirNumber(2),
@@ -106,7 +125,11 @@ fn a_replica_moves_during_writes_and_its_old_log_is_deleted() {
     assert_eq!(world.log(1), world.log(2), "the follower has the same");
     assert_eq!(world.describe_log_dirs(1).len(), 1);
     assert!(world.store(1).log_summaries().iter().all(|info| info.log != old));
-    assert!(world.events(1).any(|event| *event == EventKind::LogDirChanged { partition: P0, from: 1, to: 2 }));
+    assert!(
+        world
+            .events(1)
+            .any(|event| *event == EventKind::LogDirChanged { partition: P0, from: 1, to: 2 })
+    );
     world.power_loss(1);
     world.start(1);
     assert_eq!((world.dir(1), world.log(1).len(), world.replica(1).high_watermark), (2, 11, 11));
@@ -125,7 +148,13 @@ fn a_rate_limit_for_moves_applies_and_can_be_raised() {
         let bytes = batches * world.log(1)[0].size();
         let of = ConfigResource::Broker(BrokerId(1));
         let name = "replica.alter.log.dirs.io.max.bytes.per.second";
-        world.fixture.image.configs.entry(of.clone()).or_default().insert(name.to_owned(), bytes.to_string());
+        world
+            .fixture
+            .image
+            .configs
+            .entry(of.clone())
+            .or_default()
+            .insert(name.to_owned(), bytes.to_string());
         world.publish(MetadataDelta { configs: [of].into(), ..MetadataDelta::default() });
     };
     limit(&mut world, 1);
@@ -153,7 +182,11 @@ fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
     world.start(1);
     let appended = |world: &World| {
         let ops = world.store(1).ops();
-        ops.iter().filter(|op| matches!(op, StorageOp::Append { log, .. } if log.dir() == LogDirNumber(2))).count()
+        ops.iter()
+            .filter(
+                |op| matches!(op, StorageOp::Append { log, .. } if log.dir() == LogDirNumber(2)),
+            )
+            .count()
     };
     assert_eq!(appended(&world), 6);
     world.advance(1_000);
@@ -220,7 +253,10 @@ fn deleting_a_topic_deletes_its_future_logs() {
     world.move_to(1, 2);
     let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
     world.fixture.image.topic_ids.clear();
-    world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
+    world.publish(MetadataDelta {
+        removed_topics: [(TOPIC, topic)].into(),
+        ..MetadataDelta::default()
+    });
     world.advance(1_000);
     let store = world.store(1);
     assert_eq!((store.log_summaries().len(), store.meta_keys("log-dir/1").len()), (0, 0));
@@ -259,7 +295,11 @@ fn a_power_loss_during_a_move_loses_no_persisted_record() {
         assert_eq!(world.log(1).len(), 5, "seed {seed}");
         dirs[usize::from(world.dir(1)) - 1] += 1;
         world.advance(1_000);
-        assert_eq!((world.log(1).len(), world.store(1).log_summaries().len()), (5, 1), "seed {seed}");
+        assert_eq!(
+            (world.log(1).len(), world.store(1).log_summaries().len()),
+            (5, 1),
+            "seed {seed}"
+        );
     }
     assert!(dirs.iter().all(|count| *count > 20), "before and after the move: {dirs:?}");
 }
@@ -271,7 +311,10 @@ fn a_deleted_topic_leaves_no_preferred_directory_and_no_unreadable_log() {
     world.process_mut(2).replicas.set_preferred_dir(P0, LogDirNumber(1));
     let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
     world.fixture.image.topic_ids.clear();
-    world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
+    world.publish(MetadataDelta {
+        removed_topics: [(TOPIC, topic)].into(),
+        ..MetadataDelta::default()
+    });
     world.run_until_idle();
     assert!(world.process(1).replicas.cleaner.unreadable.is_empty());
     assert!(world.process(2).replicas.moves.preferred.is_empty());

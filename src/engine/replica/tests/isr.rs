@@ -79,7 +79,10 @@ fn a_proposed_replica_counts_before_the_controllers_response() {
     world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
     world.cut_links.insert((BrokerId(1), CONTROLLER));
     world.advance(200);
-    assert_eq!((world.replica(1).isr, world.replica(1).maximal_isr), (ids(&[1, 2]), ids(&[1, 2, 3])));
+    assert_eq!(
+        (world.replica(1).isr, world.replica(1).maximal_isr),
+        (ids(&[1, 2]), ids(&[1, 2, 3]))
+    );
     world.slow_disks.insert(BrokerId(3));
     world.produce(1, -1, &["a"]);
     world.advance(2 * world.config.replica_lag_time_max_ms);
@@ -102,7 +105,11 @@ fn a_decision_whose_response_is_lost_is_applied_from_the_metadata() {
     assert_eq!((world.isr().len(), world.replica(1).isr), (3, ids(&[1, 2])));
     world.cut_links.clear();
     world.advance(3 * world.config.peer_request_timeout_ms);
-    assert_eq!(world.replica(1).isr, ids(&[1, 2]), "asking again is refused: the partition epoch is an old one");
+    assert_eq!(
+        world.replica(1).isr,
+        ids(&[1, 2]),
+        "asking again is refused: the partition epoch is an old one"
+    );
     assert_eq!(world.replica(1).maximal_isr.len(), 3);
     world.catch_up_metadata(1);
     world.advance(300);

@@ -9,12 +9,14 @@ fn idle_world(partitions: i32) -> World {
         let first = partition % 3;
         ids(&[first + 1, (first + 1) % 3 + 1, (first + 2) % 3 + 1])
     };
-    let all =
-        (0..partitions).map(|partition| (partition, PartitionState::new(replicas(partition), replicas(partition))));
+    let all = (0..partitions).map(|partition| {
+        (partition, PartitionState::new(replicas(partition), replicas(partition)))
+    });
     let topic = TopicImage { name: TOPIC_NAME.to_owned(), id: TOPIC, partitions: all.collect() };
     world.fixture.image.topics.insert(TOPIC, Arc::new(topic));
     world.fixture.image.topic_ids.insert(TOPIC_NAME.to_owned(), TOPIC);
-    let partitions = (0..partitions).map(|partition| PartitionId { topic: TOPIC, partition }).collect();
+    let partitions =
+        (0..partitions).map(|partition| PartitionId { topic: TOPIC, partition }).collect();
     world.publish(MetadataDelta { partitions, ..MetadataDelta::default() });
     world.advance(120_000);
     world
@@ -52,17 +54,26 @@ fn a_step_applies_only_a_portion_of_the_metadata_changes() {
     world.publish(MetadataDelta { partitions, ..MetadataDelta::default() });
     let node = world.process(1);
     assert_eq!(node.replicas.replicas().count(), 3);
-    assert_eq!(node.replicas.applied_metadata_end(&node.image), before, "it has not applied all of it");
+    assert_eq!(
+        node.replicas.applied_metadata_end(&node.image),
+        before,
+        "it has not applied all of it"
+    );
     world.advance(5_000);
     let node = world.process(1);
     assert_eq!(node.replicas.replicas().count(), 100);
     assert_eq!(node.replicas.applied_metadata_end(&node.image), node.image.end_offset);
-    let follows =
-        |id: &BrokerId| world.process(*id).replicas.replicas().filter(|(_, replica)| !replica.is_leader()).count();
+    let follows = |id: &BrokerId| {
+        world.process(*id).replicas.replicas().filter(|(_, replica)| !replica.is_leader()).count()
+    };
     assert_eq!(world.nodes.keys().map(follows).sum::<usize>(), 200);
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "positions were sent in portions too");
+    assert_eq!(
+        error_code(world.produce_response(token)),
+        Some(ErrorCode::None),
+        "positions were sent in portions too"
+    );
 }
 
 #[test]
@@ -82,7 +93,10 @@ fn after_a_clean_shutdown_recovery_scans_no_records() {
     world.advance(2_000);
     assert!(headers_read(world.clone()) >= 50, "killed before it was written down");
     world.step(BrokerId(1), |replicas, cx, _, _| replicas.on_shutdown(cx));
-    assert!(headers_read(world.clone()) <= 1, "the last batch proves that the checkpoint belongs to the log");
+    assert!(
+        headers_read(world.clone()) <= 1,
+        "the last batch proves that the checkpoint belongs to the log"
+    );
     world.advance(40_000);
     assert!(headers_read(world) <= 1, "after a while a kill costs no more");
 }
@@ -95,11 +109,13 @@ fn followers_that_catch_up_while_a_proposal_waits_join_with_it() {
         world.kill(broker);
         world.set_fenced(broker, true);
     }
-    let led: Vec<PartitionId> = (0..60).step_by(3).map(|partition| PartitionId { topic: TOPIC, partition }).collect();
+    let led: Vec<PartitionId> =
+        (0..60).step_by(3).map(|partition| PartitionId { topic: TOPIC, partition }).collect();
     for id in &led {
         world.change_partition(*id, |state| state.isr = ids(&[1]));
     }
-    let changes = |world: &World| led.iter().map(|id| world.state(*id).partition_epoch).sum::<i32>();
+    let changes =
+        |world: &World| led.iter().map(|id| world.state(*id).partition_epoch).sum::<i32>();
     let before = changes(&world);
     world.cut_links.insert((BrokerId(1), CONTROLLER));
     for broker in [2, 3] {
@@ -110,5 +126,8 @@ fn followers_that_catch_up_while_a_proposal_waits_join_with_it() {
     world.advance(5_000);
     assert!(led.iter().all(|id| world.state(*id).isr.len() == 3));
     let changes = changes(&world) - before;
-    assert!((20..=30).contains(&changes), "{changes} changes: only what was sent already takes two");
+    assert!(
+        (20..=30).contains(&changes),
+        "{changes} changes: only what was sent already takes two"
+    );
 }

@@ -31,8 +31,8 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::peer::{
-    AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerMessage, PeerMessageBody, PeerRequest,
-    PeerResponse,
+    AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerMessage, PeerMessageBody,
+    PeerRequest, PeerResponse,
 };
 use kafkarium_protocol::records::BatchBuilder;
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,8 +74,9 @@ fn ids(numbers: &[i32]) -> Vec<BrokerId> {
 
 /// A batch of records with a value each.
 fn batch(values: &[&str]) -> Batch {
-    let builder =
-        values.iter().fold(BatchBuilder::new(), |builder, value| builder.with_keyless_record(NOW_MS, value.as_bytes()));
+    let builder = values.iter().fold(BatchBuilder::new(), |builder, value| {
+        builder.with_keyless_record(NOW_MS, value.as_bytes())
+    });
     builder.build().expect("a batch")
 }
 
@@ -115,7 +116,9 @@ impl Fixture for ReplicaFixture {
                 RpcPurpose::ReplicaFetch | RpcPurpose::ReplicaFetchProbe => {
                     replicas.on_fetch_result(cx, rpc, env, result)
                 }
-                RpcPurpose::AlterPartition => replicas.on_alter_partition_result(cx, rpc, env, result),
+                RpcPurpose::AlterPartition => {
+                    replicas.on_alter_partition_result(cx, rpc, env, result)
+                }
                 other => panic!("replicas do not send {other:?}"),
             });
         }
@@ -161,15 +164,30 @@ fn handle_request(
     match request {
         // No coordinator is asked.
         Request::Produce(request) => replicas.with_step(cx, rpc, env, |replicas, cx| {
-            produce::append_records(replicas, cx, env, caller, request, &TxnVerificationResults::default());
+            produce::append_records(
+                replicas,
+                cx,
+                env,
+                caller,
+                request,
+                &TxnVerificationResults::default(),
+            );
         }),
         Request::Fetch(request) => replicas.handle_request(cx, rpc, env, caller, &request),
         Request::ListOffsets(request) => replicas.handle_request(cx, rpc, env, caller, &request),
         Request::DeleteRecords(request) => replicas.handle_request(cx, rpc, env, caller, &request),
-        Request::OffsetForLeaderEpoch(request) => replicas.handle_request(cx, rpc, env, caller, &request),
-        Request::DescribeProducers(request) => replicas.handle_request(cx, rpc, env, caller, &request),
-        Request::DescribeLogDirs(request) => replicas.handle_request(cx, rpc, env, caller, &request),
-        Request::AlterReplicaLogDirs(request) => replicas.handle_request(cx, rpc, env, caller, &request),
+        Request::OffsetForLeaderEpoch(request) => {
+            replicas.handle_request(cx, rpc, env, caller, &request)
+        }
+        Request::DescribeProducers(request) => {
+            replicas.handle_request(cx, rpc, env, caller, &request)
+        }
+        Request::DescribeLogDirs(request) => {
+            replicas.handle_request(cx, rpc, env, caller, &request)
+        }
+        Request::AlterReplicaLogDirs(request) => {
+            replicas.handle_request(cx, rpc, env, caller, &request)
+        }
         other => panic!("{} is none of the replicas'", other.api().name()),
     }
 }
@@ -193,7 +211,11 @@ impl World {
 
     fn create_partition(&mut self, id: PartitionId, replicas: &[i32]) {
         let topic = self.fixture.image.topics.entry(id.topic).or_insert_with(|| {
-            Arc::new(TopicImage { name: TOPIC_NAME.to_owned(), id: id.topic, partitions: BTreeMap::new() })
+            Arc::new(TopicImage {
+                name: TOPIC_NAME.to_owned(),
+                id: id.topic,
+                partitions: BTreeMap::new(),
+            })
         });
         self.fixture.image.topic_ids.insert(TOPIC_NAME.to_owned(), id.topic);
         let replicas = ids(replicas);
@@ -221,7 +243,8 @@ impl World {
 
     /// The controller changes a partition.
     fn change_partition(&mut self, id: PartitionId, change: impl FnOnce(&mut PartitionState)) {
-        let topic = Arc::make_mut(self.fixture.image.topics.get_mut(&id.topic).expect("the topic exists"));
+        let topic =
+            Arc::make_mut(self.fixture.image.topics.get_mut(&id.topic).expect("the topic exists"));
         let state = topic.partitions.get_mut(&id.partition).expect("the partition exists");
         let old_leader = state.leader;
         change(state);
@@ -243,7 +266,12 @@ impl World {
 
     fn set_config(&mut self, key: &str, value: &str) {
         let resource = ConfigResource::Topic(TOPIC_NAME.to_owned());
-        self.fixture.image.configs.entry(resource.clone()).or_default().insert(key.to_owned(), value.to_owned());
+        self.fixture
+            .image
+            .configs
+            .entry(resource.clone())
+            .or_default()
+            .insert(key.to_owned(), value.to_owned());
         self.publish(MetadataDelta { configs: [resource].into(), ..MetadataDelta::default() });
         self.run_until_idle();
     }
@@ -255,12 +283,19 @@ impl World {
         self.elect(leader, isr);
         self.fixture.without_metadata.clear();
         let configs = [ConfigResource::Topic(TOPIC_NAME.to_owned())].into();
-        self.publish(MetadataDelta { configs, partitions: [P0].into(), ..MetadataDelta::default() });
+        self.publish(MetadataDelta {
+            configs,
+            partitions: [P0].into(),
+            ..MetadataDelta::default()
+        });
     }
 
     fn set_fenced(&mut self, broker: i32, fenced: bool) {
         self.fixture.image.brokers.get_mut(&BrokerId(broker)).expect("registered").fenced = fenced;
-        self.publish(MetadataDelta { brokers: [BrokerId(broker)].into(), ..MetadataDelta::default() });
+        self.publish(MetadataDelta {
+            brokers: [BrokerId(broker)].into(),
+            ..MetadataDelta::default()
+        });
     }
 
     /// All brokers that receive metadata apply the change.
@@ -270,7 +305,9 @@ impl World {
         for id in self.ids() {
             if self.is_up(id) && !self.fixture.without_metadata.contains(&id) {
                 self.process_mut(id).image = Arc::clone(&image);
-                self.step(id, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
+                self.step(id, |replicas, cx, rpc, env| {
+                    replicas.apply_metadata(cx, rpc, env, &delta)
+                });
             }
         }
     }
@@ -289,9 +326,12 @@ impl World {
     /// Creates a broker's process from its store, without a registration.
     fn recover(&mut self, id: BrokerId, broker_epoch: i64, image: Arc<MetadataImage>) {
         self.with_node(id, |node, _, _| {
-            let replicas = node.harness.step(|cx| ReplicaManager::recover(cx, StoreDataLoss::read(cx.log_reader())));
+            let replicas = node
+                .harness
+                .step(|cx| ReplicaManager::recover(cx, StoreDataLoss::read(cx.log_reader())));
             let replicas = replicas.expect("a readable store");
-            node.process = Some(QuorumProcess { replicas, rpc: RpcTracker::default(), image, broker_epoch });
+            node.process =
+                Some(QuorumProcess { replicas, rpc: RpcTracker::default(), image, broker_epoch });
         });
     }
 
@@ -308,26 +348,42 @@ impl World {
         run: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaManagerContext) -> T,
     ) -> T {
         self.with_node(id, |node, _, config| {
-            let QuorumProcess { replicas, rpc, image, broker_epoch } = node.process.as_mut().expect("it runs");
+            let QuorumProcess { replicas, rpc, image, broker_epoch } =
+                node.process.as_mut().expect("it runs");
             let broker_epoch = Some(*broker_epoch);
             let controller = Some(CONTROLLER);
-            let env = ReplicaManagerContext { config, broker: id, broker_epoch, image, controller, is_fenced: false };
+            let env = ReplicaManagerContext {
+                config,
+                broker: id,
+                broker_epoch,
+                image,
+                controller,
+                is_fenced: false,
+            };
             node.harness.step(|cx| run(replicas, cx, rpc, &env))
         })
     }
 
     /// The controller decides an AlterPartition (`ReplicationControlManager.alterPartition`).
     fn handle_alter_partition(&mut self, from: BrokerId, message: PeerMessage) {
-        let PeerMessageBody::Request(PeerRequest::AlterPartition(request)) = message.body else { return };
-        let registered = self.fixture.image.brokers.get(&request.broker).map(|broker| broker.broker_epoch);
+        let PeerMessageBody::Request(PeerRequest::AlterPartition(request)) = message.body else {
+            return;
+        };
+        let registered =
+            self.fixture.image.brokers.get(&request.broker).map(|broker| broker.broker_epoch);
         let mut results = Vec::new();
         for item in &request.partitions {
-            let error = self.fixture.isr_error.unwrap_or_else(|| self.validate_isr_change(request.broker, item));
+            let error = self
+                .fixture
+                .isr_error
+                .unwrap_or_else(|| self.validate_isr_change(request.broker, item));
             if error.is_none() {
                 self.change_partition(item.partition, |state| {
                     state.isr = item.new_isr.iter().map(|(id, _)| *id).collect();
                     state.damaged.retain(|damaged| !state.isr.contains(&damaged.broker));
-                    if !state.adding.is_empty() && state.adding.iter().all(|id| state.isr.contains(id)) {
+                    if !state.adding.is_empty()
+                        && state.adding.iter().all(|id| state.isr.contains(id))
+                    {
                         let removing = std::mem::take(&mut state.removing);
                         state.adding.clear();
                         state.replicas.retain(|id| !removing.contains(id));
@@ -346,8 +402,11 @@ impl World {
                 is_recovering: false,
             });
         }
-        let error =
-            if registered == Some(request.broker_epoch) { ErrorCode::None } else { ErrorCode::StaleBrokerEpoch };
+        let error = if registered == Some(request.broker_epoch) {
+            ErrorCode::None
+        } else {
+            ErrorCode::StaleBrokerEpoch
+        };
         let response = AlterPartitionResponse { error, partitions: results };
         let body = PeerMessageBody::Response(PeerResponse::AlterPartition(response));
         let reply = PeerMessage::new(message.correlation_id, body);
@@ -374,10 +433,14 @@ impl World {
     }
 
     fn produce_batch(&mut self, broker: i32, acks: i16, timeout_ms: i32, batch: &Batch) -> u64 {
-        let data = PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
-        let topic = TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
-        let request =
-            m::ProduceRequest::default().with_acks(acks).with_timeout_ms(timeout_ms).with_topic_data(vec![topic]);
+        let data =
+            PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
+        let topic =
+            TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
+        let request = m::ProduceRequest::default()
+            .with_acks(acks)
+            .with_timeout_ms(timeout_ms)
+            .with_topic_data(vec![topic]);
         self.submit(broker, 9, Request::Produce(request))
     }
 
@@ -394,7 +457,8 @@ impl World {
     }
 
     fn find_replica(&self, broker: i32) -> Option<ReplicaStateReport> {
-        let scope = BrokerSnapshotScope { partitions: Some(vec![P0]), ..BrokerSnapshotScope::default() };
+        let scope =
+            BrokerSnapshotScope { partitions: Some(vec![P0]), ..BrokerSnapshotScope::default() };
         self.process(broker).replicas.snapshot(&scope).pop()
     }
 

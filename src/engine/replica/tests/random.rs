@@ -150,7 +150,8 @@ impl RandomReplicaRun {
     /// A broker dies and restarts before it is missed: the controller learns of both from its registration.
     fn bounce(&mut self) {
         let broker = self.any_broker();
-        let others = (1..=BROKERS).filter(|other| *other != broker && self.world.is_up(*other)).count();
+        let others =
+            (1..=BROKERS).filter(|other| *other != broker && self.world.is_up(*other)).count();
         if !self.world.is_up(broker) || others == 0 {
             return;
         }
@@ -174,7 +175,8 @@ impl RandomReplicaRun {
     fn fence(&mut self, broker: i32) {
         self.world.set_fenced(broker, true);
         let dead = BrokerId(broker);
-        let is_up: BTreeSet<BrokerId> = self.world.ids().into_iter().filter(|id| self.world.is_up(*id)).collect();
+        let is_up: BTreeSet<BrokerId> =
+            self.world.ids().into_iter().filter(|id| self.world.is_up(*id)).collect();
         self.world.change_partition(P0, |state| {
             if state.isr.len() > 1 {
                 state.isr.retain(|id| *id != dead);
@@ -206,7 +208,11 @@ impl RandomReplicaRun {
                 None => self.waiting.push((broker, token, value)),
                 Some(response) if response.error_code == 0 => {
                     let old = self.acknowledged.insert(response.base_offset, value.clone());
-                    assert_eq!(old, None, "offset {} was given to {value} and to another", response.base_offset);
+                    assert_eq!(
+                        old, None,
+                        "offset {} was given to {value} and to another",
+                        response.base_offset
+                    );
                 }
                 Some(_) => {}
             }
@@ -217,7 +223,8 @@ impl RandomReplicaRun {
         let mut values = BTreeMap::new();
         for batch in self.world.log(broker) {
             for record in records::decode(&batch).expect("records") {
-                let value = String::from_utf8(record.value.expect("a value").to_vec()).expect("text");
+                let value =
+                    String::from_utf8(record.value.expect("a value").to_vec()).expect("text");
                 values.insert(record.offset, (batch.header.leader_epoch, value));
             }
         }
@@ -230,18 +237,25 @@ impl RandomReplicaRun {
             let replica = self.world.replica(*broker);
             assert!(replica.high_watermark <= replica.log_end, "broker {broker}: {replica:?}");
             let incarnation = (*broker, self.world.process(*broker).broker_epoch);
-            let previous = self.high_watermarks.insert(incarnation, replica.high_watermark).unwrap_or(0);
+            let previous =
+                self.high_watermarks.insert(incarnation, replica.high_watermark).unwrap_or(0);
             assert!(
                 previous <= replica.high_watermark,
                 "broker {broker}: from {previous} back to {}",
                 replica.high_watermark
             );
         }
-        for (a, b) in up.iter().flat_map(|a| up.iter().map(move |b| (*a, *b))).filter(|(a, b)| a < b) {
-            let common = self.world.replica(a).high_watermark.min(self.world.replica(b).high_watermark);
+        for (a, b) in
+            up.iter().flat_map(|a| up.iter().map(move |b| (*a, *b))).filter(|(a, b)| a < b)
+        {
+            let common =
+                self.world.replica(a).high_watermark.min(self.world.replica(b).high_watermark);
             let ours = self.values(a);
             let theirs = self.values(b);
-            assert!(ours.range(..common).eq(theirs.range(..common)), "brokers {a} and {b} differ below {common}");
+            assert!(
+                ours.range(..common).eq(theirs.range(..common)),
+                "brokers {a} and {b} differ below {common}"
+            );
         }
         // Each replica that the controller may elect has every acknowledged record.
         for id in self.world.state(P0).isr.clone() {
@@ -251,7 +265,11 @@ impl RandomReplicaRun {
             let values = self.values(id.0);
             for (offset, value) in &self.acknowledged {
                 let found = values.get(offset).map(|(_, value)| value);
-                assert_eq!(found, Some(value), "broker {id}, in sync, lacks what was acknowledged at {offset}");
+                assert_eq!(
+                    found,
+                    Some(value),
+                    "broker {id}, in sync, lacks what was acknowledged at {offset}"
+                );
             }
         }
     }
@@ -284,8 +302,16 @@ fn run_steps(mut run: RandomReplicaRun, seed: u64, steps: u32) -> RandomReplicaR
     let leader = run.world.state(P0).leader.expect("a leader").0;
     let end = run.world.replica(leader).log_end;
     for broker in 1..=BROKERS {
-        assert_eq!(run.world.log(broker), run.world.log(leader), "seed {seed}: broker {broker} has another log");
-        assert_eq!(run.world.replica(broker).high_watermark, end, "seed {seed}: broker {broker} lags");
+        assert_eq!(
+            run.world.log(broker),
+            run.world.log(leader),
+            "seed {seed}: broker {broker} has another log"
+        );
+        assert_eq!(
+            run.world.replica(broker).high_watermark,
+            end,
+            "seed {seed}: broker {broker} lags"
+        );
         assert_eq!(
             run.world.process(broker).replicas.parked_request_count(),
             0,
@@ -315,9 +341,15 @@ fn replicas_that_move_between_directories_keep_the_same_rules() {
     for seed in 0..60 {
         let run = run_steps(RandomReplicaRun::with_dirs(seed), seed, 300);
         let is_move = |event: &&EventKind| matches!(event, EventKind::LogDirChanged { .. });
-        moved += (1..=BROKERS).map(|broker| run.world.events(broker).filter(is_move).count()).sum::<usize>();
+        moved += (1..=BROKERS)
+            .map(|broker| run.world.events(broker).filter(is_move).count())
+            .sum::<usize>();
         for node in run.world.nodes.values() {
-            assert_eq!(node.harness.store.log_summaries().len(), 1, "seed {seed}: a log was left behind");
+            assert_eq!(
+                node.harness.store.log_summaries().len(),
+                1,
+                "seed {seed}: a log was left behind"
+            );
         }
     }
     assert!(moved > 300, "too few moves to show anything: {moved}");

@@ -13,7 +13,10 @@ fn a_produce_with_acks_all_waits_until_every_in_sync_replica_has_persisted_it() 
     let token = world.produce(1, -1, &["a", "b"]);
     world.run_until_idle();
     assert_eq!(world.produce_response(token), None, "broker 3 has the records, but not safely");
-    assert_eq!((world.replica(3).log_end, world.replica(3).persisted_end, world.replica(1).high_watermark), (2, 0, 0));
+    assert_eq!(
+        (world.replica(3).log_end, world.replica(3).persisted_end, world.replica(1).high_watermark),
+        (2, 0, 0)
+    );
     world.slow_disks.clear();
     world.run_until_idle();
     let result = world.produce_response(token).expect("a response");
@@ -76,7 +79,8 @@ fn too_few_in_sync_replicas_refuse_a_write_and_freeze_the_high_watermark() {
     assert_eq!(error_code(world.produce_response(all)), Some(ErrorCode::NotEnoughReplicas));
     assert_eq!(error_code(world.produce_response(one)), Some(ErrorCode::None));
     assert_eq!((world.replica(1).persisted_end, world.replica(1).high_watermark), (1, 0));
-    let events = world.events(1).filter(|kind| matches!(kind, EventKind::NotEnoughReplicas { .. })).count();
+    let events =
+        world.events(1).filter(|kind| matches!(kind, EventKind::NotEnoughReplicas { .. })).count();
     assert_eq!(events, 1, "the retries of a producer cause one event");
     world.set_config("min.insync.replicas", "1");
     assert_eq!(world.replica(1).high_watermark, 1, "the new minimum lets it advance");
@@ -113,7 +117,10 @@ fn a_deposed_leader_commits_nothing_with_the_new_min_isr() {
 fn what_a_producer_sent_behind_a_refused_batch_is_not_out_of_order() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let numbered = |sequence| {
-        let batch = BatchBuilder::new().with_producer(7, 0, sequence).with_keyless_record(100, b"v").build();
+        let batch = BatchBuilder::new()
+            .with_producer(7, 0, sequence)
+            .with_keyless_record(100, b"v")
+            .build();
         batch.expect("a batch")
     };
     world.produce_batch(1, -1, 30_000, &numbered(0));
@@ -128,16 +135,25 @@ fn what_a_producer_sent_behind_a_refused_batch_is_not_out_of_order() {
         Some(ErrorCode::NotEnoughReplicas),
         "it would be out of order"
     );
-    let again = [world.produce_batch(1, -1, 30_000, &numbered(1)), world.produce_batch(1, -1, 30_000, &numbered(2))];
+    let again = [
+        world.produce_batch(1, -1, 30_000, &numbered(1)),
+        world.produce_batch(1, -1, 30_000, &numbered(2)),
+    ];
     world.run_until_idle();
-    assert_eq!(again.map(|token| error_code(world.produce_response(token))), [Some(ErrorCode::None); 2]);
+    assert_eq!(
+        again.map(|token| error_code(world.produce_response(token))),
+        [Some(ErrorCode::None); 2]
+    );
 }
 
 #[test]
 fn a_full_disk_refuses_batches_in_order_and_serves_reads() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let produce = |world: &mut World, sequence| {
-        let batch = BatchBuilder::new().with_producer(7, 0, sequence).with_keyless_record(100, b"v").build();
+        let batch = BatchBuilder::new()
+            .with_producer(7, 0, sequence)
+            .with_keyless_record(100, b"v")
+            .build();
         let token = world.produce_batch(1, -1, 30_000, &batch.expect("a batch"));
         world.run_until_idle();
         error_code(world.produce_response(token))
@@ -147,7 +163,11 @@ fn a_full_disk_refuses_batches_in_order_and_serves_reads() {
     assert_eq!(produce(&mut world, 1), Some(ErrorCode::KafkaStorageError));
     assert_eq!(world.fetch_one(1, 0).records.len(), 1);
     world.store_mut(1).is_disk_full = false;
-    assert_eq!(produce(&mut world, 2), Some(ErrorCode::KafkaStorageError), "it would be out of order");
+    assert_eq!(
+        produce(&mut world, 2),
+        Some(ErrorCode::KafkaStorageError),
+        "it would be out of order"
+    );
     assert_eq!([1, 2].map(|sequence| produce(&mut world, sequence)), [Some(ErrorCode::None); 2]);
 }
 
@@ -161,7 +181,11 @@ fn a_new_leader_keeps_what_it_has_beyond_its_high_watermark() {
     world.kill(1);
     world.elect(2, &[2, 3]);
     assert_eq!((world.replica(2).log_end, world.replica(2).role), (1, ReplicaRole::Leader));
-    assert_eq!(world.replica(2).high_watermark, 1, "the followers' positions bring it back at once");
+    assert_eq!(
+        world.replica(2).high_watermark,
+        1,
+        "the followers' positions bring it back at once"
+    );
     assert!(world.events(3).all(|kind| !matches!(kind, EventKind::Truncated { .. })));
 }
 
@@ -183,7 +207,12 @@ fn a_follower_truncates_records_that_the_new_leader_lacks() {
     world.catch_up_metadata(1);
     world.run_until_idle();
     assert_eq!(error_code(world.produce_response(lost)), Some(ErrorCode::NotLeaderOrFollower));
-    let cut = EventKind::Truncated { partition: P0, from: 3, to: 1, reason: TruncationReason::DivergingEpoch };
+    let cut = EventKind::Truncated {
+        partition: P0,
+        from: 3,
+        to: 1,
+        reason: TruncationReason::DivergingEpoch,
+    };
     assert!(world.events(1).any(|kind| *kind == cut));
     world.advance(2_000);
     assert_eq!((world.log(1), world.isr().len()), (world.log(2), 3));
@@ -217,7 +246,14 @@ fn leadership_without_a_single_write_still_leaves_its_epoch_in_the_log() {
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
     world.elect(2, &[1, 2]);
-    let end = world.process(2).replicas.partitions.get(&P0).expect("a replica").log.end_offset_for_epoch(1);
+    let end = world
+        .process(2)
+        .replicas
+        .partitions
+        .get(&P0)
+        .expect("a replica")
+        .log
+        .end_offset_for_epoch(1);
     assert_eq!((end.epoch, end.end_offset), (1, 1));
     world.elect(1, &[1, 2]);
     world.produce(1, -1, &["b"]);
@@ -232,7 +268,9 @@ fn a_produce_that_loses_its_leader_gets_the_new_leader_and_its_address() {
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
     world.elect(2, &[1, 2, 3]);
-    let Some(Response::Produce(response)) = world.responses.remove(&token) else { panic!("a response") };
+    let Some(Response::Produce(response)) = world.responses.remove(&token) else {
+        panic!("a response")
+    };
     let result = &response.responses[0].partition_responses[0];
     assert_eq!(ErrorCode::from_code(result.error_code), ErrorCode::NotLeaderOrFollower);
     assert_eq!((result.current_leader.leader_id.0, result.current_leader.leader_epoch), (2, 1));
@@ -259,7 +297,11 @@ fn parked_requests_continue_to_wait_when_the_leader_is_reelected() {
 fn a_duplicate_batch_gets_its_first_offset_and_waits_for_replication() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let producer = |sequence| {
-        BatchBuilder::new().with_producer(7, 0, sequence).with_keyless_record(NOW_MS, b"v").build().expect("a batch")
+        BatchBuilder::new()
+            .with_producer(7, 0, sequence)
+            .with_keyless_record(NOW_MS, b"v")
+            .build()
+            .expect("a batch")
     };
     let first = world.produce_batch(1, -1, 30_000, &producer(0));
     world.run_until_idle();
@@ -270,7 +312,11 @@ fn a_duplicate_batch_gets_its_first_offset_and_waits_for_replication() {
     let old = world.produce_batch(1, -1, 30_000, &producer(0));
     world.run_until_idle();
     assert_eq!(world.produce_response(again), None);
-    assert_eq!(world.produce_response(old).map(|result| result.base_offset), Some(0), "replicated long ago");
+    assert_eq!(
+        world.produce_response(old).map(|result| result.base_offset),
+        Some(0),
+        "replicated long ago"
+    );
     world.slow_disks.clear();
     world.run_until_idle();
     assert_eq!(world.produce_response(again).map(|result| result.base_offset), Some(1));
@@ -301,18 +347,29 @@ fn invalid_produce_requests_are_rejected_with_kafkas_codes() {
     let token = world.produce(1, 7, &["a"]);
     assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::InvalidRequiredAcks));
     let mut produce_error = |version, topic: TopicProduceData| {
-        let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![topic]);
+        let request = m::ProduceRequest::default()
+            .with_acks(-1)
+            .with_timeout_ms(1_000)
+            .with_topic_data(vec![topic]);
         let token = world.submit(1, version, Request::Produce(request));
         error_code(world.produce_response(token)).expect("an immediate response")
     };
-    let data =
-        |records: Option<bytes::Bytes>| vec![PartitionProduceData::default().with_index(0).with_records(records)];
+    let data = |records: Option<bytes::Bytes>| {
+        vec![PartitionProduceData::default().with_index(0).with_records(records)]
+    };
     let good = batch(&["a"]).to_bytes();
-    let by_name = |records| TopicProduceData::default().with_name(topic_name()).with_partition_data(data(records));
+    let by_name = |records| {
+        TopicProduceData::default().with_name(topic_name()).with_partition_data(data(records))
+    };
     assert_eq!(produce_error(9, by_name(None)), ErrorCode::InvalidRecord);
     assert_eq!(produce_error(9, by_name(Some(good.slice(..30)))), ErrorCode::InvalidRecord);
-    assert_eq!(produce_error(9, by_name(Some([good.clone(), good.clone()].concat().into()))), ErrorCode::InvalidRecord);
-    let unknown = TopicProduceData::default().with_topic_id(uuid::Uuid::from_u128(9)).with_partition_data(data(None));
+    assert_eq!(
+        produce_error(9, by_name(Some([good.clone(), good.clone()].concat().into()))),
+        ErrorCode::InvalidRecord
+    );
+    let unknown = TopicProduceData::default()
+        .with_topic_id(uuid::Uuid::from_u128(9))
+        .with_partition_data(data(None));
     assert_eq!(produce_error(13, unknown), ErrorCode::UnknownTopicId);
     let missing = m::TopicName(StrBytes::from_static_str("missing"));
     let topic = TopicProduceData::default().with_name(missing).with_partition_data(data(None));
@@ -348,13 +405,22 @@ fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
     let token = world.produce(1, -1, &["a"]);
     let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
     world.fixture.image.topic_ids.clear();
-    world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
+    world.publish(MetadataDelta {
+        removed_topics: [(TOPIC, topic)].into(),
+        ..MetadataDelta::default()
+    });
     world.slow_disks.clear();
     world.run_until_idle();
     assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::NotLeaderOrFollower));
     for broker in 1..=3 {
         assert!(!world.has_replica(broker));
-        assert!(world.store(broker).ops().iter().any(|op| { matches!(op, crate::io::StorageOp::DeleteLog { .. }) }));
+        assert!(
+            world
+                .store(broker)
+                .ops()
+                .iter()
+                .any(|op| { matches!(op, crate::io::StorageOp::DeleteLog { .. }) })
+        );
     }
     world.advance(3_000);
 }
@@ -366,12 +432,20 @@ fn the_id_of_a_deleted_log_is_not_reused() {
     let used_ids = world.process(1).replicas.dirs.last_log_number();
     let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
     world.fixture.image.topic_ids.clear();
-    world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
+    world.publish(MetadataDelta {
+        removed_topics: [(TOPIC, topic)].into(),
+        ..MetadataDelta::default()
+    });
     world.run_until_idle();
     assert!(!world.has_replica(1));
-    let after =
-        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
-    assert_eq!((used_ids > 0, after.expect("a readable store").dirs.last_log_number()), (true, used_ids));
+    let after = world.nodes[&BrokerId(1)]
+        .harness
+        .clone()
+        .step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
+    assert_eq!(
+        (used_ids > 0, after.expect("a readable store").dirs.last_log_number()),
+        (true, used_ids)
+    );
 }
 
 #[test]
@@ -408,7 +482,8 @@ fn a_reassignment_that_an_isr_change_completes_leaves_the_leader_with_the_new_re
     world.advance(500);
     assert_eq!((world.isr(), world.has_replica(2)), ([1, 3].into(), false));
     let node = world.process(1);
-    let leader = node.replicas.partitions.get(&P0).expect("a replica").as_leader().expect("the leader");
+    let leader =
+        node.replicas.partitions.get(&P0).expect("a replica").as_leader().expect("the leader");
     assert_eq!(leader.followers.keys().copied().collect::<Vec<_>>(), ids(&[3]));
 }
 
@@ -507,7 +582,10 @@ fn a_replica_whose_next_records_were_deleted_resets_its_log() {
     assert_eq!((world.replica(1).log_start, world.replica(3).log_end), (2, 1));
     world.messages.extend(late);
     world.advance(3_000);
-    assert_eq!((world.replica(3).log_start, world.replica(3).log_end, world.isr().len()), (2, 2, 3));
+    assert_eq!(
+        (world.replica(3).log_start, world.replica(3).log_end, world.isr().len()),
+        (2, 2, 3)
+    );
 }
 
 #[test]
@@ -524,7 +602,11 @@ fn a_replica_ahead_of_its_unclean_leader_truncates_its_log() {
     world.advance(2_000);
     assert_eq!((world.replica(1).log_end, world.replica(1).high_watermark), (0, 0));
     let store = world.store(1);
-    assert_eq!(HighWatermarkCheckpoint::recover(store).high_watermarks(), [0], "a crash must not bring 3 back");
+    assert_eq!(
+        HighWatermarkCheckpoint::recover(store).high_watermarks(),
+        [0],
+        "a crash must not bring 3 back"
+    );
     world.produce(2, -1, &["x"]);
     world.advance(500);
     assert_eq!((world.log(1), world.isr().len()), (world.log(2), 2));
@@ -561,8 +643,12 @@ fn an_idle_fetch_names_no_partitions() {
         }
         for (_, _, message) in &world.messages {
             named += match &message.body {
-                PeerMessageBody::Request(PeerRequest::ReplicaFetch(fetch)) => fetch.partitions.len(),
-                PeerMessageBody::Response(PeerResponse::ReplicaFetch(result)) => result.partitions.len(),
+                PeerMessageBody::Request(PeerRequest::ReplicaFetch(fetch)) => {
+                    fetch.partitions.len()
+                }
+                PeerMessageBody::Response(PeerResponse::ReplicaFetch(result)) => {
+                    result.partitions.len()
+                }
                 _ => 0,
             };
         }
@@ -577,12 +663,20 @@ fn a_new_partition_does_not_wait_for_the_fetch_that_waits() {
     world.advance(50);
     world.create_partition(PartitionId::new(TOPIC, 1), &[1, 2, 3]);
     world.run_until_idle();
-    let data = PartitionProduceData::default().with_index(1).with_records(Some(batch(&["a"]).to_bytes()));
+    let data =
+        PartitionProduceData::default().with_index(1).with_records(Some(batch(&["a"]).to_bytes()));
     let topic = TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
-    let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![topic]);
+    let request = m::ProduceRequest::default()
+        .with_acks(-1)
+        .with_timeout_ms(1_000)
+        .with_topic_data(vec![topic]);
     let token = world.submit(1, 9, Request::Produce(request));
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "no time has passed");
+    assert_eq!(
+        error_code(world.produce_response(token)),
+        Some(ErrorCode::None),
+        "no time has passed"
+    );
 }
 
 #[test]
@@ -596,7 +690,11 @@ fn a_leader_that_applies_its_election_last_uses_earlier_fetch_positions() {
     world.catch_up_metadata(2);
     let token = world.produce(2, -1, &["b"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "no time has passed");
+    assert_eq!(
+        error_code(world.produce_response(token)),
+        Some(ErrorCode::None),
+        "no time has passed"
+    );
 }
 
 #[test]
@@ -606,24 +704,33 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
         world.create_partition(PartitionId::new(TOPIC, partition), &[1, 2]);
     }
     world.run_until_idle();
-    let all: Vec<PartitionId> = (0..20).map(|partition| PartitionId::new(TOPIC, partition)).collect();
+    let all: Vec<PartitionId> =
+        (0..20).map(|partition| PartitionId::new(TOPIC, partition)).collect();
     let topic = Arc::make_mut(world.fixture.image.topics.get_mut(&TOPIC).expect("the topic"));
     for state in topic.partitions.values_mut() {
         state.isr = ids(&[1]);
         state.partition_epoch += 1;
     }
-    world.publish(MetadataDelta { partitions: all.into_iter().collect(), ..MetadataDelta::default() });
+    world.publish(MetadataDelta {
+        partitions: all.into_iter().collect(),
+        ..MetadataDelta::default()
+    });
     let request_sizes: Vec<usize> = world
         .messages
         .iter()
         .filter_map(|(_, _, message)| match &message.body {
-            PeerMessageBody::Request(PeerRequest::AlterPartition(request)) => Some(request.partitions.len()),
+            PeerMessageBody::Request(PeerRequest::AlterPartition(request)) => {
+                Some(request.partitions.len())
+            }
             _ => None,
         })
         .collect();
     assert_eq!(request_sizes, [20]);
     world.run_until_idle();
-    assert_eq!(world.process(1).replicas.replicas().filter(|(_, replica)| replica.is_leader()).count(), 20);
+    assert_eq!(
+        world.process(1).replicas.replicas().filter(|(_, replica)| replica.is_leader()).count(),
+        20
+    );
 }
 
 #[test]
@@ -657,7 +764,10 @@ fn a_follower_that_kept_up_is_caught_up_at_the_time_of_its_last_fetch() {
     let at = Instant::from_millis;
     let mut progress = leader::FollowerProgress::default();
     progress.update_fetch_state(at(100), 5, 0, 1, 5);
-    assert!(progress.is_caught_up(5, at(90_000), 1_000), "a follower with all records does not lag");
+    assert!(
+        progress.is_caught_up(5, at(90_000), 1_000),
+        "a follower with all records does not lag"
+    );
     progress.is_active_in_session = true;
     progress.update_caught_up_time(5, Some(at(2_000)));
     assert!(progress.is_caught_up(6, at(2_900), 1_000));

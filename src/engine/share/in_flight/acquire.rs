@@ -52,7 +52,10 @@ impl ShareInFlightRecords {
         for batch in batches {
             // Records that were first delivered together are delivered together again.
             let continues = |before: &AcquiredRecords| {
-                self.batches.range(..=before.last).next_back().is_some_and(|(_, last)| *last >= batch.first)
+                self.batches
+                    .range(..=before.last)
+                    .next_back()
+                    .is_some_and(|(_, last)| *last >= batch.first)
             };
             if left <= 0 && (request.is_strict || !acquired.last().is_some_and(continues)) {
                 break;
@@ -68,15 +71,20 @@ impl ShareInFlightRecords {
                 break;
             }
             if batch.last >= self.end_offset {
-                self.add_batch(batch.last, first_new, if request.is_strict { i64::MAX } else { request.batch_size });
+                self.add_batch(
+                    batch.last,
+                    first_new,
+                    if request.is_strict { i64::MAX } else { request.batch_size },
+                );
             }
             let mut last = batch.last.min(until);
             if request.is_strict {
                 last = self.last_acquirable_offset(batch.first, last, left);
             }
             let starts_batch = self.batches.contains_key(&batch.first);
-            let available =
-                self.split_ranges_within(batch.first, last).filter(|(_, of)| of.state == InFlightState::Available);
+            let available = self
+                .split_ranges_within(batch.first, last)
+                .filter(|(_, of)| of.state == InFlightState::Available);
             for (first, range) in available {
                 range.delivery_count = range.delivery_count.saturating_add(1);
                 range.state = InFlightState::Acquired(request.lock.clone());
@@ -89,9 +97,11 @@ impl ShareInFlightRecords {
                     {
                         before.last = range.last;
                     }
-                    _ => {
-                        acquired.push(AcquiredRecords { first, last: range.last, delivery_count: range.delivery_count })
-                    }
+                    _ => acquired.push(AcquiredRecords {
+                        first,
+                        last: range.last,
+                        delivery_count: range.delivery_count,
+                    }),
                 }
             }
         }
@@ -102,7 +112,8 @@ impl ShareInFlightRecords {
     /// Adds new records up to an offset. Those that one request adds from `first_new` on form batches of `batch_size`.
     fn add_batch(&mut self, last: i64, first_new: i64, batch_size: i64) {
         let newest = self.batches.last_key_value().map(|(first, _)| *first);
-        let open = newest.filter(|first| *first >= first_new && self.end_offset - first < batch_size);
+        let open =
+            newest.filter(|first| *first >= first_new && self.end_offset - first < batch_size);
         self.batches.insert(open.unwrap_or(self.end_offset), last);
         self.extend_to_offset(last, InFlightState::Available, 0);
     }
@@ -111,7 +122,8 @@ impl ShareInFlightRecords {
     /// (`SharePartition.shouldThrottleRecordsDelivery`).
     fn last_throttled_offset(&self, delivery_limit: i16) -> Option<i64> {
         let threshold = (delivery_limit - delivery_limit / 2).max(2);
-        let available = || self.ranges().filter(|(_, range)| range.state == InFlightState::Available);
+        let available =
+            || self.ranges().filter(|(_, range)| range.state == InFlightState::Available);
         let (throttled, _) = available().find(|(_, range)| range.delivery_count >= threshold)?;
         let (&batch_first, &batch_last) = self.batches.range(..=throttled).next_back()?;
         if self.next_available_offset() < batch_first {
@@ -125,7 +137,8 @@ impl ShareInFlightRecords {
                 return until.or(Some(first));
             }
             if let Ok(excess) = u32::try_from(range.delivery_count - threshold) {
-                max_count.get_or_insert((batch_last + 1 - batch_first).unbounded_shr(excess + 1).max(1));
+                max_count
+                    .get_or_insert((batch_last + 1 - batch_first).unbounded_shr(excess + 1).max(1));
             }
             let length = range.last.min(batch_last) + 1 - first;
             match max_count.map(|max_count| max_count - count) {

@@ -152,7 +152,11 @@ impl ShareInFlightRecords {
     }
 
     /// Loads the stored state. Drops what is above the log end offset, because other records will be written there.
-    pub(crate) fn load(start: i64, batches: &[ShareStateBatch], log_end: i64) -> ShareInFlightRecords {
+    pub(crate) fn load(
+        start: i64,
+        batches: &[ShareStateBatch],
+        log_end: i64,
+    ) -> ShareInFlightRecords {
         let mut records = ShareInFlightRecords::new(start.min(log_end));
         for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
             let first = batch.first.max(records.end_offset);
@@ -209,9 +213,9 @@ impl ShareInFlightRecords {
 
     /// Whether a member has acquired a record.
     pub(crate) fn has_locks(&self) -> bool {
-        self.ranges
-            .values()
-            .any(|of| matches!(of.state, InFlightState::Acquired(_) | InFlightState::Acknowledging { .. }))
+        self.ranges.values().any(|of| {
+            matches!(of.state, InFlightState::Acquired(_) | InFlightState::Acknowledging { .. })
+        })
     }
 
     /// Adds the records up to an offset, if they have no state yet.
@@ -233,7 +237,11 @@ impl ShareInFlightRecords {
     }
 
     /// The ranges within bounds, split there.
-    fn split_ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut ShareInFlightRange)> {
+    fn split_ranges_within(
+        &mut self,
+        first: i64,
+        last: i64,
+    ) -> impl Iterator<Item = (i64, &mut ShareInFlightRange)> {
         self.split_at(first);
         self.split_at(last + 1);
         let bounds = first.min(last + 1)..last + 1;
@@ -256,15 +264,21 @@ impl ShareInFlightRecords {
             }
             self.ranges.insert(first, range);
         }
-        self.start_offset = self.ranges.first_key_value().map_or(self.end_offset, |(first, _)| *first);
-        while let Some(batch) = self.batches.first_entry().filter(|batch| *batch.get() < self.start_offset) {
+        self.start_offset =
+            self.ranges.first_key_value().map_or(self.end_offset, |(first, _)| *first);
+        while let Some(batch) =
+            self.batches.first_entry().filter(|batch| *batch.get() < self.start_offset)
+        {
             batch.remove();
         }
     }
 
     /// Archives offsets without records, or without visible ones.
     fn archive_range(&mut self, first: i64, last: i64) {
-        for (_, range) in self.split_ranges_within(first, last).filter(|(_, of)| of.state == InFlightState::Available) {
+        for (_, range) in self
+            .split_ranges_within(first, last)
+            .filter(|(_, of)| of.state == InFlightState::Available)
+        {
             range.state = InFlightState::Archived;
         }
         self.extend_to_offset(last, InFlightState::Archived, 0);
@@ -288,8 +302,11 @@ impl ShareInFlightRecords {
     pub(crate) fn has_available_in(&self, batch: &ShareLogBatchOffsets) -> bool {
         let is_new = batch.last >= self.end_offset;
         let mut known = self.ranges().skip_while(|(_, of)| of.last < batch.first);
-        let is_available = |(_, of): (i64, &ShareInFlightRange)| of.state == InFlightState::Available;
-        !batch.is_hidden && (is_new || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
+        let is_available =
+            |(_, of): (i64, &ShareInFlightRange)| of.state == InFlightState::Available;
+        !batch.is_hidden
+            && (is_new
+                || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
     }
 
     /// Applies a member's acknowledgements, all or none. Returns whether there are changes to store.
@@ -314,15 +331,18 @@ impl ShareInFlightRecords {
         if runs.windows(2).any(|pair| pair[1].0 <= pair[0].1 && pair[0].2 != RENEW) {
             return Err(ErrorCode::InvalidRecordState);
         }
-        let is_owned =
-            |of: &ShareInFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
+        let is_owned = |of: &ShareInFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
         for (first, last, ack_type) in &runs {
             if *last >= self.end_offset && !self.ranges.is_empty() {
                 return Err(ErrorCode::InvalidRequest);
             }
             let is_refused_renewal = *ack_type == RENEW && params.renewed_until.is_none();
-            let mut covered = self.ranges().filter(|(begin, of)| of.last >= *first && begin <= last);
-            if *last >= self.end_offset || is_refused_renewal || !covered.all(|(_, of)| is_owned(of)) {
+            let mut covered =
+                self.ranges().filter(|(begin, of)| of.last >= *first && begin <= last);
+            if *last >= self.end_offset
+                || is_refused_renewal
+                || !covered.all(|(_, of)| is_owned(of))
+            {
                 return Err(ErrorCode::InvalidRecordState);
             }
         }
@@ -338,7 +358,9 @@ impl ShareInFlightRecords {
                         continue;
                     }
                     ACCEPT => DeliveryState::Acknowledged,
-                    RELEASE if range.delivery_count < params.delivery_limit => DeliveryState::Available,
+                    RELEASE if range.delivery_count < params.delivery_limit => {
+                        DeliveryState::Available
+                    }
                     _ => DeliveryState::Archived,
                 };
                 range.state = InFlightState::Acknowledging { lock, into, write };
@@ -378,7 +400,11 @@ impl ShareInFlightRecords {
     }
 
     /// Makes records available again, unless they were delivered too often (`SharePartition.releaseAcquiredRecords`).
-    fn release_matching(&mut self, delivery_limit: i16, is_lost: impl Fn(&AcquisitionLock) -> bool) -> bool {
+    fn release_matching(
+        &mut self,
+        delivery_limit: i16,
+        is_lost: impl Fn(&AcquisitionLock) -> bool,
+    ) -> bool {
         let mut is_any = false;
         for (first, range) in &mut self.ranges {
             if matches!(&range.state, InFlightState::Acquired(lock) if is_lost(lock)) {
@@ -416,7 +442,9 @@ impl ShareInFlightRecords {
         for (first, range) in self.ranges() {
             let (state, count) = match &range.state {
                 InFlightState::Available => (DeliveryState::Available, range.delivery_count),
-                InFlightState::Acquired(_) => (DeliveryState::Available, range.delivery_count.saturating_sub(1).max(0)),
+                InFlightState::Acquired(_) => {
+                    (DeliveryState::Available, range.delivery_count.saturating_sub(1).max(0))
+                }
                 InFlightState::Acknowledging { into, .. } => (*into, range.delivery_count),
                 InFlightState::Acknowledged => (DeliveryState::Acknowledged, range.delivery_count),
                 InFlightState::Archived => (DeliveryState::Archived, range.delivery_count),
@@ -430,7 +458,9 @@ impl ShareInFlightRecords {
                 complete += range.last + 1 - first;
             }
             match batches.last_mut() {
-                Some(before) if (before.state, before.count) == (state, count) => before.last = range.last,
+                Some(before) if (before.state, before.count) == (state, count) => {
+                    before.last = range.last
+                }
                 _ => batches.push(ShareStateBatch { first, last: range.last, state, count }),
             }
         }
@@ -442,7 +472,10 @@ impl ShareInFlightRecords {
 ///
 /// # Errors
 /// `INVALID_REQUEST` if a type is unknown, or the batches are not in order.
-pub(crate) fn parse_acks(acks: &[AcknowledgementBatch], may_renew: bool) -> Result<Vec<(i64, i64, i8)>, ErrorCode> {
+pub(crate) fn parse_acks(
+    acks: &[AcknowledgementBatch],
+    may_renew: bool,
+) -> Result<Vec<(i64, i64, i8)>, ErrorCode> {
     if acks.windows(2).any(|pair| pair[1].first < pair[0].last) {
         return Err(ErrorCode::InvalidRequest);
     }
@@ -462,7 +495,8 @@ fn parse_ack_types(
         RENEW => may_renew,
         _ => false,
     };
-    let length = acks.last.checked_sub(acks.first).and_then(|more| more.checked_add(1)).unwrap_or(0);
+    let length =
+        acks.last.checked_sub(acks.first).and_then(|more| more.checked_add(1)).unwrap_or(0);
     let is_one_each = usize::try_from(length).is_ok_and(|length| length == acks.types.len());
     let is_valid = length > 0 && acks.first >= 0 && (acks.types.len() == 1 || is_one_each);
     if !is_valid || !acks.types.iter().all(is_known) {

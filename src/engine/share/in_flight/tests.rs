@@ -42,19 +42,32 @@ fn a_record_is_acquired_by_one_member_and_available_again_when_released() {
     assert_eq!(records.acquire(&log, &request("a", 5)), [acquired(0, 4, 1)]);
     assert_eq!(records.next_available_offset(), 5);
     assert_eq!(records.acquire(&log[1..], &request("b", 1)), [acquired(5, 9, 1)], "whole batches");
-    assert_eq!(records.acknowledge("b", &acks(0, 0, &[1]), 1, PARAMS), Err(ErrorCode::InvalidRecordState));
+    assert_eq!(
+        records.acknowledge("b", &acks(0, 0, &[1]), 1, PARAMS),
+        Err(ErrorCode::InvalidRecordState)
+    );
     assert_eq!(records.acknowledge("a", &acks(0, 4, &[1, 2, 1, 3, 2]), 1, PARAMS), Ok(true));
-    assert_eq!((records.next_available_offset(), records.start_offset()), (10, 0), "it is not written yet");
+    assert_eq!(
+        (records.next_available_offset(), records.start_offset()),
+        (10, 0),
+        "it is not written yet"
+    );
     records.on_write_done(1, true);
     assert_eq!((records.next_available_offset(), records.start_offset()), (1, 1));
-    assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 2, archived: 1 });
+    assert_eq!(
+        records.finished_counts(),
+        FinishedShareRecordCounts { acknowledged: 2, archived: 1 }
+    );
     assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
     assert_eq!(
         records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS),
         Ok(false),
         "a repeated acknowledgement of a finished record"
     );
-    assert_eq!(records.acknowledge("a", &acks(2, 2, &[1]), 2, PARAMS), Err(ErrorCode::InvalidRecordState));
+    assert_eq!(
+        records.acknowledge("a", &acks(2, 2, &[1]), 2, PARAMS),
+        Err(ErrorCode::InvalidRecordState)
+    );
 }
 
 #[test]
@@ -88,12 +101,18 @@ fn expired_and_released_locks_count_towards_the_delivery_limit() {
         assert_eq!(records.acquire(&[batch(0, 1)], &request("a", 5)), [acquired(0, 1, count)]);
         assert_eq!(records.acknowledge("a", &acks(0, 0, &[2]), 1, PARAMS), Ok(true));
         records.on_write_done(1, true);
-        let is_lost =
-            if count == 2 { records.expire_locks(at(100), 3) } else { records.release_member_records("a", 3) };
+        let is_lost = if count == 2 {
+            records.expire_locks(at(100), 3)
+        } else {
+            records.release_member_records("a", 3)
+        };
         assert!(is_lost && !records.release_member_records("a", 3));
     }
     assert_eq!((records.start_offset(), records.next_available_offset()), (2, 2), "archived");
-    assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 0, archived: 2 });
+    assert_eq!(
+        records.finished_counts(),
+        FinishedShareRecordCounts { acknowledged: 0, archived: 2 }
+    );
 }
 
 #[test]
@@ -129,21 +148,34 @@ fn the_limit_of_locks_counts_from_the_first_unfinished_record() {
 #[test]
 fn records_that_were_first_delivered_together_are_delivered_together_again() {
     let mut records = ShareInFlightRecords::new(0);
-    let log: Vec<ShareLogBatchOffsets> = (0..6).map(|number| batch(number * 2, number * 2 + 1)).collect();
+    let log: Vec<ShareLogBatchOffsets> =
+        (0..6).map(|number| batch(number * 2, number * 2 + 1)).collect();
     let by_four = ShareAcquireParams { batch_size: 4, ..request("a", 8) };
     assert_eq!(records.acquire(&log, &by_four), [acquired(0, 3, 1), acquired(4, 7, 1)]);
     let strict = ShareAcquireParams { is_strict: true, batch_size: 1, ..request("a", 4) };
     assert_eq!(records.acquire(&log[4..], &strict), [acquired(8, 11, 1)]);
     records.release_member_records("a", 3);
     assert_eq!(records.acquire(&log, &request("b", 1)), [acquired(0, 3, 2)]);
-    assert_eq!(records.acquire(&log[2..], &request("b", 100)), [acquired(4, 7, 2), acquired(8, 11, 2)]);
+    assert_eq!(
+        records.acquire(&log[2..], &request("b", 100)),
+        [acquired(4, 7, 2), acquired(8, 11, 2)]
+    );
 }
 
 /// The deliveries to a member that releases all that it gets together with a bad record, and accepts the rest.
-fn deliveries_around(bad: i64, log: &[ShareLogBatchOffsets], delivery_limit: i16) -> (Vec<i64>, ShareInFlightRecords) {
+fn deliveries_around(
+    bad: i64,
+    log: &[ShareLogBatchOffsets],
+    delivery_limit: i16,
+) -> (Vec<i64>, ShareInFlightRecords) {
     let mut records = ShareInFlightRecords::new(0);
     let mut sizes = Vec::new();
-    let request = ShareAcquireParams { delivery_limit, max_locks: 1_000, batch_size: 500, ..request("a", 500) };
+    let request = ShareAcquireParams {
+        delivery_limit,
+        max_locks: 1_000,
+        batch_size: 500,
+        ..request("a", 500)
+    };
     while records.start_offset() <= log[log.len() - 1].last {
         let from = log.partition_point(|batch| batch.last < records.next_available_offset());
         let received = records.acquire(&log[from..], &request);
@@ -154,7 +186,9 @@ fn deliveries_around(bad: i64, log: &[ShareLogBatchOffsets], delivery_limit: i16
         }
         for range in received {
             let acks = acks(range.first, range.last, &[if is_bad { RELEASE } else { ACCEPT }]);
-            records.acknowledge("a", &acks, 1, ShareGroupDeliveryConfig { delivery_limit, ..PARAMS }).expect("its own");
+            records
+                .acknowledge("a", &acks, 1, ShareGroupDeliveryConfig { delivery_limit, ..PARAMS })
+                .expect("its own");
         }
         records.on_write_done(1, true);
     }
@@ -165,19 +199,35 @@ fn deliveries_around(bad: i64, log: &[ShareLogBatchOffsets], delivery_limit: i16
 fn a_bad_record_is_delivered_with_ever_fewer_others_and_archived_alone() {
     assert_eq!(deliveries_around(0, &[batch(0, 499)], 6).0, [500, 500, 500, 250, 125, 1]);
     assert_eq!(deliveries_around(40, &[batch(0, 99)], 5).0, [100, 100, 100, 50, 1]);
-    assert_eq!(deliveries_around(40, &[batch(0, 99)], 2).0, [100, 100], "Kafka does not throttle below a limit of 3");
-    let small: Vec<ShareLogBatchOffsets> = (0..20).map(|number| batch(number * 5, number * 5 + 4)).collect();
+    assert_eq!(
+        deliveries_around(40, &[batch(0, 99)], 2).0,
+        [100, 100],
+        "Kafka does not throttle below a limit of 3"
+    );
+    let small: Vec<ShareLogBatchOffsets> =
+        (0..20).map(|number| batch(number * 5, number * 5 + 4)).collect();
     for log in [&[batch(0, 99)], small.as_slice()] {
-        for (bad, limit) in [0, 40, 99].into_iter().flat_map(|bad| [3, 4, 5, 10, 25].map(|limit| (bad, limit))) {
+        for (bad, limit) in
+            [0, 40, 99].into_iter().flat_map(|bad| [3, 4, 5, 10, 25].map(|limit| (bad, limit)))
+        {
             let counts = deliveries_around(bad, log, limit).1.finished_counts();
-            assert_eq!(counts, FinishedShareRecordCounts { acknowledged: 99, archived: 1 }, "{bad}, limit {limit}");
+            assert_eq!(
+                counts,
+                FinishedShareRecordCounts { acknowledged: 99, archived: 1 },
+                "{bad}, limit {limit}"
+            );
         }
     }
 }
 
 #[test]
 fn throttled_records_come_without_others_also_after_a_change_of_the_leader() {
-    let stored = |first, last, count| ShareStateBatch { first, last, state: DeliveryState::Available, count };
+    let stored = |first, last, count| ShareStateBatch {
+        first,
+        last,
+        state: DeliveryState::Available,
+        count,
+    };
     let mut records = ShareInFlightRecords::load(0, &[stored(0, 4, 1), stored(5, 12, 3)], 20);
     let log = [batch(0, 4), batch(5, 12), batch(13, 19)];
     let request = ShareAcquireParams { delivery_limit: 5, ..request("a", 100) };
@@ -197,7 +247,11 @@ fn a_renewal_needs_its_flag_and_a_group_that_allows_it() {
     };
     assert_eq!(renew(4, false, Some(at(200))), Err(ErrorCode::InvalidRequest));
     assert_eq!(renew(4, true, None), Err(ErrorCode::InvalidRecordState));
-    assert_eq!(renew(5, true, Some(at(200))), Err(ErrorCode::InvalidRequest), "after the records in flight");
+    assert_eq!(
+        renew(5, true, Some(at(200))),
+        Err(ErrorCode::InvalidRequest),
+        "after the records in flight"
+    );
     assert_eq!(renew(4, true, Some(at(200))), Ok(false));
     assert_eq!(records.next_lock_expiry(), Some(at(200)));
 }
@@ -211,7 +265,10 @@ fn the_stored_state_is_loaded_up_to_the_log_end_offset() {
     let (start, complete, batches) = records.to_stored();
     assert_eq!((start, complete, batches.len()), (0, 2, 3));
     let loaded = ShareInFlightRecords::load(start, &batches, 10);
-    assert_eq!((loaded.start_offset(), loaded.end_offset(), loaded.next_available_offset()), (0, 10, 0));
+    assert_eq!(
+        (loaded.start_offset(), loaded.end_offset(), loaded.next_available_offset()),
+        (0, 10, 0)
+    );
     assert_eq!(loaded.to_stored(), (start, complete, batches.clone()));
     assert_eq!(ShareInFlightRecords::load(start, &batches, 3).end_offset(), 3);
     assert_eq!(ShareInFlightRecords::load(7, &[], 3), ShareInFlightRecords::new(3));
@@ -224,7 +281,8 @@ fn every_record_is_accepted_once_whatever_happens() {
     for seed in 0..200 {
         let mut rng = Prng::new(seed);
         let mut records = ShareInFlightRecords::new(0);
-        let log: Vec<ShareLogBatchOffsets> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
+        let log: Vec<ShareLogBatchOffsets> =
+            (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
         let mut accepted = BTreeSet::new();
         let mut now = 0;
         let mut write = 0;
@@ -235,8 +293,10 @@ fn every_record_is_accepted_once_whatever_happens() {
             let lock = AcquisitionLock { member: Arc::from(member), until: at(now + 30) };
             let max_records = i64::try_from(1 + rng.next_below(11)).expect("small");
             let is_strict = rng.chance(1, 2);
-            let received =
-                records.acquire(&log[from..], &ShareAcquireParams { lock, is_strict, ..request(member, max_records) });
+            let received = records.acquire(
+                &log[from..],
+                &ShareAcquireParams { lock, is_strict, ..request(member, max_records) },
+            );
             write += 1;
             for AcquiredRecords { first, last, .. } in received {
                 for offset in first..=last {
@@ -245,7 +305,9 @@ fn every_record_is_accepted_once_whatever_happens() {
                     let is_acknowledged = ack_type > 0;
                     let params = ShareGroupDeliveryConfig { delivery_limit: i16::MAX, ..PARAMS };
                     if is_acknowledged
-                        && records.acknowledge(member, &acks(offset, offset, &[ack_type]), write, params).is_ok()
+                        && records
+                            .acknowledge(member, &acks(offset, offset, &[ack_type]), write, params)
+                            .is_ok()
                     {
                         assert!(ack_type != 1 || accepted.insert(offset), "{offset} twice");
                     }
@@ -253,7 +315,8 @@ fn every_record_is_accepted_once_whatever_happens() {
             }
             records.on_write_done(write, true);
             records.expire_locks(at(now), i16::MAX);
-            let reloaded = ShareInFlightRecords::load(records.to_stored().0, &records.to_stored().2, 50);
+            let reloaded =
+                ShareInFlightRecords::load(records.to_stored().0, &records.to_stored().2, 50);
             assert_eq!(reloaded.to_stored(), records.to_stored());
         }
         assert_eq!(accepted.len(), 50);

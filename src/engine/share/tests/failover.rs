@@ -9,7 +9,9 @@ use std::sync::Arc;
 /// The broker that stores the state of a share partition.
 fn state_coordinator(world: &World, number: i32) -> i32 {
     let key = SharePartitionKey::new(&Arc::from(GROUP), world.partition(TOPIC, number));
-    ShareCoordinators::coordinator_of(world.image(), &key.coordinator_key()).expect("a coordinator").0
+    ShareCoordinators::coordinator_of(world.image(), &key.coordinator_key())
+        .expect("a coordinator")
+        .0
 }
 
 /// A member accepts one record of three and releases another; then a broker crashes.
@@ -40,7 +42,10 @@ fn assert_survives_crash(victim: impl Fn(&World) -> i32) {
     let last = if is_same_leader { 3 } else { 2 };
     assert_eq!(acquired, [(0, 0, last - 1), (2, 2, last)]);
     assert_eq!(b.fetch(&mut world, 0, &[(0, 0, 1), (2, 2, 1)]), (ErrorCode::None, vec![]));
-    assert_eq!(world.stored_state(0).map(|stored| (stored.start_offset, stored.batches.len())), Some((3, 0)));
+    assert_eq!(
+        world.stored_state(0).map(|stored| (stored.start_offset, stored.batches.len())),
+        Some((3, 0))
+    );
 }
 
 #[test]
@@ -70,13 +75,18 @@ fn a_leader_that_has_a_successor_cannot_write() {
     a.join(&mut world);
     world.produce_records(0, 1);
     a.fetch(&mut world, 0, &[]);
-    let (state_epoch, known) =
-        world.stored_state(0).map(|stored| (stored.state_epoch, stored.leader_epoch)).expect("kept");
+    let (state_epoch, known) = world
+        .stored_state(0)
+        .map(|stored| (stored.state_epoch, stored.leader_epoch))
+        .expect("kept");
     let to = state_coordinator(&world, 0);
     let partition = world.partition(TOPIC, 0);
     let mut operation = |operation| {
         let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
-        match world.request_as_peer(to, FAKE_PEER, PeerRequest::ShareState(request)).expect("a response") {
+        match world
+            .request_as_peer(to, FAKE_PEER, PeerRequest::ShareState(request))
+            .expect("a response")
+        {
             PeerResponse::ShareState(response) => response.error,
             other => panic!("{other:?}"),
         }
@@ -101,13 +111,19 @@ fn a_leader_that_has_a_successor_cannot_write() {
 fn a_state_begins_when_its_coordinator_knows_the_topic() {
     use kafkarium_protocol::ids::{PartitionId, TopicId};
     use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
-    use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest};
+    use kafkarium_protocol::share_state::{
+        NO_START_OFFSET, ShareStateOperation, ShareStateRequest,
+    };
     let mut world = World::with_shares(1);
     TestShareMember::new("a").join(&mut world);
     let mut operation = |partition| {
-        let operation = ShareStateOperation::Initialize { state_epoch: 1_000, start_offset: NO_START_OFFSET };
+        let operation =
+            ShareStateOperation::Initialize { state_epoch: 1_000, start_offset: NO_START_OFFSET };
         let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
-        match world.request_as_peer(1, FAKE_PEER, PeerRequest::ShareState(request)).expect("a response") {
+        match world
+            .request_as_peer(1, FAKE_PEER, PeerRequest::ShareState(request))
+            .expect("a response")
+        {
             PeerResponse::ShareState(response) => response.error,
             other => panic!("{other:?}"),
         }

@@ -49,7 +49,8 @@ impl TestShareMember {
 
     fn heartbeat(&mut self, world: &mut World) -> ErrorCode {
         let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
-        let response = call!(world => coordinator, ShareGroupHeartbeat, 1, self.heartbeat_request());
+        let response =
+            call!(world => coordinator, ShareGroupHeartbeat, 1, self.heartbeat_request());
         if response.error_code != 0 {
             return ErrorCode::from_code(response.error_code);
         }
@@ -57,7 +58,11 @@ impl TestShareMember {
         if let Some(assignment) = response.assignment {
             let of = |topic: &m::share_group_heartbeat_response::TopicPartitions| {
                 let id = TopicId(topic.topic_id);
-                topic.partitions.iter().map(move |number| PartitionId::new(id, *number)).collect::<Vec<_>>()
+                topic
+                    .partitions
+                    .iter()
+                    .map(move |number| PartitionId::new(id, *number))
+                    .collect::<Vec<_>>()
             };
             self.assigned = assignment.topic_partitions.iter().flat_map(of).collect();
         }
@@ -77,12 +82,23 @@ impl TestShareMember {
     }
 
     /// Fetches from a partition, with acknowledgements: first and last offset, and the type.
-    fn fetch(&mut self, world: &mut World, number: i32, acks: &[(i64, i64, i8)]) -> (ErrorCode, AcquiredRanges) {
+    fn fetch(
+        &mut self,
+        world: &mut World,
+        number: i32,
+        acks: &[(i64, i64, i8)],
+    ) -> (ErrorCode, AcquiredRanges) {
         let token = self.begin_fetch(world, number, acks, 100);
         self.fetch_response(world, token)
     }
 
-    fn begin_fetch(&mut self, world: &mut World, number: i32, acks: &[(i64, i64, i8)], wait_ms: i32) -> u64 {
+    fn begin_fetch(
+        &mut self,
+        world: &mut World,
+        number: i32,
+        acks: &[(i64, i64, i8)],
+        wait_ms: i32,
+    ) -> u64 {
         let batch = |(first, last, ack_type): &(i64, i64, i8)| {
             m::share_fetch_request::AcknowledgementBatch::default()
                 .with_first_offset(*first)
@@ -104,7 +120,11 @@ impl TestShareMember {
             request.max_bytes = 0;
             FETCH_IS_RENEW_ACK.set_tagged_value(&mut request.unknown_tagged_fields, 1);
         } else {
-            request = request.with_max_wait_ms(wait_ms).with_min_bytes(1).with_max_records(100).with_batch_size(100);
+            request = request
+                .with_max_wait_ms(wait_ms)
+                .with_min_bytes(1)
+                .with_max_records(100)
+                .with_batch_size(100);
         }
         self.session_epoch += 1;
         let leader = world.leader(TOPIC, number);
@@ -113,7 +133,9 @@ impl TestShareMember {
 
     /// The result of the acknowledgements, and the acquired records.
     fn fetch_response(&mut self, world: &mut World, token: u64) -> (ErrorCode, AcquiredRanges) {
-        let Response::ShareFetch(response) = world.wait_for_response(token) else { panic!("another API") };
+        let Response::ShareFetch(response) = world.wait_for_response(token) else {
+            panic!("another API")
+        };
         if response.error_code != 0 {
             self.session_epoch = 0;
             return (ErrorCode::from_code(response.error_code), Vec::new());
@@ -124,13 +146,17 @@ impl TestShareMember {
         if partition.error_code != 0 {
             return (ErrorCode::from_code(partition.error_code), Vec::new());
         }
-        let batches = Batch::parse_all(partition.records.as_ref().expect("never null")).expect("whole batches");
+        let batches = Batch::parse_all(partition.records.as_ref().expect("never null"))
+            .expect("whole batches");
         let acquired = partition.acquired_records.iter();
         let acquired: AcquiredRanges =
             acquired.map(|of| (of.first_offset, of.last_offset, of.delivery_count)).collect();
         for (first, last, _) in &acquired {
             let has = |offset: &i64| {
-                let of = batches.iter().find(|batch| batch.header.next_offset() > *offset).expect("a batch");
+                let of = batches
+                    .iter()
+                    .find(|batch| batch.header.next_offset() > *offset)
+                    .expect("a batch");
                 records::decode(of).expect("readable").iter().any(|record| record.offset == *offset)
             };
             assert!((*first..=*last).all(|offset| has(&offset)), "what is given is sent");
@@ -151,22 +177,28 @@ impl World {
     }
 
     fn set_group_config(&mut self, name: &str, value: &str) {
-        let config =
-            configs::AlterableConfig::default().with_name(to_str_bytes(name)).with_value(Some(to_str_bytes(value)));
+        let config = configs::AlterableConfig::default()
+            .with_name(to_str_bytes(name))
+            .with_value(Some(to_str_bytes(value)));
         let resource = configs::AlterConfigsResource::default()
             .with_resource_type(32)
             .with_resource_name(to_str_bytes(GROUP))
             .with_configs(vec![config]);
         let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         let response = call!(self => 1, IncrementalAlterConfigs, 1, request);
-        assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
+        assert_eq!(
+            response.responses[0].error_code, 0,
+            "{:?}",
+            response.responses[0].error_message
+        );
         self.advance(200);
     }
 
     fn coordinator_for(&mut self, kind: i8, key: &str) -> i32 {
         for _ in 0..50 {
-            let request =
-                m::FindCoordinatorRequest::default().with_key_type(kind).with_coordinator_keys(vec![to_str_bytes(key)]);
+            let request = m::FindCoordinatorRequest::default()
+                .with_key_type(kind)
+                .with_coordinator_keys(vec![to_str_bytes(key)]);
             let broker = self.alive()[0];
             let response = call!(self => broker, FindCoordinator, 6, request);
             if response.coordinators[0].error_code == 0 {
@@ -179,13 +211,19 @@ impl World {
 
     /// Writes a batch with this many records.
     fn produce_records(&mut self, number: i32, count: usize) {
-        let builder = (0..count).fold(BatchBuilder::new(), |builder, _| builder.with_keyless_record(1, b"v"));
+        let builder =
+            (0..count).fold(BatchBuilder::new(), |builder, _| builder.with_keyless_record(1, b"v"));
         let batch = builder.build().expect("a batch").to_bytes();
-        let data = m::produce_request::PartitionProduceData::default().with_index(number).with_records(Some(batch));
+        let data = m::produce_request::PartitionProduceData::default()
+            .with_index(number)
+            .with_records(Some(batch));
         let data = m::produce_request::TopicProduceData::default()
             .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_data(vec![data]);
-        let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(5_000).with_topic_data(vec![data]);
+        let request = m::ProduceRequest::default()
+            .with_acks(-1)
+            .with_timeout_ms(5_000)
+            .with_topic_data(vec![data]);
         let leader = self.leader(TOPIC, number);
         let response = call!(self => leader, Produce, 9, request);
         assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
@@ -200,7 +238,10 @@ fn members_share_a_partition_and_each_record_goes_to_one_of_them() {
     a.join(&mut world);
     assert_eq!(a.assigned.len(), 2);
     b.join(&mut world);
-    assert_eq!((a.heartbeat(&mut world), a.assigned.len(), b.assigned.len()), (ErrorCode::None, 1, 1));
+    assert_eq!(
+        (a.heartbeat(&mut world), a.assigned.len(), b.assigned.len()),
+        (ErrorCode::None, 1, 1)
+    );
     world.produce_records(0, 3);
     world.produce_records(0, 2);
     assert_eq!(a.fetch(&mut world, 0, &[]), (ErrorCode::None, vec![(0, 4, 1)]));
@@ -254,7 +295,8 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
         .with_first_offset(0)
         .with_last_offset(0)
         .with_acknowledge_types(vec![1]);
-    let topic = m::share_acknowledge_request::AcknowledgePartition::default().with_acknowledgement_batches(vec![topic]);
+    let topic = m::share_acknowledge_request::AcknowledgePartition::default()
+        .with_acknowledgement_batches(vec![topic]);
     let topic = m::share_acknowledge_request::AcknowledgeTopic::default()
         .with_topic_id(world.partition(TOPIC, 0).topic.0)
         .with_partitions(vec![topic]);
@@ -265,7 +307,10 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
         .with_topics(vec![topic]);
     let response = call!(world => 1, ShareAcknowledge, 2, last);
     assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
-    assert_eq!(kafkarium_protocol::newer_versions::LOCK_TIMEOUT.get(&response.unknown_tagged_fields), 5_000);
+    assert_eq!(
+        kafkarium_protocol::newer_versions::LOCK_TIMEOUT.get(&response.unknown_tagged_fields),
+        5_000
+    );
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(1, 1, 2)], "delivered in vain");
 }
 
@@ -304,7 +349,8 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
         (listed.group_type.as_str(), listed.group_state.as_str(), response.groups.len()),
         ("share", "Stable", 1)
     );
-    let describe = m::ShareGroupDescribeRequest::default().with_group_ids(vec![m::GroupId(to_str_bytes(GROUP))]);
+    let describe = m::ShareGroupDescribeRequest::default()
+        .with_group_ids(vec![m::GroupId(to_str_bytes(GROUP))]);
     let response = call!(world => 1, ShareGroupDescribe, 1, describe);
     let member = &response.groups[0].members[0];
     assert_eq!((member.member_id.as_str(), member.member_epoch), ("a", a.epoch));
@@ -328,22 +374,29 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
 
 impl World {
     fn begin_delete_group(&mut self) -> u64 {
-        let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![m::GroupId(to_str_bytes(GROUP))]);
+        let delete = m::DeleteGroupsRequest::default()
+            .with_groups_names(vec![m::GroupId(to_str_bytes(GROUP))]);
         let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
         self.send_to(coordinator, 2, Request::DeleteGroups(delete))
     }
 
     fn delete_group(&mut self) -> ErrorCode {
         let token = self.begin_delete_group();
-        let Response::DeleteGroups(response) = self.wait_for_response(token) else { panic!("another API") };
+        let Response::DeleteGroups(response) = self.wait_for_response(token) else {
+            panic!("another API")
+        };
         ErrorCode::from_code(response.results[0].error_code)
     }
 
     /// The stored state of a partition.
     fn stored_state(&self, number: i32) -> Option<crate::share::record::StoredShareState> {
-        let key = crate::share::SharePartitionKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
+        let key =
+            crate::share::SharePartitionKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
         let of = |id: i32| {
-            self.process(id).share_coordinators().shards().find_map(|shard| shard.states().get(&key).cloned())
+            self.process(id)
+                .share_coordinators()
+                .shards()
+                .find_map(|shard| shard.states().get(&key).cloned())
         };
         self.alive().into_iter().find_map(of)
     }
@@ -355,14 +408,17 @@ fn a_member_beyond_its_quota_gets_its_records_and_a_throttle_time() {
     let mut world = World::with_shares(3);
     let mut a = TestShareMember::new("a");
     a.join(&mut world);
-    let entity = EntityData::default().with_entity_type(to_str_bytes("client-id")).with_entity_name(None);
+    let entity =
+        EntityData::default().with_entity_type(to_str_bytes("client-id")).with_entity_name(None);
     let op = OpData::default().with_key(to_str_bytes("consumer_byte_rate")).with_value(10.0);
     let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
     call!(world => 1, AlterClientQuotas, 1, m::AlterClientQuotasRequest::default().with_entries(vec![entry]));
     world.advance(200);
     world.produce_records(0, 50);
     let token = a.begin_fetch(&mut world, 0, &[], 1_000);
-    let Response::ShareFetch(response) = world.wait_for_response(token) else { panic!("another API") };
+    let Response::ShareFetch(response) = world.wait_for_response(token) else {
+        panic!("another API")
+    };
     assert_eq!(response.responses[0].partitions[0].acquired_records[0].last_offset, 49);
     assert!(response.throttle_time_ms > 10_000, "{}", response.throttle_time_ms);
 }

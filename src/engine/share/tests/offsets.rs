@@ -27,12 +27,14 @@ impl World {
     }
 
     fn begin_set_offset(&mut self, number: i32, offset: i64) -> u64 {
-        let partition = m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestPartition::default()
-            .with_partition_index(number)
-            .with_start_offset(offset);
-        let topic = m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic::default()
-            .with_topic_name(m::TopicName(to_str_bytes(TOPIC)))
-            .with_partitions(vec![partition]);
+        let partition =
+            m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestPartition::default()
+                .with_partition_index(number)
+                .with_start_offset(offset);
+        let topic =
+            m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic::default()
+                .with_topic_name(m::TopicName(to_str_bytes(TOPIC)))
+                .with_partitions(vec![partition]);
         let request = m::AlterShareGroupOffsetsRequest::default()
             .with_group_id(m::GroupId(to_str_bytes(GROUP)))
             .with_topics(vec![topic]);
@@ -42,8 +44,13 @@ impl World {
 
     fn set_offset(&mut self, number: i32, offset: i64) -> ErrorCode {
         let token = self.begin_set_offset(number, offset);
-        let Response::AlterShareGroupOffsets(response) = self.wait_for_response(token) else { panic!("another API") };
-        let error = response.responses.first().map_or(response.error_code, |topic| topic.partitions[0].error_code);
+        let Response::AlterShareGroupOffsets(response) = self.wait_for_response(token) else {
+            panic!("another API")
+        };
+        let error = response
+            .responses
+            .first()
+            .map_or(response.error_code, |topic| topic.partitions[0].error_code);
         ErrorCode::from_code(error)
     }
 }
@@ -80,7 +87,8 @@ fn the_lag_is_known_where_the_coordinator_has_no_replica() {
     let mut world = World::with_shares(5);
     let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
     let others = (1..=5).filter(|id| *id != coordinator).take(3).map(m::BrokerId).collect();
-    let moved = m::alter_partition_reassignments_request::ReassignablePartition::default().with_replicas(Some(others));
+    let moved = m::alter_partition_reassignments_request::ReassignablePartition::default()
+        .with_replicas(Some(others));
     let topic = m::alter_partition_reassignments_request::ReassignableTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![moved]);
@@ -112,8 +120,9 @@ fn offsets_are_described_set_and_deleted() {
     b.join(&mut world);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(2, 3, 1)]);
     leave(&mut world, b);
-    let topic = m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic::default()
-        .with_topic_name(m::TopicName(to_str_bytes(TOPIC)));
+    let topic =
+        m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(m::TopicName(to_str_bytes(TOPIC)));
     let request = m::DeleteShareGroupOffsetsRequest::default()
         .with_group_id(m::GroupId(to_str_bytes(GROUP)))
         .with_topics(vec![topic]);
@@ -143,9 +152,13 @@ fn a_coordinator_that_cannot_commit_changes_no_state() {
     let token = world.begin_set_offset(0, 0);
     let deletion = world.begin_delete_group();
     world.advance(6_000);
-    let Response::AlterShareGroupOffsets(response) = world.wait_for_response(token) else { panic!("another API") };
+    let Response::AlterShareGroupOffsets(response) = world.wait_for_response(token) else {
+        panic!("another API")
+    };
     assert_ne!(response.responses[0].partitions[0].error_code, 0);
-    let Response::DeleteGroups(response) = world.wait_for_response(deletion) else { panic!("another API") };
+    let Response::DeleteGroups(response) = world.wait_for_response(deletion) else {
+        panic!("another API")
+    };
     assert_ne!(response.results[0].error_code, 0);
     others.iter().for_each(|id| world.start(*id));
     world.advance(10_000);

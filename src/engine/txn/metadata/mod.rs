@@ -202,7 +202,9 @@ impl TransactionMetadata {
             TransactionStatus::Ongoing => {
                 self.prepare_fencing_abort(now_ms, next_id).map(InitProducerOutcome::AbortFirst)
             }
-            TransactionStatus::Empty | TransactionStatus::CompleteAbort | TransactionStatus::CompleteCommit => {
+            TransactionStatus::Empty
+            | TransactionStatus::CompleteAbort
+            | TransactionStatus::CompleteCommit => {
                 let is_last = init.expected.is_none_or(|(_, epoch)| epoch == self.producer_epoch);
                 let ready = TransactionMetadata {
                     timeout_ms: init.timeout_ms,
@@ -218,12 +220,20 @@ impl TransactionMetadata {
                         producer_id: allocate_producer_id(next_id)?,
                         previous_producer_id: self.producer_id,
                         producer_epoch: 0,
-                        last_producer_epoch: if init.expected.is_some() { self.producer_epoch } else { NO_EPOCH },
+                        last_producer_epoch: if init.expected.is_some() {
+                            self.producer_epoch
+                        } else {
+                            NO_EPOCH
+                        },
                         ..ready
                     }));
                 }
                 let (producer_epoch, last_producer_epoch) = self.next_epoch(init.expected)?;
-                Ok(InitProducerOutcome::Ready(TransactionMetadata { producer_epoch, last_producer_epoch, ..ready }))
+                Ok(InitProducerOutcome::Ready(TransactionMetadata {
+                    producer_epoch,
+                    last_producer_epoch,
+                    ..ready
+                }))
             }
         }
     }
@@ -237,7 +247,9 @@ impl TransactionMetadata {
                 Ok((bumped, self.producer_epoch))
             }
             // The client repeats a request whose response was lost.
-            Some((_, epoch)) if epoch == self.last_producer_epoch => Ok((self.producer_epoch, epoch)),
+            Some((_, epoch)) if epoch == self.last_producer_epoch => {
+                Ok((self.producer_epoch, epoch))
+            }
             Some(_) => Err(ErrorCode::ProducerFenced),
         }
     }
@@ -335,7 +347,11 @@ impl TransactionMetadata {
         partition: &TopicPartition,
     ) -> Result<(), ErrorCode> {
         self.check_producer(producer_id, producer_epoch)?;
-        if self.partitions.contains(partition) { Ok(()) } else { Err(ErrorCode::TransactionAbortable) }
+        if self.partitions.contains(partition) {
+            Ok(())
+        } else {
+            Err(ErrorCode::TransactionAbortable)
+        }
     }
 
     /// Ends the client's transaction. With version 2 the request can be repeated, and an abort is valid without a
@@ -365,12 +381,11 @@ impl TransactionMetadata {
             return Err(ErrorCode::ProducerFenced);
         }
         match (self.status, end.commits) {
-            (TransactionStatus::Ongoing, commits) => {
-                self.prepare_end(commits, end.client_version, now_ms, &mut || None).map(EndTxnOutcome::Prepare)
-            }
-            (TransactionStatus::CompleteCommit, true) | (TransactionStatus::CompleteAbort, false) => {
-                Ok(EndTxnOutcome::AlreadyEnded)
-            }
+            (TransactionStatus::Ongoing, commits) => self
+                .prepare_end(commits, end.client_version, now_ms, &mut || None)
+                .map(EndTxnOutcome::Prepare),
+            (TransactionStatus::CompleteCommit, true)
+            | (TransactionStatus::CompleteAbort, false) => Ok(EndTxnOutcome::AlreadyEnded),
             (TransactionStatus::PrepareCommit, true) | (TransactionStatus::PrepareAbort, false) => {
                 Err(ErrorCode::ConcurrentTransactions)
             }
@@ -400,17 +415,22 @@ impl TransactionMetadata {
             return Err(ErrorCode::ProducerFenced);
         }
         match (self.status, end.commits) {
-            (Ongoing, commits) => {
-                self.prepare_end(commits, end.client_version, now_ms, next_id).map(EndTxnOutcome::Prepare)
+            (Ongoing, commits) => self
+                .prepare_end(commits, end.client_version, now_ms, next_id)
+                .map(EndTxnOutcome::Prepare),
+            (CompleteCommit, true) | (CompleteAbort, false) if is_retry => {
+                Ok(EndTxnOutcome::AlreadyEnded)
             }
-            (CompleteCommit, true) | (CompleteAbort, false) if is_retry => Ok(EndTxnOutcome::AlreadyEnded),
             (CompleteCommit, false) if is_retry => Err(ErrorCode::InvalidTxnState),
             // Only the coordinator can have aborted it, after its timeout (KAFKA-20785). Its client can initialize again.
             (CompleteAbort, true) if is_retry => Err(ErrorCode::ProducerFenced),
             // There is no transaction: the abort raises the epoch, so that late requests cannot join the next one.
             (CompleteCommit | CompleteAbort | Empty, false) => {
                 let prepared = self.prepare_end(false, end.client_version, now_ms, next_id)?;
-                Ok(EndTxnOutcome::Prepare(TransactionMetadata { started_at_ms: now_ms, ..prepared }))
+                Ok(EndTxnOutcome::Prepare(TransactionMetadata {
+                    started_at_ms: now_ms,
+                    ..prepared
+                }))
             }
             _ => Err(ErrorCode::InvalidTxnState),
         }
@@ -425,12 +445,20 @@ impl TransactionMetadata {
         next_id: ProducerIdSource,
     ) -> Result<TransactionMetadata, ErrorCode> {
         let bumps = client_version >= EPOCH_BUMP_VERSION;
-        let status = if commits { TransactionStatus::PrepareCommit } else { TransactionStatus::PrepareAbort };
+        let status = if commits {
+            TransactionStatus::PrepareCommit
+        } else {
+            TransactionStatus::PrepareAbort
+        };
         let is_rotated = bumps && is_epoch_exhausted(self.producer_epoch);
         Ok(TransactionMetadata {
             status,
             next_producer_id: if is_rotated { allocate_producer_id(next_id)? } else { NO_PRODUCER },
-            producer_epoch: if bumps { self.producer_epoch.saturating_add(1) } else { self.producer_epoch },
+            producer_epoch: if bumps {
+                self.producer_epoch.saturating_add(1)
+            } else {
+                self.producer_epoch
+            },
             last_producer_epoch: if bumps { self.producer_epoch } else { self.last_producer_epoch },
             updated_at_ms: now_ms,
             client_version,
@@ -453,7 +481,11 @@ impl TransactionMetadata {
         TransactionMetadata {
             producer_id,
             producer_epoch,
-            previous_producer_id: if is_rotated { self.producer_id } else { self.previous_producer_id },
+            previous_producer_id: if is_rotated {
+                self.producer_id
+            } else {
+                self.previous_producer_id
+            },
             next_producer_id: NO_PRODUCER,
             status,
             partitions: BTreeSet::new(),

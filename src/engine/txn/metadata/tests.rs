@@ -40,7 +40,8 @@ fn each_incarnation_of_a_producer_has_its_own_epoch() {
         panic!("a new producer begins at once")
     };
     assert_eq!((first.producer_epoch, first.status), (0, TransactionStatus::Empty));
-    let Ok(InitProducerOutcome::Ready(second)) = first.init_producer(init(None), NOW, &mut no_id) else {
+    let Ok(InitProducerOutcome::Ready(second)) = first.init_producer(init(None), NOW, &mut no_id)
+    else {
         panic!("ready")
     };
     assert_eq!(second.producer_epoch, 1);
@@ -51,28 +52,44 @@ fn each_incarnation_of_a_producer_has_its_own_epoch() {
 
 #[test]
 fn a_producer_that_sends_its_epoch_may_retry_and_a_zombie_may_not() {
-    let Ok(InitProducerOutcome::Ready(bumped)) = ready_state(4).init_producer(init(Some((7, 4))), NOW, &mut no_id)
+    let Ok(InitProducerOutcome::Ready(bumped)) =
+        ready_state(4).init_producer(init(Some((7, 4))), NOW, &mut no_id)
     else {
         panic!("ready")
     };
     assert_eq!((bumped.producer_epoch, bumped.last_producer_epoch), (5, 4));
-    let Ok(InitProducerOutcome::Ready(again)) = bumped.init_producer(init(Some((7, 4))), NOW, &mut no_id) else {
+    let Ok(InitProducerOutcome::Ready(again)) =
+        bumped.init_producer(init(Some((7, 4))), NOW, &mut no_id)
+    else {
         panic!("ready")
     };
     assert_eq!(again.producer_epoch, 5, "the response was lost; nothing is bumped twice");
-    assert_eq!(bumped.init_producer(init(Some((7, 3))), NOW, &mut no_id), Err(ErrorCode::ProducerFenced));
-    assert_eq!(bumped.init_producer(init(Some((8, 5))), NOW, &mut no_id), Err(ErrorCode::ProducerFenced));
+    assert_eq!(
+        bumped.init_producer(init(Some((7, 3))), NOW, &mut no_id),
+        Err(ErrorCode::ProducerFenced)
+    );
+    assert_eq!(
+        bumped.init_producer(init(Some((8, 5))), NOW, &mut no_id),
+        Err(ErrorCode::ProducerFenced)
+    );
 }
 
 #[test]
 fn an_open_transaction_is_aborted_before_its_id_is_initialized_again() {
-    let Ok(InitProducerOutcome::AbortFirst(fenced)) = open_state(2).init_producer(init(None), NOW, &mut no_id) else {
+    let Ok(InitProducerOutcome::AbortFirst(fenced)) =
+        open_state(2).init_producer(init(None), NOW, &mut no_id)
+    else {
         panic!("fenced")
     };
     assert_eq!((fenced.status, fenced.producer_epoch), (TransactionStatus::PrepareAbort, 3));
     assert_eq!(fenced.partitions, BTreeSet::from([partition(0)]), "where markers go");
-    assert_eq!(fenced.init_producer(init(None), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
-    let Ok(InitProducerOutcome::Ready(next)) = fenced.complete(NOW).init_producer(init(None), NOW, &mut no_id) else {
+    assert_eq!(
+        fenced.init_producer(init(None), NOW, &mut no_id),
+        Err(ErrorCode::ConcurrentTransactions)
+    );
+    let Ok(InitProducerOutcome::Ready(next)) =
+        fenced.complete(NOW).init_producer(init(None), NOW, &mut no_id)
+    else {
         panic!("ready")
     };
     assert_eq!(next.producer_epoch, 4);
@@ -81,22 +98,42 @@ fn an_open_transaction_is_aborted_before_its_id_is_initialized_again() {
 #[test]
 fn used_up_epochs_lead_to_another_producer_id() {
     let last = i16::MAX - 1;
-    assert_eq!(ready_state(last).init_producer(init(None), NOW, &mut no_id), Err(ErrorCode::CoordinatorLoadInProgress));
-    let Ok(InitProducerOutcome::Ready(next)) = ready_state(last).init_producer(init(None), NOW, &mut || Some(9)) else {
+    assert_eq!(
+        ready_state(last).init_producer(init(None), NOW, &mut no_id),
+        Err(ErrorCode::CoordinatorLoadInProgress)
+    );
+    let Ok(InitProducerOutcome::Ready(next)) =
+        ready_state(last).init_producer(init(None), NOW, &mut || Some(9))
+    else {
         panic!("ready")
     };
     assert_eq!((next.producer_id, next.previous_producer_id, next.producer_epoch), (9, 7, 0));
-    let Ok(EndTxnOutcome::Prepare(prepared)) = open_state(last).end_txn(end(last, true, 2), NOW, &mut || Some(9))
+    let Ok(EndTxnOutcome::Prepare(prepared)) =
+        open_state(last).end_txn(end(last, true, 2), NOW, &mut || Some(9))
     else {
         panic!("ends")
     };
-    assert_eq!((prepared.producer_id, prepared.producer_epoch), (7, i16::MAX), "markers are the old producer's");
+    assert_eq!(
+        (prepared.producer_id, prepared.producer_epoch),
+        (7, i16::MAX),
+        "markers are the old producer's"
+    );
     assert_eq!(prepared.next_id_and_epoch(), (9, 0));
     let next = prepared.add_partitions((9, 0), &BTreeSet::from([partition(1)]), 2, NOW);
-    assert_eq!(next, Err(ErrorCode::ConcurrentTransactions), "it is the new producer's, but not yet");
-    assert_eq!(prepared.init_producer(init(Some((9, 0))), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
+    assert_eq!(
+        next,
+        Err(ErrorCode::ConcurrentTransactions),
+        "it is the new producer's, but not yet"
+    );
+    assert_eq!(
+        prepared.init_producer(init(Some((9, 0))), NOW, &mut no_id),
+        Err(ErrorCode::ConcurrentTransactions)
+    );
     let complete = prepared.complete(NOW);
-    assert_eq!((complete.producer_id, complete.producer_epoch, complete.previous_producer_id), (9, 0, 7));
+    assert_eq!(
+        (complete.producer_id, complete.producer_epoch, complete.previous_producer_id),
+        (9, 0, 7)
+    );
     assert_eq!(
         complete.end_txn(end(last, true, 2), NOW, &mut no_id),
         Ok(EndTxnOutcome::AlreadyEnded),
@@ -106,17 +143,28 @@ fn used_up_epochs_lead_to_another_producer_id() {
 
 #[test]
 fn version_one_ends_once_and_only_as_it_was_decided() {
-    let Ok(EndTxnOutcome::Prepare(prepared)) = open_state(0).end_txn(end(0, true, 0), NOW, &mut no_id) else {
+    let Ok(EndTxnOutcome::Prepare(prepared)) =
+        open_state(0).end_txn(end(0, true, 0), NOW, &mut no_id)
+    else {
         panic!("ends")
     };
     assert_eq!((prepared.status, prepared.producer_epoch), (TransactionStatus::PrepareCommit, 0));
-    assert_eq!(prepared.end_txn(end(0, true, 0), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
-    assert_eq!(prepared.end_txn(end(0, false, 0), NOW, &mut no_id), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(
+        prepared.end_txn(end(0, true, 0), NOW, &mut no_id),
+        Err(ErrorCode::ConcurrentTransactions)
+    );
+    assert_eq!(
+        prepared.end_txn(end(0, false, 0), NOW, &mut no_id),
+        Err(ErrorCode::InvalidTxnState)
+    );
     let more = prepared.add_partitions((7, 0), &BTreeSet::from([partition(1)]), 0, NOW);
     assert_eq!(more, Err(ErrorCode::ConcurrentTransactions));
     let complete = prepared.complete(NOW);
     assert_eq!(complete.end_txn(end(0, true, 0), NOW, &mut no_id), Ok(EndTxnOutcome::AlreadyEnded));
-    assert_eq!(complete.end_txn(end(0, false, 0), NOW, &mut no_id), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(
+        complete.end_txn(end(0, false, 0), NOW, &mut no_id),
+        Err(ErrorCode::InvalidTxnState)
+    );
     assert_eq!(
         ready_state(0).end_txn(end(0, false, 0), NOW, &mut no_id),
         Err(ErrorCode::InvalidTxnState),
@@ -127,30 +175,56 @@ fn version_one_ends_once_and_only_as_it_was_decided() {
 /// The table of KIP-890 for repeated ends, and for ends without a transaction.
 #[test]
 fn version_two_bumps_at_each_end_and_knows_a_repetition() {
-    let Ok(EndTxnOutcome::Prepare(prepared)) = open_state(0).end_txn(end(0, true, 2), NOW, &mut no_id) else {
+    let Ok(EndTxnOutcome::Prepare(prepared)) =
+        open_state(0).end_txn(end(0, true, 2), NOW, &mut no_id)
+    else {
         panic!("ends")
     };
-    assert_eq!((prepared.status, prepared.next_id_and_epoch()), (TransactionStatus::PrepareCommit, (7, 1)));
-    assert_eq!(prepared.end_txn(end(0, true, 2), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
+    assert_eq!(
+        (prepared.status, prepared.next_id_and_epoch()),
+        (TransactionStatus::PrepareCommit, (7, 1))
+    );
+    assert_eq!(
+        prepared.end_txn(end(0, true, 2), NOW, &mut no_id),
+        Err(ErrorCode::ConcurrentTransactions)
+    );
     // It already has its next epoch, and ends a transaction that it has not started.
-    assert_eq!(prepared.end_txn(end(1, false, 2), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
+    assert_eq!(
+        prepared.end_txn(end(1, false, 2), NOW, &mut no_id),
+        Err(ErrorCode::ConcurrentTransactions)
+    );
     let more = prepared.add_partitions((7, 1), &BTreeSet::from([partition(1)]), 2, NOW);
     assert_eq!(more, Err(ErrorCode::ConcurrentTransactions));
     let committed = prepared.complete(NOW);
-    let aborted = TransactionMetadata { status: TransactionStatus::CompleteAbort, ..committed.clone() };
+    let aborted =
+        TransactionMetadata { status: TransactionStatus::CompleteAbort, ..committed.clone() };
     let empty = TransactionMetadata { status: TransactionStatus::Empty, ..committed.clone() };
     let bumps = |state: &TransactionMetadata, epoch: i16| {
-        let Ok(EndTxnOutcome::Prepare(next)) = state.end_txn(end(epoch, false, 2), NOW, &mut no_id) else {
+        let Ok(EndTxnOutcome::Prepare(next)) = state.end_txn(end(epoch, false, 2), NOW, &mut no_id)
+        else {
             return None;
         };
         Some((next.status, next.producer_epoch))
     };
-    assert_eq!(committed.end_txn(end(0, true, 2), NOW, &mut no_id), Ok(EndTxnOutcome::AlreadyEnded));
-    assert_eq!(committed.end_txn(end(0, false, 2), NOW, &mut no_id), Err(ErrorCode::InvalidTxnState));
-    assert_eq!(committed.end_txn(end(1, true, 2), NOW, &mut no_id), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(
+        committed.end_txn(end(0, true, 2), NOW, &mut no_id),
+        Ok(EndTxnOutcome::AlreadyEnded)
+    );
+    assert_eq!(
+        committed.end_txn(end(0, false, 2), NOW, &mut no_id),
+        Err(ErrorCode::InvalidTxnState)
+    );
+    assert_eq!(
+        committed.end_txn(end(1, true, 2), NOW, &mut no_id),
+        Err(ErrorCode::InvalidTxnState)
+    );
     assert_eq!(bumps(&committed, 1), Some((TransactionStatus::PrepareAbort, 2)));
     assert_eq!(aborted.end_txn(end(0, false, 2), NOW, &mut no_id), Ok(EndTxnOutcome::AlreadyEnded));
-    assert_eq!(aborted.end_txn(end(0, true, 2), NOW, &mut no_id), Err(ErrorCode::ProducerFenced), "it took too long");
+    assert_eq!(
+        aborted.end_txn(end(0, true, 2), NOW, &mut no_id),
+        Err(ErrorCode::ProducerFenced),
+        "it took too long"
+    );
     assert_eq!(aborted.end_txn(end(1, true, 2), NOW, &mut no_id), Err(ErrorCode::InvalidTxnState));
     assert_eq!(bumps(&aborted, 1), Some((TransactionStatus::PrepareAbort, 2)));
     assert_eq!(empty.end_txn(end(0, false, 2), NOW, &mut no_id), Err(ErrorCode::ProducerFenced));
@@ -163,12 +237,17 @@ fn partitions_are_added_once_and_verified_one_by_one() {
     let state = open_state(0);
     assert_eq!((state.started_at_ms, state.status), (NOW, TransactionStatus::Ongoing));
     assert_eq!(state.add_partitions((7, 0), &BTreeSet::from([partition(0)]), 0, NOW + 5), Ok(None));
-    let more =
-        state.add_partitions((7, 0), &BTreeSet::from([partition(1)]), 0, NOW + 5).expect("it may").expect("one more");
+    let more = state
+        .add_partitions((7, 0), &BTreeSet::from([partition(1)]), 0, NOW + 5)
+        .expect("it may")
+        .expect("one more");
     assert_eq!((more.started_at_ms, more.partitions.len()), (NOW, 2));
     assert_eq!(state.verify_partition((7, 0), &partition(0)), Ok(()));
     assert_eq!(state.verify_partition((7, 0), &partition(1)), Err(ErrorCode::TransactionAbortable));
-    assert_eq!(state.verify_partition((8, 0), &partition(0)), Err(ErrorCode::InvalidProducerIdMapping));
+    assert_eq!(
+        state.verify_partition((8, 0), &partition(0)),
+        Err(ErrorCode::InvalidProducerIdMapping)
+    );
 }
 
 #[test]

@@ -5,7 +5,11 @@ use kafkarium_protocol::peer::{PeerRequest, PeerResponse, TxnMarker, WriteTxnMar
 
 /// The state of all transactional ids on their coordinators.
 fn states(world: &World) -> Vec<crate::txn::snapshot::TransactionalIdSnapshot> {
-    world.alive().into_iter().flat_map(|id| world.process(id).transaction_coordinators().snapshot()).collect()
+    world
+        .alive()
+        .into_iter()
+        .flat_map(|id| world.process(id).transaction_coordinators().snapshot())
+        .collect()
 }
 
 #[test]
@@ -46,14 +50,19 @@ fn the_next_coordinator_finishes_what_was_decided() {
         assert_eq!(response.error_code, 0);
         assert!(world.status().is_prepared());
         // A partition that the coordinator leads gets its marker from both coordinators.
-        let ends = [0, 1].map(|partition| (partition, 2 + i64::from(world.leader(TOPIC, partition) == coordinator)));
+        let ends = [0, 1].map(|partition| {
+            (partition, 2 + i64::from(world.leader(TOPIC, partition) == coordinator))
+        });
         world.kill(coordinator);
         world.fixture.lose_markers = false;
         world.advance(1_500);
         world.wait_for_markers();
         let expected: &[&str] = if commits { &["a"] } else { &[] };
         for (partition, end) in ends {
-            assert_eq!(world.read_committed(partition), (end, expected.iter().map(ToString::to_string).collect()));
+            assert_eq!(
+                world.read_committed(partition),
+                (end, expected.iter().map(ToString::to_string).collect())
+            );
         }
     }
 }
@@ -63,7 +72,10 @@ fn markers_reach_a_partition_whose_leader_was_dead_when_the_transaction_ended() 
     let mut world = World::new(3);
     let producer = world.init();
     let coordinator = world.coordinator();
-    let partition = [0, 1].into_iter().find(|number| world.leader(TOPIC, *number) != coordinator).expect("one of two");
+    let partition = [0, 1]
+        .into_iter()
+        .find(|number| world.leader(TOPIC, *number) != coordinator)
+        .expect("one of two");
     assert_eq!(world.produce(12, producer, partition, 0, "a"), ErrorCode::None);
     let leader = world.leader(TOPIC, partition);
     world.kill(leader);
@@ -73,7 +85,8 @@ fn markers_reach_a_partition_whose_leader_was_dead_when_the_transaction_ended() 
     assert_eq!(world.read_committed(partition), (2, vec!["a".to_owned()]));
     world.start(leader);
     world.advance(2_000);
-    let dead = world.alive().into_iter().find(|id| *id != leader && *id != coordinator).expect("three");
+    let dead =
+        world.alive().into_iter().find(|id| *id != leader && *id != coordinator).expect("three");
     world.kill(dead);
     world.advance(1_500);
     assert_eq!(world.read_committed(partition).1, ["a"]);
@@ -90,8 +103,9 @@ fn read_committed_gets_the_end_offset_while_a_transaction_of_an_older_epoch_is_o
     world.advance(1_500);
     let leader = world.leader(TOPIC, 0);
     assert!(leader != dead);
-    let latest =
-        m::list_offsets_request::ListOffsetsPartition::default().with_timestamp(-1).with_current_leader_epoch(-1);
+    let latest = m::list_offsets_request::ListOffsetsPartition::default()
+        .with_timestamp(-1)
+        .with_current_leader_epoch(-1);
     let topic = m::list_offsets_request::ListOffsetsTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![latest]);
@@ -172,17 +186,29 @@ fn a_marker_that_comes_late_or_twice_ends_nothing_of_the_next_transaction() {
     let write = |world: &mut World| {
         let markers = vec![marker.clone()];
         match world
-            .request_as_peer(1, FAKE_PEER, PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers }))
+            .request_as_peer(
+                1,
+                FAKE_PEER,
+                PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers }),
+            )
             .expect("a response")
         {
             PeerResponse::WriteTxnMarkers(response) => response.results[0][0],
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(write(&mut world), ErrorCode::None, "nothing is open: a coordinator that lost the response");
+    assert_eq!(
+        write(&mut world),
+        ErrorCode::None,
+        "nothing is open: a coordinator that lost the response"
+    );
     assert_eq!(world.produce(12, second, 0, 0, "b"), ErrorCode::None);
     assert_eq!(write(&mut world), ErrorCode::InvalidProducerEpoch);
-    assert_eq!(world.read_committed(0), (3, vec!["a".to_owned()]), "the second is open, and stays so");
+    assert_eq!(
+        world.read_committed(0),
+        (3, vec!["a".to_owned()]),
+        "the second is open, and stays so"
+    );
     assert_eq!(world.end_txn(5, second, false).0, ErrorCode::None);
     world.wait_for_markers();
     assert_eq!(world.read_committed(0), (5, vec!["a".to_owned()]));

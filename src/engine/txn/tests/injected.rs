@@ -17,8 +17,12 @@ fn open_transaction() -> (World, ProducerIdAndEpoch, i32) {
 
 #[test]
 fn a_fencing_error_of_any_api_aborts_the_transaction() {
-    use ApiKey::{AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, InitProducerId, Produce, TxnOffsetCommit};
-    for api in [Produce, TxnOffsetCommit, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, InitProducerId] {
+    use ApiKey::{
+        AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, InitProducerId, Produce, TxnOffsetCommit,
+    };
+    for api in
+        [Produce, TxnOffsetCommit, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, InitProducerId]
+    {
         for injected in [ProducerFenced, InvalidProducerEpoch] {
             let (mut world, producer, partition) = open_transaction();
             world.fail_next(api, injected);
@@ -30,7 +34,11 @@ fn a_fencing_error_of_any_api_aborts_the_transaction() {
                 EndTxn => world.end_txn(5, producer, true).0,
                 _ => world.try_init_producer(Some(producer)).expect_err("the injected error"),
             };
-            assert_eq!((returned, world.status()), (injected, TransactionStatus::CompleteAbort), "{api:?}");
+            assert_eq!(
+                (returned, world.status()),
+                (injected, TransactionStatus::CompleteAbort),
+                "{api:?}"
+            );
             assert_eq!(world.read_committed(partition), (2, vec![]));
             assert_eq!(world.end_txn(5, producer, true).0, ProducerFenced);
             assert_eq!(world.try_init_producer(Some(producer)).is_ok(), injected != ProducerFenced);
@@ -49,7 +57,11 @@ fn a_producer_without_a_transaction_is_fenced_and_its_successor_is_not() {
         let new = world.init();
         assert_eq!(world.produce(12, new, 0, 0, "c"), ErrorCode::None);
         world.fail_next(ApiKey::EndTxn, injected);
-        assert_eq!(world.end_txn(1, old, true).0, InvalidProducerEpoch, "the only code of this version");
+        assert_eq!(
+            world.end_txn(1, old, true).0,
+            InvalidProducerEpoch,
+            "the only code of this version"
+        );
         assert_eq!(world.end_txn(5, new, true).0, ErrorCode::None);
     }
 }

@@ -41,7 +41,8 @@ impl World {
     fn coordinator(&mut self) -> i32 {
         for _ in 0..100 {
             let any = self.alive()[0];
-            let find = m::FindCoordinatorRequest::default().with_key(to_str_bytes(ID)).with_key_type(1);
+            let find =
+                m::FindCoordinatorRequest::default().with_key(to_str_bytes(ID)).with_key_type(1);
             let found = call!(self => any, FindCoordinator, 3, find);
             let known = coordinator_of(self.image(), ID).map(|broker| broker.0);
             if found.error_code == 0 && known.is_some_and(|known| self.alive().contains(&known)) {
@@ -52,7 +53,10 @@ impl World {
         panic!("no coordinator");
     }
 
-    fn try_init_producer(&mut self, expected: Option<ProducerIdAndEpoch>) -> Result<ProducerIdAndEpoch, ErrorCode> {
+    fn try_init_producer(
+        &mut self,
+        expected: Option<ProducerIdAndEpoch>,
+    ) -> Result<ProducerIdAndEpoch, ErrorCode> {
         let coordinator = self.coordinator();
         let current = expected.unwrap_or(ProducerIdAndEpoch { id: -1, epoch: -1 });
         let init = m::InitProducerIdRequest::default()
@@ -62,7 +66,10 @@ impl World {
             .with_producer_epoch(current.epoch);
         let response = call!(self => coordinator, InitProducerId, 4, init);
         match response.error_code {
-            0 => Ok(ProducerIdAndEpoch { id: response.producer_id.0, epoch: response.producer_epoch }),
+            0 => Ok(ProducerIdAndEpoch {
+                id: response.producer_id.0,
+                epoch: response.producer_epoch,
+            }),
             code => Err(error(code)),
         }
     }
@@ -103,8 +110,12 @@ impl World {
     }
 
     fn add_partitions_result(&mut self, token: u64) -> ErrorCode {
-        let Response::AddPartitionsToTxn(response) = self.wait_for_response(token) else { panic!("a response") };
-        error(response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code)
+        let Response::AddPartitionsToTxn(response) = self.wait_for_response(token) else {
+            panic!("a response")
+        };
+        error(
+            response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code,
+        )
     }
 
     fn end_txn(
@@ -120,7 +131,10 @@ impl World {
             .with_producer_epoch(producer.epoch)
             .with_committed(commits);
         let response = call!(self => coordinator, EndTxn, version, end);
-        (error(response.error_code), ProducerIdAndEpoch { id: response.producer_id.0, epoch: response.producer_epoch })
+        (
+            error(response.error_code),
+            ProducerIdAndEpoch { id: response.producer_id.0, epoch: response.producer_epoch },
+        )
     }
 
     fn produce(
@@ -165,7 +179,9 @@ impl World {
     }
 
     fn produce_result(&mut self, token: u64) -> ErrorCode {
-        let Response::Produce(response) = self.wait_for_response(token) else { panic!("a response") };
+        let Response::Produce(response) = self.wait_for_response(token) else {
+            panic!("a response")
+        };
         error(response.responses[0].partition_responses[0].error_code)
     }
 
@@ -206,7 +222,9 @@ impl World {
             } else if !(header.is_transactional() && skipped.contains(&producer)) {
                 let read = records::decode(&batch).expect("records");
                 let value = |record: records::Record| record.value.expect("a value");
-                values.extend(read.into_iter().map(|r| String::from_utf8(value(r).to_vec()).expect("text")));
+                values.extend(
+                    read.into_iter().map(|r| String::from_utf8(value(r).to_vec()).expect("text")),
+                );
             }
         }
         (part.last_stable_offset, values)
@@ -215,7 +233,10 @@ impl World {
     fn status(&mut self) -> TransactionStatus {
         let coordinator = self.coordinator();
         let shards = self.process(coordinator).transaction_coordinators().shards();
-        shards.into_iter().find_map(|shard| shard.committed_state(ID).map(|state| state.status)).expect("a known id")
+        shards
+            .into_iter()
+            .find_map(|shard| shard.committed_state(ID).map(|state| state.status))
+            .expect("a known id")
     }
 
     /// Waits until a transaction's markers are all written.
@@ -258,13 +279,21 @@ fn version_one_commits_and_aborts_and_readers_of_committed_records_see_the_diffe
 fn a_leader_rejects_records_of_an_unverified_transaction() {
     let mut world = World::new(1);
     let producer = world.init();
-    assert_eq!(world.produce(9, producer, 0, 0, "a"), ErrorCode::InvalidTxnState, "the partition was not added");
+    assert_eq!(
+        world.produce(9, producer, 0, 0, "a"),
+        ErrorCode::InvalidTxnState,
+        "the partition was not added"
+    );
     assert_eq!(world.produce(11, producer, 0, 0, "a"), ErrorCode::TransactionAbortable);
     let unknown = ProducerIdAndEpoch { id: producer.id + 1, epoch: 0 };
     assert_eq!(world.produce(11, unknown, 0, 0, "a"), ErrorCode::InvalidProducerIdMapping);
     assert_eq!(world.add_partitions(producer, &[0]), ErrorCode::None);
     assert_eq!(world.produce(11, producer, 0, 0, "a"), ErrorCode::None);
-    assert_eq!(world.add_partitions(producer, &[0, 9]), ErrorCode::OperationNotAttempted, "all partitions or none");
+    assert_eq!(
+        world.add_partitions(producer, &[0, 9]),
+        ErrorCode::OperationNotAttempted,
+        "all partitions or none"
+    );
 }
 
 #[test]
@@ -286,13 +315,18 @@ fn no_record_overtakes_one_whose_verification_failed() {
     let mut world = World::new(3);
     let producer = world.init();
     let coordinator = world.coordinator();
-    let partition = (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
+    let partition =
+        (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
     assert_eq!(world.add_partitions(producer, &[partition]), ErrorCode::None);
     // The leader's verification request for the first batch is lost, but not the one for the second.
     world.fixture.lose_verifications = true;
     assert_eq!(world.produce(9, producer, partition, 0, "a"), ErrorCode::NotEnoughReplicas);
     world.fixture.lose_verifications = false;
-    assert_eq!(world.produce(9, producer, partition, 1, "b"), ErrorCode::NotEnoughReplicas, "it would be the first");
+    assert_eq!(
+        world.produce(9, producer, partition, 1, "b"),
+        ErrorCode::NotEnoughReplicas,
+        "it would be the first"
+    );
     assert_eq!(world.produce(9, producer, partition, 0, "a"), ErrorCode::None);
     assert_eq!(world.produce(9, producer, partition, 1, "b"), ErrorCode::None);
 }
@@ -306,16 +340,28 @@ fn version_two_adds_partitions_by_itself_and_bumps_the_epoch_at_each_end() {
     let (result, second) = world.end_txn(5, first, true);
     assert_eq!((result, second), (ErrorCode::None, ProducerIdAndEpoch { epoch: 1, ..first }));
     world.wait_for_markers();
-    assert_eq!(world.end_txn(5, first, true), (ErrorCode::None, second), "the response was lost, and is repeated");
+    assert_eq!(
+        world.end_txn(5, first, true),
+        (ErrorCode::None, second),
+        "the response was lost, and is repeated"
+    );
     assert_eq!(world.produce(12, first, 0, 1, "late"), ErrorCode::InvalidProducerEpoch);
     assert_eq!(world.produce(12, second, 0, 0, "b"), ErrorCode::None);
-    assert_eq!(world.end_txn(5, first, true).0, ErrorCode::ProducerFenced, "a late end ends nothing of what follows");
+    assert_eq!(
+        world.end_txn(5, first, true).0,
+        ErrorCode::ProducerFenced,
+        "a late end ends nothing of what follows"
+    );
     assert_eq!(world.read_committed(0), (2, vec!["a".to_owned()]));
     let (result, third) = world.end_txn(5, second, false);
     assert_eq!((result, third.epoch), (ErrorCode::None, 2));
     world.wait_for_markers();
     assert_eq!(world.read_committed(0), (4, vec!["a".to_owned()]));
-    assert_eq!(world.end_txn(5, third, false).1.epoch, 3, "nothing was begun, and the epoch is another all the same");
+    assert_eq!(
+        world.end_txn(5, third, false).1.epoch,
+        3,
+        "nothing was begun, and the epoch is another all the same"
+    );
 }
 
 #[test]
@@ -323,7 +369,8 @@ fn a_transaction_can_begin_while_the_previous_markers_are_in_flight() {
     let mut world = World::new(3);
     let first = world.init();
     let coordinator = world.coordinator();
-    let partition = (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
+    let partition =
+        (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
     assert_eq!(world.produce(12, first, partition, 0, "a"), ErrorCode::None);
     world.fixture.late_markers = Some(Vec::new());
     let (result, second) = world.end_txn(5, first, true);
@@ -344,7 +391,11 @@ fn a_restarted_producer_aborts_the_transaction_of_its_predecessor() {
     let zombie = world.init();
     assert_eq!(world.add_partitions(zombie, &[0]), ErrorCode::None);
     assert_eq!(world.produce(9, zombie, 0, 0, "left"), ErrorCode::None);
-    assert_eq!(world.try_init_producer(None), Err(ErrorCode::ConcurrentTransactions), "it is aborted first");
+    assert_eq!(
+        world.try_init_producer(None),
+        Err(ErrorCode::ConcurrentTransactions),
+        "it is aborted first"
+    );
     let next = world.init();
     assert_eq!((next.id, next.epoch), (zombie.id, 2));
     assert_eq!(world.read_committed(0), (2, vec![]));
@@ -359,7 +410,8 @@ fn a_restarted_producer_aborts_the_transaction_of_its_predecessor() {
 
 #[test]
 fn a_timed_out_transaction_is_aborted_and_an_idle_id_expires() {
-    let mut world = World::with_config(1, |cluster| cluster.transactional_id_expiration_ms = 10_000);
+    let mut world =
+        World::with_config(1, |cluster| cluster.transactional_id_expiration_ms = 10_000);
     let producer = world.init();
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
     world.advance(1_500);
@@ -378,8 +430,10 @@ fn transactions_are_listed_and_described() {
     let mut world = World::new(1);
     let producer = world.init();
     assert_eq!(world.add_partitions(producer, &[1]), ErrorCode::None);
-    let describe = m::DescribeTransactionsRequest::default()
-        .with_transactional_ids(vec![transactional_id(), m::TransactionalId(to_str_bytes("nobody"))]);
+    let describe = m::DescribeTransactionsRequest::default().with_transactional_ids(vec![
+        transactional_id(),
+        m::TransactionalId(to_str_bytes("nobody")),
+    ]);
     let response = call!(world => 1, DescribeTransactions, 0, describe);
     let one = &response.transaction_states[0];
     assert_eq!(
@@ -387,21 +441,34 @@ fn transactions_are_listed_and_described() {
         ("Ongoing", producer.id, 2_000)
     );
     assert_eq!((one.topics[0].topic.as_str(), &one.topics[0].partitions[..]), (TOPIC, &[1][..]));
-    assert_eq!(error(response.transaction_states[1].error_code), ErrorCode::TransactionalIdNotFound);
+    assert_eq!(
+        error(response.transaction_states[1].error_code),
+        ErrorCode::TransactionalIdNotFound
+    );
     let list = |world: &mut World, request: m::ListTransactionsRequest| {
         let response = call!(world => 1, ListTransactions, 2, request);
-        let ids = response.transaction_states.iter().map(|state| state.transactional_id.to_string());
+        let ids =
+            response.transaction_states.iter().map(|state| state.transactional_id.to_string());
         (ids.collect::<Vec<_>>(), response.unknown_state_filters.len())
     };
     let ours = vec![ID.to_owned()];
     let all = || m::ListTransactionsRequest::default();
     assert_eq!(list(&mut world, all()), (ours.clone(), 0));
     assert_eq!(
-        list(&mut world, all().with_state_filters(vec![to_str_bytes("Ongoing"), to_str_bytes("What")])),
+        list(
+            &mut world,
+            all().with_state_filters(vec![to_str_bytes("Ongoing"), to_str_bytes("What")])
+        ),
         (ours.clone(), 1)
     );
-    assert_eq!(list(&mut world, all().with_state_filters(vec![to_str_bytes("Empty")])), (vec![], 0));
-    assert_eq!(list(&mut world, all().with_producer_id_filters(vec![m::ProducerId(77)])), (vec![], 0));
+    assert_eq!(
+        list(&mut world, all().with_state_filters(vec![to_str_bytes("Empty")])),
+        (vec![], 0)
+    );
+    assert_eq!(
+        list(&mut world, all().with_producer_id_filters(vec![m::ProducerId(77)])),
+        (vec![], 0)
+    );
     assert_eq!(list(&mut world, all().with_duration_filter(60_000)), (vec![], 0));
     let named = |pattern: &str| all().with_transactional_id_pattern(Some(to_str_bytes(pattern)));
     assert_eq!(list(&mut world, named("other|pay[a-z]*-?[0-9]*")), (ours, 0));

@@ -20,7 +20,12 @@ impl World {
         panic!("no coordinator");
     }
 
-    pub(super) fn commit_offset(&mut self, version: i16, producer: ProducerIdAndEpoch, offset: i64) -> ErrorCode {
+    pub(super) fn commit_offset(
+        &mut self,
+        version: i16,
+        producer: ProducerIdAndEpoch,
+        offset: i64,
+    ) -> ErrorCode {
         let coordinator = self.group_coordinator();
         let partition = m::txn_offset_commit_request::TxnOffsetCommitRequestPartition::default()
             .with_committed_offset(offset)
@@ -58,7 +63,9 @@ impl World {
         let group = m::offset_fetch_request::OffsetFetchRequestGroup::default()
             .with_group_id(m::GroupId(to_str_bytes(GROUP)))
             .with_topics(Some(vec![topic]));
-        let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(require_stable);
+        let fetch = m::OffsetFetchRequest::default()
+            .with_groups(vec![group])
+            .with_require_stable(require_stable);
         let response = call!(self => coordinator, OffsetFetch, 8, fetch);
         let partition = &response.groups[0].topics[0].partitions[0];
         match partition.error_code {
@@ -73,7 +80,11 @@ fn offsets_are_valid_once_their_transaction_has_committed() {
     let mut world = World::new(1);
     world.group_coordinator();
     let producer = world.init();
-    assert_eq!(world.commit_offset(3, producer, 5), ErrorCode::InvalidTxnState, "they were not added");
+    assert_eq!(
+        world.commit_offset(3, producer, 5),
+        ErrorCode::InvalidTxnState,
+        "they were not added"
+    );
     assert_eq!(world.add_offsets(producer), ErrorCode::None);
     assert_eq!(world.commit_offset(3, producer, 5), ErrorCode::None);
     assert_eq!(world.fetch_offset(false), Ok(-1));
@@ -92,9 +103,16 @@ fn offsets_are_valid_once_their_transaction_has_committed() {
 fn offsets_can_be_added_before_the_offsets_topic_exists() {
     let mut world = World::new(1);
     let producer = world.init();
-    assert_eq!(world.image().topic_by_name(group::OFFSETS_TOPIC).map(|topic| topic.partitions.len()), None);
+    assert_eq!(
+        world.image().topic_by_name(group::OFFSETS_TOPIC).map(|topic| topic.partitions.len()),
+        None
+    );
     assert_eq!(world.add_offsets(producer), ErrorCode::None);
-    assert_eq!(world.commit_offset(3, producer, 5), ErrorCode::None, "it is the partition that the topic has for it");
+    assert_eq!(
+        world.commit_offset(3, producer, 5),
+        ErrorCode::None,
+        "it is the partition that the topic has for it"
+    );
     assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
     world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5));
@@ -110,11 +128,17 @@ fn offsets_join_a_transaction_of_version_two_by_themselves_and_survive_their_coo
     let dead = world.group_coordinator();
     world.kill(dead);
     world.advance(1_500);
-    assert_eq!(world.fetch_offset(true), Err(ErrorCode::UnstableOffsetCommit), "the next coordinator has it");
+    assert_eq!(
+        world.fetch_offset(true),
+        Err(ErrorCode::UnstableOffsetCommit),
+        "the next coordinator has it"
+    );
     for _ in 0..50 {
         match world.end_txn(5, producer, true).0 {
             ErrorCode::None => break,
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::NotCoordinator | ErrorCode::ConcurrentTransactions => {
+            ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::NotCoordinator
+            | ErrorCode::ConcurrentTransactions => {
                 world.advance(50);
             }
             other => panic!("{other}"),
@@ -147,7 +171,10 @@ fn a_stable_offset_fetch_never_returns_an_old_offset_while_a_transaction_ends() 
         world.persist_budget = Some(writes);
         world.send_to(1, 5, Request::EndTxn(end));
         let found = world.fetch_offset(true);
-        assert!(matches!(found, Ok(5) | Err(ErrorCode::UnstableOffsetCommit)), "{writes} writes: {found:?}");
+        assert!(
+            matches!(found, Ok(5) | Err(ErrorCode::UnstableOffsetCommit)),
+            "{writes} writes: {found:?}"
+        );
         outcomes.insert(found.is_ok());
     }
     assert_eq!(outcomes.len(), 2, "before the end, and after it");
@@ -164,8 +191,9 @@ fn an_offset_that_was_deleted_does_not_come_back_with_its_transaction() {
     let topic = m::offset_delete_request::OffsetDeleteRequestTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition]);
-    let delete =
-        m::OffsetDeleteRequest::default().with_group_id(m::GroupId(to_str_bytes(GROUP))).with_topics(vec![topic]);
+    let delete = m::OffsetDeleteRequest::default()
+        .with_group_id(m::GroupId(to_str_bytes(GROUP)))
+        .with_topics(vec![topic]);
     let response = call!(world => coordinator, OffsetDelete, 0, delete);
     assert_eq!((response.error_code, response.topics[0].partitions[0].error_code), (0, 0));
     assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
@@ -185,14 +213,16 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     assert!(!world.process(dead).is_active_controller(), "otherwise no topic could be deleted");
     world.kill(dead);
     let any = world.alive()[0];
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(TOPIC))]);
+    let delete =
+        m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(TOPIC))]);
     let response = call!(world => any, DeleteTopics, 5, delete);
     assert_eq!(response.responses[0].error_code, 0);
     let created = m::create_topics_request::CreatableTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_num_partitions(2)
         .with_replication_factor(2);
-    let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
+    let create =
+        m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
     let response = call!(world => any, CreateTopics, 7, create);
     assert_eq!(response.topics[0].error_code, 0);
     let leader = |world: &World| group::coordinator_of(world.image(), GROUP).map(|broker| broker.0);
@@ -211,7 +241,8 @@ fn a_commit_below_min_isr_fails_and_takes_effect_when_a_replica_returns() {
     world.kill(follower);
     world.advance(3_000);
 
-    let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(7);
+    let partition =
+        m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(7);
     let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
         .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition]);
@@ -223,8 +254,13 @@ fn a_commit_below_min_isr_fails_and_takes_effect_when_a_replica_returns() {
 
     // The commit waits for `offsets.commit.timeout.ms`.
     world.advance(5_000);
-    let Response::OffsetCommit(response) = world.wait_for_response(token) else { panic!("another response") };
-    assert_eq!(error(response.topics[0].partitions[0].error_code), ErrorCode::CoordinatorNotAvailable);
+    let Response::OffsetCommit(response) = world.wait_for_response(token) else {
+        panic!("another response")
+    };
+    assert_eq!(
+        error(response.topics[0].partitions[0].error_code),
+        ErrorCode::CoordinatorNotAvailable
+    );
     assert_eq!(world.fetch_offset(false), Ok(-1));
 
     world.start(follower);

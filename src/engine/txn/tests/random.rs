@@ -29,7 +29,14 @@ impl TransferWorkload {
         let mut world = World::new(3);
         world.fixture.transaction_timeout_ms = 60_000;
         let rng = Prng::new(seed);
-        TransferWorkload { world, rng, dead: None, producer: None, sequences: [0, 0], uses_v2: !seed.is_multiple_of(3) }
+        TransferWorkload {
+            world,
+            rng,
+            dead: None,
+            producer: None,
+            sequences: [0, 0],
+            uses_v2: !seed.is_multiple_of(3),
+        }
     }
 
     /// Crashes or restarts a broker, or loses markers for a while.
@@ -81,11 +88,17 @@ impl TransferWorkload {
         Err(ErrorCode::ConcurrentTransactions)
     }
 
-    fn write(&mut self, producer: ProducerIdAndEpoch, partition: usize, value: &str) -> Result<(), ErrorCode> {
+    fn write(
+        &mut self,
+        producer: ProducerIdAndEpoch,
+        partition: usize,
+        value: &str,
+    ) -> Result<(), ErrorCode> {
         let version = if self.uses_v2 { 12 } else { 11 };
         let number = i32::try_from(partition).expect("few");
         for _ in 0..30 {
-            let error = self.world.produce(version, producer, number, self.sequences[partition], value);
+            let error =
+                self.world.produce(version, producer, number, self.sequences[partition], value);
             match error {
                 ErrorCode::None => {
                     self.sequences[partition] += 1;
@@ -162,9 +175,18 @@ impl TransferWorkload {
             assert!(open.iter().all(|found| !found.is_open()), "seed {seed}: {open:?}");
             for partition in [0, 1] {
                 let partition = self.world.partition(TOPIC, partition);
-                let log = self.world.process(id).replica_manager().partition_log(partition).expect("a replica");
+                let log = self
+                    .world
+                    .process(id)
+                    .replica_manager()
+                    .partition_log(partition)
+                    .expect("a replica");
                 let end = log.end_offset();
-                assert_eq!(log.last_stable_offset(end), end, "seed {seed}: {partition} on broker {id}");
+                assert_eq!(
+                    log.last_stable_offset(end),
+                    end,
+                    "seed {seed}: {partition} on broker {id}"
+                );
             }
         }
     }
@@ -198,7 +220,10 @@ fn a_transfer_is_atomic_whichever_broker_crashes() {
             };
             assert_eq!(is_visible, expected, "seed {seed}: transfer {number} was {outcome:?}");
         }
-        assert!(outcomes.contains(&TransferOutcome::Committed), "seed {seed}: nothing was ever committed");
+        assert!(
+            outcomes.contains(&TransferOutcome::Committed),
+            "seed {seed}: nothing was ever committed"
+        );
         workload.assert_nothing_hangs(seed);
     }
 }

@@ -28,8 +28,12 @@ pub(crate) type World = TestCluster<TxnFixture>;
 
 impl BrokerFixture for TxnFixture {
     fn intercept(&mut self, envelope: Envelope) -> Option<Envelope> {
-        let is_marker = matches!(&envelope.2.body, PeerMessageBody::Request(PeerRequest::WriteTxnMarkers(_)));
-        let is_verification = matches!(&envelope.2.body, PeerMessageBody::Request(PeerRequest::AddPartitionsToTxn(_)));
+        let is_marker =
+            matches!(&envelope.2.body, PeerMessageBody::Request(PeerRequest::WriteTxnMarkers(_)));
+        let is_verification = matches!(
+            &envelope.2.body,
+            PeerMessageBody::Request(PeerRequest::AddPartitionsToTxn(_))
+        );
         match &mut self.late_markers {
             Some(late) if is_marker => late.push(envelope),
             _ if is_marker && self.lose_markers || is_verification && self.lose_verifications => {}
@@ -65,8 +69,10 @@ impl World {
 
     pub(crate) fn image(&self) -> &crate::controller::image::MetadataImage {
         let alive = self.alive();
-        let newest =
-            alive.iter().max_by_key(|id| self.process(**id).metadata_image().end_offset).expect("one that lives");
+        let newest = alive
+            .iter()
+            .max_by_key(|id| self.process(**id).metadata_image().end_offset)
+            .expect("one that lives");
         self.process(*newest).metadata_image()
     }
 

@@ -12,7 +12,8 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
-    BrokerCard, BrokerState, FailoverSteps, FaultBadge, NextBrokerTimer, NodeName, OutageSummary, QuorumRoleView,
+    BrokerCard, BrokerState, FailoverSteps, FaultBadge, NextBrokerTimer, NodeName, OutageSummary,
+    QuorumRoleView,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -205,11 +206,14 @@ impl ObservedBroker {
         state: BrokerState,
         start_event: Option<CausalEventId>,
     ) {
-        let is_outage = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
+        let is_outage =
+            state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
         let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
         match &mut self.outage {
             // The end of a controlled shutdown, or a kill while it is suspended, belongs to the same loss.
-            Some(outage) if is_outage && outage.back_at_ms.is_none() => outage.state = state.clone(),
+            Some(outage) if is_outage && outage.back_at_ms.is_none() => {
+                outage.state = state.clone()
+            }
             _ if is_outage && !was_down => {
                 self.outage = Some(BrokerOutage {
                     at_ms,
@@ -252,8 +256,9 @@ impl ObservedBroker {
         self.snapshot_at_ms = at_ms;
         self.broker_epoch = snapshot.broker_epoch;
         self.reports_fenced = snapshot.is_fenced;
-        self.serving_since_offset =
-            self.serving_since_offset.or(snapshot.serves_clients.then_some(snapshot.image.end_offset));
+        self.serving_since_offset = self
+            .serving_since_offset
+            .or(snapshot.serves_clients.then_some(snapshot.image.end_offset));
 
         // In an attached cluster it may not be known.
         if snapshot.quorum.epoch < 0 {
@@ -261,8 +266,10 @@ impl ObservedBroker {
         } else if self.quorum.as_deref() != Some(&snapshot.quorum) {
             self.quorum = Some(Arc::new(snapshot.quorum.clone()));
         }
-        self.next_wake =
-            snapshot.next_wake.map(|wake| NextBrokerTimer { at_ms: wake.at.as_millis(), why: wake.reason.to_owned() });
+        self.next_wake = snapshot.next_wake.map(|wake| NextBrokerTimer {
+            at_ms: wake.at.as_millis(),
+            why: wake.reason.to_owned(),
+        });
 
         self.traffic_totals = (snapshot.bytes_in, snapshot.records_in, snapshot.bytes_out);
         self.bytes_in.record(at_ms, snapshot.bytes_in);
@@ -275,13 +282,23 @@ impl ObservedBroker {
     }
 
     /// Updates its state from the metadata. True if it changed.
-    pub(crate) fn update_state(&mut self, at_ms: u64, image: &MetadataImage, is_attached: bool) -> bool {
+    pub(crate) fn update_state(
+        &mut self,
+        at_ms: u64,
+        image: &MetadataImage,
+        is_attached: bool,
+    ) -> bool {
         // The registration of an earlier process does not count.
-        let registered = image.brokers.get(&self.id).filter(|known| self.broker_epoch == Some(known.broker_epoch));
+        let registered = image
+            .brokers
+            .get(&self.id)
+            .filter(|known| self.broker_epoch == Some(known.broker_epoch));
         let has_served = self.serving_since_offset.is_some_and(|offset| offset <= image.end_offset);
         let state = match (&self.host_state, registered) {
             (state, _) if self.is_controller_only => state.clone(),
-            (BrokerState::Running, Some(known)) if !known.fenced && (self.was_unfenced || !self.reports_fenced) => {
+            (BrokerState::Running, Some(known))
+                if !known.fenced && (self.was_unfenced || !self.reports_fenced) =>
+            {
                 self.was_unfenced = true;
                 BrokerState::Running
             }
@@ -294,7 +311,8 @@ impl ObservedBroker {
             (state, _) => state.clone(),
         };
 
-        let is_fenced = state == BrokerState::Fenced || image.brokers.get(&self.id).is_some_and(|known| known.fenced);
+        let is_fenced = state == BrokerState::Fenced
+            || image.brokers.get(&self.id).is_some_and(|known| known.fenced);
         if state == BrokerState::Running {
             if self.state != BrokerState::Running {
                 self.disk_error = None;
@@ -331,7 +349,9 @@ impl ObservedBroker {
 
     /// Notes the steps of its outage that have happened by now. `lag` is the sum of the lags of its replicas, in records.
     pub(crate) fn record_repair_steps(&mut self, at_ms: u64, lag: u64) {
-        let Some(BrokerOutage { back_at_ms, repair: Some(repair), .. }) = &mut self.outage else { return };
+        let Some(BrokerOutage { back_at_ms, repair: Some(repair), .. }) = &mut self.outage else {
+            return;
+        };
         if repair.in_sync_at_ms.is_some() {
             return;
         }
@@ -356,10 +376,13 @@ impl ObservedBroker {
         Some(FailoverSteps {
             broker: self.id,
             state: outage.state.clone(),
-            fenced_after_ms: repair.fenced_at_ms.map(|fenced_ms| fenced_ms.saturating_sub(outage.at_ms)),
+            fenced_after_ms: repair
+                .fenced_at_ms
+                .map(|fenced_ms| fenced_ms.saturating_sub(outage.at_ms)),
             elected: outage.elected,
             is_started: repair.started_at_ms.is_some(),
-            in_sync_after_ms: repair_times.map(|(started_ms, in_sync_ms)| in_sync_ms.saturating_sub(started_ms)),
+            in_sync_after_ms: repair_times
+                .map(|(started_ms, in_sync_ms)| in_sync_ms.saturating_sub(started_ms)),
             missed_records: repair.missed_records,
         })
     }
@@ -382,11 +405,13 @@ impl ObservedBroker {
     /// Its approximate size in memory, without the data that it shares with its earlier state.
     pub(crate) fn unshared_bytes(&self, before: Option<&ObservedBroker>) -> usize {
         let is_shared = |quorum: &&Arc<QuorumNodeStatus>| {
-            before.and_then(|before| before.quorum.as_ref()).is_some_and(|before| Arc::ptr_eq(before, quorum))
+            before
+                .and_then(|before| before.quorum.as_ref())
+                .is_some_and(|before| Arc::ptr_eq(before, quorum))
         };
         let quorum = self.quorum.as_ref().filter(|quorum| !is_shared(quorum)).map_or(0, |quorum| {
-            let lists =
-                quorum.epochs.capacity() * 16 + (quorum.voters.capacity() + quorum.votes_granted.capacity()) * 4;
+            let lists = quorum.epochs.capacity() * 16
+                + (quorum.voters.capacity() + quorum.votes_granted.capacity()) * 4;
             size_of::<QuorumNodeStatus>() + lists + quorum.recent_records.capacity() * RECORD_BYTES
         });
 
@@ -416,17 +441,26 @@ impl ObservedBroker {
     }
 
     /// When the controller will fence it if nothing changes.
-    pub(crate) fn predicted_fencing_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
+    pub(crate) fn predicted_fencing_ms(
+        &self,
+        session_timeout_ms: u64,
+        has_controller: bool,
+    ) -> Option<u64> {
         let outage = self.outage.as_ref().filter(|outage| outage.back_at_ms.is_none())?;
         let is_silent = !matches!(outage.state, BrokerState::Stopped | BrokerState::Stopping);
 
         // A session that ended before the outage is from an outdated report.
         let ends_ms = self.session_ends_ms.filter(|ends_ms| *ends_ms >= outage.at_ms);
-        let is_due = is_silent && has_controller && !self.is_controller_only && self.fenced_at_ms.is_none();
+        let is_due =
+            is_silent && has_controller && !self.is_controller_only && self.fenced_at_ms.is_none();
         is_due.then(|| ends_ms.unwrap_or(outage.at_ms + session_timeout_ms))
     }
 
-    pub(crate) fn outage_summary(&self, session_timeout_ms: u64, has_controller: bool) -> Option<OutageSummary> {
+    pub(crate) fn outage_summary(
+        &self,
+        session_timeout_ms: u64,
+        has_controller: bool,
+    ) -> Option<OutageSummary> {
         let outage = self.outage.as_ref()?;
         let is_bounded = outage.earliest_ms.is_some() || outage.earliest_election_ms.is_some();
         let first_election_ms = outage.earliest_election_ms.unwrap_or(outage.last_election_ms);
@@ -453,9 +487,13 @@ impl ObservedBroker {
             BrokerState::Stopped => "you stopped it".to_owned(),
             BrokerState::Stopping => "hands its leaders over".to_owned(),
             BrokerState::Suspended => "you suspended it".to_owned(),
-            BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => message.clone(),
+            BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => {
+                message.clone()
+            }
             BrokerState::Fenced => "no heartbeat reached the controller".to_owned(),
-            BrokerState::Starting if self.host_state == BrokerState::Running => "registers".to_owned(),
+            BrokerState::Starting if self.host_state == BrokerState::Running => {
+                "registers".to_owned()
+            }
             BrokerState::Starting => "reads its log".to_owned(),
             BrokerState::Unknown => "no controller reports it".to_owned(),
             BrokerState::Running => String::new(),
@@ -471,7 +509,9 @@ impl ObservedBroker {
     ) -> BrokerCard {
         let rates = self.byte_rates();
         let disk = self.disk.unwrap_or(DiskUsage { bytes: self.log_bytes, ..DiskUsage::default() });
-        let permille = |limit: u64| u16::try_from(disk.bytes.saturating_mul(1_000) / limit.max(1)).unwrap_or(u16::MAX);
+        let permille = |limit: u64| {
+            u16::try_from(disk.bytes.saturating_mul(1_000) / limit.max(1)).unwrap_or(u16::MAX)
+        };
 
         BrokerCard {
             id: self.id,
@@ -501,7 +541,11 @@ impl ObservedBroker {
     pub(crate) fn clear_unknown_card_fields(&self, card: BrokerCard) -> BrokerCard {
         BrokerCard {
             // A client cannot see what a broker does while it starts.
-            cause: if card.state == BrokerState::Starting { "no answer yet".to_owned() } else { card.cause },
+            cause: if card.state == BrokerState::Starting {
+                "no answer yet".to_owned()
+            } else {
+                card.cause
+            },
             bytes_in_per_s: None,
             bytes_out_per_s: None,
             out_history: Vec::new(),
@@ -512,6 +556,7 @@ impl ObservedBroker {
 
     /// Whether its process takes part in the quorum, which it does before it has registered as a broker.
     pub(crate) fn is_in_quorum(&self) -> bool {
-        self.state.is_responsive() || (self.state == BrokerState::Starting && self.host_state == BrokerState::Running)
+        self.state.is_responsive()
+            || (self.state == BrokerState::Starting && self.host_state == BrokerState::Running)
     }
 }

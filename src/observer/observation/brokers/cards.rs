@@ -34,18 +34,28 @@ impl<'a> BrokerCardReader<'a> {
 
     /// Every broker, by id, with this many samples of its rates.
     pub(crate) fn broker_cards(&self, samples: usize) -> Vec<BrokerCard> {
-        self.brokers.iter().filter(|node| !node.is_controller_only).map(|node| self.node_card(node, samples)).collect()
+        self.brokers
+            .iter()
+            .filter(|node| !node.is_controller_only)
+            .map(|node| self.node_card(node, samples))
+            .collect()
     }
 
     /// Every dedicated controller, by id.
     pub(crate) fn controller_cards(&self) -> Vec<BrokerCard> {
-        self.brokers.iter().filter(|node| node.is_controller_only).map(|node| self.node_card(node, 0)).collect()
+        self.brokers
+            .iter()
+            .filter(|node| node.is_controller_only)
+            .map(|node| self.node_card(node, 0))
+            .collect()
     }
 
     fn node_card(&self, node: &ObservedBroker, samples: usize) -> BrokerCard {
         let session_timeout_ms = self.setup.cluster.broker_session_timeout_ms;
-        let fence_at_ms =
-            node.predicted_fencing_ms(session_timeout_ms, self.controller.can_predict_fencing(self.is_attached));
+        let fence_at_ms = node.predicted_fencing_ms(
+            session_timeout_ms,
+            self.controller.can_predict_fencing(self.is_attached),
+        );
 
         let card = node.to_card(
             self.partitions.broker_partition_counts(node.id),
@@ -57,6 +67,10 @@ impl<'a> BrokerCardReader<'a> {
 
         // A session ends one timeout after the last heartbeat.
         let last_heartbeat_ms = fence_at_ms.map(|at_ms| at_ms.saturating_sub(session_timeout_ms));
-        BrokerCard { last_heartbeat_ms, rack: self.brokers.rack_of(node.id, self.image).map(str::to_owned), ..card }
+        BrokerCard {
+            last_heartbeat_ms,
+            rack: self.brokers.rack_of(node.id, self.image).map(str::to_owned),
+            ..card
+        }
     }
 }

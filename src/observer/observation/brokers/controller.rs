@@ -21,7 +21,10 @@ pub(crate) struct ObservedController {
 impl ObservedController {
     /// A cluster that starts has no controller yet. Whether an attached one has is unknown until a broker reports it.
     pub(crate) fn new(is_attached: bool) -> ObservedController {
-        ObservedController { missing_since_ms: (!is_attached).then_some(0), ..ObservedController::default() }
+        ObservedController {
+            missing_since_ms: (!is_attached).then_some(0),
+            ..ObservedController::default()
+        }
     }
 
     /// From the fields of a recording.
@@ -68,7 +71,10 @@ impl ObservedController {
             return None;
         }
         let controller = self.active?;
-        Some(CommitStall { controller, since_ms: self.history.commit_stalled_since_ms(controller)? })
+        Some(CommitStall {
+            controller,
+            since_ms: self.history.commit_stalled_since_ms(controller)?,
+        })
     }
 
     /// Sets the node that leads the quorum by its own report.

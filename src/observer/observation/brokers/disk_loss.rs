@@ -29,7 +29,9 @@ pub(crate) struct ObservedDiskRecordLoss {
 
 /// The losses by broker and partition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct ObservedDiskRecordLosses(BTreeMap<(BrokerId, PartitionId), ObservedDiskRecordLoss>);
+pub(crate) struct ObservedDiskRecordLosses(
+    BTreeMap<(BrokerId, PartitionId), ObservedDiskRecordLoss>,
+);
 
 impl ObservedDiskRecordLosses {
     pub(crate) fn record(&mut self, partition: PartitionId, loss: ObservedDiskRecordLoss) {
@@ -44,17 +46,33 @@ impl ObservedDiskRecordLosses {
     /// The worst recent loss: permanent losses come first, and certain ones before possible ones.
     pub(crate) fn worst(&self, now_ms: u64) -> Option<(PartitionId, &ObservedDiskRecordLoss)> {
         let is_shown = |loss: &ObservedDiskRecordLoss| {
-            now_ms.saturating_sub(loss.at_ms) < SHOWN_FOR_MS && (loss.is_certain || loss.is_permanent)
+            now_ms.saturating_sub(loss.at_ms) < SHOWN_FOR_MS
+                && (loss.is_certain || loss.is_permanent)
         };
-        let shown = self.0.iter().filter(|(_, loss)| is_shown(loss)).map(|((_, partition), loss)| (*partition, loss));
+        let shown = self
+            .0
+            .iter()
+            .filter(|(_, loss)| is_shown(loss))
+            .map(|((_, partition), loss)| (*partition, loss));
         shown.max_by_key(|(_, loss)| (loss.is_permanent, loss.is_certain, loss.at_ms))
     }
 
     /// The worst recent loss, for the headline.
-    pub(crate) fn view(&self, partitions: &ObservedPartitions, now_ms: u64) -> Option<DiskRecordLossView> {
+    pub(crate) fn view(
+        &self,
+        partitions: &ObservedPartitions,
+        now_ms: u64,
+    ) -> Option<DiskRecordLossView> {
         let (partition, loss) = self.worst(now_ms)?;
         let name = partitions.get(partition)?.name.clone();
         let ObservedDiskRecordLoss { event, from, until, is_certain, is_permanent, .. } = *loss;
-        Some(DiskRecordLossView { broker: event.broker, name, from, until, is_certain, is_permanent })
+        Some(DiskRecordLossView {
+            broker: event.broker,
+            name,
+            from,
+            until,
+            is_certain,
+            is_permanent,
+        })
     }
 }

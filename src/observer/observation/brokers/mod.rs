@@ -41,7 +41,8 @@ pub(crate) struct ObservedBrokers {
 impl ObservedBrokers {
     /// Brokers that are starting, each with its port for clients.
     pub(crate) fn new(ports: &[(BrokerId, u16)]) -> ObservedBrokers {
-        let nodes: BTreeMap<_, _> = ports.iter().map(|(id, port)| (*id, ObservedBroker::new(*id, *port, 0))).collect();
+        let nodes: BTreeMap<_, _> =
+            ports.iter().map(|(id, port)| (*id, ObservedBroker::new(*id, *port, 0))).collect();
         ObservedBrokers {
             liveness: nodes.iter().map(|(id, node)| (*id, node.availability())).collect(),
             nodes,
@@ -118,7 +119,10 @@ impl ObservedBrokers {
 
     /// An unknown node counts as a broker.
     pub(crate) fn name_of(&self, id: BrokerId) -> NodeName {
-        NodeName { id, is_dedicated_controller: self.get(id).is_some_and(|node| node.is_controller_only) }
+        NodeName {
+            id,
+            is_dedicated_controller: self.get(id).is_some_and(|node| node.is_controller_only),
+        }
     }
 
     pub(crate) fn rack_of<'a>(&'a self, id: BrokerId, image: &'a MetadataImage) -> Option<&'a str> {
@@ -130,7 +134,9 @@ impl ObservedBrokers {
 
     /// How many brokers are running and unfenced.
     pub(crate) fn serving_count(&self) -> usize {
-        self.iter().filter(|node| node.state == BrokerState::Running && !node.is_controller_only).count()
+        self.iter()
+            .filter(|node| node.state == BrokerState::Running && !node.is_controller_only)
+            .count()
     }
 
     /// Whether a broker has finished its start, and answers clients.
@@ -167,7 +173,11 @@ impl ObservedBrokers {
             let quorum = node.quorum.as_ref()?;
             (quorum.role == QuorumRole::Leader).then_some((quorum.epoch, node.id))
         };
-        self.iter().filter(|node| node.is_in_quorum()).filter_map(claimed_epoch).max().map(|(_, id)| id)
+        self.iter()
+            .filter(|node| node.is_in_quorum())
+            .filter_map(claimed_epoch)
+            .max()
+            .map(|(_, id)| id)
     }
 }
 
@@ -231,7 +241,11 @@ impl ObservedBrokers {
     }
 
     /// Returns whether they have changed.
-    pub(crate) fn set_stale_leaderships(&mut self, id: BrokerId, partitions: Vec<PartitionId>) -> bool {
+    pub(crate) fn set_stale_leaderships(
+        &mut self,
+        id: BrokerId,
+        partitions: Vec<PartitionId>,
+    ) -> bool {
         let node = self.nodes.get_mut(&id).filter(|node| node.stale_leaderships != partitions);
         node.map(|node| node.stale_leaderships = partitions).is_some()
     }
@@ -250,9 +264,15 @@ impl ObservedBrokers {
     }
 
     /// Adds a sample to the histories of each node. An attached cluster does not report bytes, so its samples count records.
-    pub(crate) fn sample_rates(&mut self, at_ms: u64, partitions: &ObservedPartitions, is_attached: bool) {
+    pub(crate) fn sample_rates(
+        &mut self,
+        at_ms: u64,
+        partitions: &ObservedPartitions,
+        is_attached: bool,
+    ) {
         for node in self.nodes.values_mut() {
-            let records_per_s = is_attached.then(|| partitions.broker_partition_counts(node.id).records_per_s);
+            let records_per_s =
+                is_attached.then(|| partitions.broker_partition_counts(node.id).records_per_s);
             node.sample_rates(at_ms, records_per_s);
         }
     }
@@ -307,7 +327,10 @@ impl ObservedBrokers {
                 node.is_back = false;
                 has_changed = true;
             }
-            node.record_repair_steps(timeline.now_ms(), partitions.broker_partition_counts(node.id).lagging_records);
+            node.record_repair_steps(
+                timeline.now_ms(),
+                partitions.broker_partition_counts(node.id).lagging_records,
+            );
         }
         has_changed
     }
@@ -348,7 +371,12 @@ impl ObservedBrokers {
     }
 
     /// Records that a partition that a broker led has another leader.
-    pub(crate) fn record_leader_change(&mut self, former_leader: BrokerId, earliest_ms: Option<u64>, at_ms: u64) {
+    pub(crate) fn record_leader_change(
+        &mut self,
+        former_leader: BrokerId,
+        earliest_ms: Option<u64>,
+        at_ms: u64,
+    ) {
         if let Some(node) = self.nodes.get_mut(&former_leader) {
             node.record_leader_change(earliest_ms, at_ms);
         }
@@ -372,7 +400,8 @@ impl ObservedBrokers {
     /// Finds the brokers whose frames from or to clients do not arrive.
     pub(crate) fn judge_client_links(&mut self, errors: &ClientErrorLog, now_ms: u64) {
         for node in self.nodes.values() {
-            let undelivered_since_ms = errors.undelivered_since_ms(node.id).filter(|_| node.state.is_responsive());
+            let undelivered_since_ms =
+                errors.undelivered_since_ms(node.id).filter(|_| node.state.is_responsive());
             self.io.judge_client_link(node.id, undelivered_since_ms, now_ms);
         }
     }

@@ -61,7 +61,8 @@ pub(crate) struct ObservedQuorumHistory {
 impl ObservedQuorumHistory {
     /// Its approximate size in memory, without the data that it shares with another.
     pub(crate) fn unshared_bytes(&self, other: &ObservedQuorumHistory) -> usize {
-        let records = if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
+        let records =
+            if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
         let terms = if Arc::ptr_eq(&self.terms, &other.terms) {
             0
         } else {
@@ -92,11 +93,17 @@ impl ObservedQuorumHistory {
     }
 
     /// Applies what a broker reports of the quorum. `earlier_image` still has the names of topics that its records delete.
-    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot, earlier_image: &MetadataImage) {
+    pub(crate) fn apply_snapshot(
+        &mut self,
+        snapshot: &BrokerSnapshot,
+        earlier_image: &MetadataImage,
+    ) {
         let quorum = &snapshot.quorum;
         let at_ms = snapshot.at.as_millis();
-        let names =
-            MetadataRecordTopicNames { images: [&snapshot.image, earlier_image], records: &quorum.recent_records };
+        let names = MetadataRecordTopicNames {
+            images: [&snapshot.image, earlier_image],
+            records: &quorum.recent_records,
+        };
         self.apply_records(at_ms, quorum, snapshot.image.end_offset, names);
 
         if quorum.role == QuorumRole::Leader {
@@ -114,7 +121,9 @@ impl ObservedQuorumHistory {
             return;
         }
 
-        let same = self.uncommitted.filter(|known| (known.epoch, known.high_watermark) == (epoch, high_watermark));
+        let same = self
+            .uncommitted
+            .filter(|known| (known.epoch, known.high_watermark) == (epoch, high_watermark));
         let since_ms = same.map_or(at_ms, |known| known.since_ms);
         let is_overdue = at_ms >= since_ms + COMMIT_TIMEOUT_MS;
         self.uncommitted = (log_end > high_watermark).then_some(UncommittedRecords {
@@ -143,10 +152,13 @@ impl ObservedQuorumHistory {
         // Recorded states share the records, so they are only copied for a change.
         let is_known = |entry: &MetadataLogEntry| {
             let known = self.records.get(&entry.offset);
-            known.is_some_and(|known| known.epoch >= entry.epoch && (known.is_final || entry.offset >= applied_end))
+            known.is_some_and(|known| {
+                known.epoch >= entry.epoch && (known.is_final || entry.offset >= applied_end)
+            })
         };
         let is_old = |entry: &MetadataLogEntry| {
-            self.records.len() >= RECORDS_MAX && self.records.keys().next().is_some_and(|first| entry.offset < *first)
+            self.records.len() >= RECORDS_MAX
+                && self.records.keys().next().is_some_and(|first| entry.offset < *first)
         };
         if quorum.recent_records.iter().all(|entry| is_known(entry) || is_old(entry)) {
             return;

@@ -17,9 +17,9 @@ use kafkarium_engine::observe::{QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::quorum::{PendingQuorumRequestKind, VoteDecision, VoteRejection};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerState, CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer, QuorumMemberView,
-    QuorumOutage, QuorumReachability, QuorumRoleView, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
-    VoterShortage,
+    BrokerState, CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer,
+    QuorumMemberView, QuorumOutage, QuorumReachability, QuorumRoleView, QuorumState, QuorumView,
+    VoteHistoryEntry, VoterAnswer, VoterShortage,
 };
 use std::collections::BTreeMap;
 
@@ -43,14 +43,22 @@ fn election_epoch(epoch: i32, is_pre_vote: bool) -> i32 {
     epoch + i32::from(is_pre_vote)
 }
 
-fn describe_vote_rejection(rejection: VoteRejection, candidate: BrokerId, voter: BrokerId) -> String {
+fn describe_vote_rejection(
+    rejection: VoteRejection,
+    candidate: BrokerId,
+    voter: BrokerId,
+) -> String {
     match rejection {
         VoteRejection::OtherDirectory => "its disk is another one now".to_owned(),
         VoteRejection::NotAVoter => format!("{candidate} is not a voter"),
         VoteRejection::Recovering => "its disk has lost something".to_owned(),
         VoteRejection::StaleEpoch { epoch } => format!("it is in epoch {epoch} already"),
         VoteRejection::LogBehind { theirs, ours } if theirs.0 == ours.0 => {
-            format!("its log is longer: {} against {}", format_thousands(ours.1), format_thousands(theirs.1))
+            format!(
+                "its log is longer: {} against {}",
+                format_thousands(ours.1),
+                format_thousands(theirs.1)
+            )
         }
         VoteRejection::LogBehind { theirs, ours } => {
             format!("its log is newer: epoch {} against {}", ours.0, theirs.0)
@@ -67,7 +75,8 @@ fn divergence_offset(log: &QuorumMemberView, leader: &QuorumMemberView) -> Optio
     let from = log.log_start.max(leader.log_start);
     let until = log.log_end.min(leader.log_end);
     let firsts = log.epochs.iter().chain(&leader.epochs).map(|(_, first)| *first);
-    let mut bounds: Vec<i64> = firsts.chain([from]).filter(|at| (from..until).contains(at)).collect();
+    let mut bounds: Vec<i64> =
+        firsts.chain([from]).filter(|at| (from..until).contains(at)).collect();
     bounds.sort();
 
     let differs = |at: &i64| match (log.epoch_at(*at), leader.epoch_at(*at)) {
@@ -75,7 +84,10 @@ fn divergence_offset(log: &QuorumMemberView, leader: &QuorumMemberView) -> Optio
         // Older than the reported epochs of either log.
         _ => false,
     };
-    bounds.into_iter().find(differs).or((log.log_end > leader.log_end).then_some(leader.log_end.max(log.log_start)))
+    bounds
+        .into_iter()
+        .find(differs)
+        .or((log.log_end > leader.log_end).then_some(leader.log_end.max(log.log_start)))
 }
 
 /// Derives the state of the quorum from the reports of its members.
@@ -100,13 +112,19 @@ impl<'a> QuorumReader<'a> {
 
     /// How many voters a broker can reach, itself included if it votes. One whose state is unknown does not count as missing.
     fn reachable_voter_count(&self, from: BrokerId, voters: &[BrokerId]) -> usize {
-        let may_run = |broker: &ObservedBroker| broker.is_in_quorum() || broker.state == BrokerState::Unknown;
-        let is_reachable =
-            |voter: BrokerId| self.brokers.get(voter).is_some_and(may_run) && !self.io.is_link_silent(from, voter);
+        let may_run =
+            |broker: &ObservedBroker| broker.is_in_quorum() || broker.state == BrokerState::Unknown;
+        let is_reachable = |voter: BrokerId| {
+            self.brokers.get(voter).is_some_and(may_run) && !self.io.is_link_silent(from, voter)
+        };
         voters.iter().filter(|voter| **voter == from || is_reachable(**voter)).count()
     }
 
-    fn quorum_reachability(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReachability {
+    fn quorum_reachability(
+        &self,
+        broker: &ObservedBroker,
+        voters: &[BrokerId],
+    ) -> QuorumReachability {
         // An observer needs the leader alone: it does not vote.
         let leader = self.controller.active().filter(|_| !voters.contains(&broker.id));
         let needed = leader.as_ref().map_or(voters, std::slice::from_ref);
@@ -114,7 +132,9 @@ impl<'a> QuorumReader<'a> {
             BrokerState::Suspended => QuorumReachability::Suspended,
             BrokerState::Unknown => QuorumReachability::Unknown,
             _ if !broker.is_in_quorum() => QuorumReachability::Down,
-            _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
+            _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => {
+                QuorumReachability::Majority
+            }
             _ => QuorumReachability::Minority,
         }
     }
@@ -130,14 +150,20 @@ impl<'a> QuorumReader<'a> {
             _ => self.quorum_reachability(broker, &voters) != QuorumReachability::Majority,
         };
 
-        let missing: Vec<BrokerId> =
-            voters.iter().copied().filter(|id| self.brokers.get(*id).is_some_and(is_missing)).collect();
+        let missing: Vec<BrokerId> = voters
+            .iter()
+            .copied()
+            .filter(|id| self.brokers.get(*id).is_some_and(is_missing))
+            .collect();
         let is_bare_majority = voters.len() - missing.len() == voters.len() / 2 + 1;
-        (!missing.is_empty() && is_bare_majority).then_some(VoterShortage { voters: voters.len(), missing })
+        (!missing.is_empty() && is_bare_majority)
+            .then_some(VoterShortage { voters: voters.len(), missing })
     }
 
     fn quorum_member_view(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumMemberView {
-        let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.io.is_link_silent(broker.id, **voter));
+        let cut_from = voters
+            .iter()
+            .filter(|voter| **voter != broker.id && self.io.is_link_silent(broker.id, **voter));
         let replica = QuorumMemberView {
             cut_from: cut_from.copied().collect(),
             ..QuorumMemberView::unreported(
@@ -149,7 +175,8 @@ impl<'a> QuorumReader<'a> {
         let Some(known) = &broker.quorum else { return replica };
 
         let leader = self.controller.active().and_then(|leader| self.quorum_node_status(leader));
-        let fetched = leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
+        let fetched =
+            leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
         let timer = known.timer.filter(|_| broker.is_in_quorum());
         QuorumMemberView {
             state: to_quorum_state(known.role),
@@ -162,7 +189,10 @@ impl<'a> QuorumReader<'a> {
             epochs: known.epochs.clone(),
             snapshot_end: known.snapshot_end,
             failed_elections: known.failed_elections,
-            timer: timer.map(|timer| NextBrokerTimer { at_ms: timer.at.as_millis(), why: timer.reason.to_owned() }),
+            timer: timer.map(|timer| NextBrokerTimer {
+                at_ms: timer.at.as_millis(),
+                why: timer.reason.to_owned(),
+            }),
             fetched_ms: fetched.map(|(_, _, at)| at.as_millis()),
             ..replica
         }
@@ -176,10 +206,16 @@ impl<'a> QuorumReader<'a> {
         replicas.sort_by_key(|replica| (!replica.is_voter, replica.broker));
 
         // Each log is compared with the leader's.
-        if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller.active()).cloned()
+        if let Some(leader) = replicas
+            .iter()
+            .find(|replica| Some(replica.broker) == self.controller.active())
+            .cloned()
         {
-            for replica in replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown) {
-                replica.cut_at = divergence_offset(replica, &leader).filter(|_| replica.broker != leader.broker);
+            for replica in
+                replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown)
+            {
+                replica.cut_at =
+                    divergence_offset(replica, &leader).filter(|_| replica.broker != leader.broker);
                 let shared = replica.cut_at.unwrap_or(replica.log_end);
                 replica.behind = u64::try_from(leader.log_end - shared).ok();
             }
@@ -204,10 +240,19 @@ impl<'a> QuorumReader<'a> {
     }
 
     fn quorum_epoch(&self, voters: &[BrokerId]) -> i32 {
-        voters.iter().filter_map(|voter| self.quorum_node_status(*voter)).map(|known| known.epoch).max().unwrap_or(0)
+        voters
+            .iter()
+            .filter_map(|voter| self.quorum_node_status(*voter))
+            .map(|known| known.epoch)
+            .max()
+            .unwrap_or(0)
     }
 
-    fn metadata_record_rows(&self, replicas: &[QuorumMemberView], committed: i64) -> Vec<MetadataRecordRow> {
+    fn metadata_record_rows(
+        &self,
+        replicas: &[QuorumMemberView],
+        committed: i64,
+    ) -> Vec<MetadataRecordRow> {
         // Uncommitted records of a former leader that are in no log any more are left out.
         let is_held = |(offset, line): &(&i64, &ObservedMetadataRecord)| {
             replicas.iter().any(|log| log.epoch_at(**offset) == Some(line.epoch))
@@ -230,14 +275,23 @@ impl<'a> QuorumReader<'a> {
     }
 
     /// The present candidates, by epoch and votes.
-    fn election_candidates(&self, voters: &[BrokerId]) -> Vec<(&ObservedBroker, &QuorumNodeStatus)> {
-        let known = voters.iter().filter_map(|voter| self.brokers.get(*voter)).filter(|broker| broker.is_in_quorum());
+    fn election_candidates(
+        &self,
+        voters: &[BrokerId],
+    ) -> Vec<(&ObservedBroker, &QuorumNodeStatus)> {
+        let known = voters
+            .iter()
+            .filter_map(|voter| self.brokers.get(*voter))
+            .filter(|broker| broker.is_in_quorum());
         let mut candidates: Vec<(&ObservedBroker, &QuorumNodeStatus)> = known
             .filter_map(|broker| Some((broker, broker.quorum.as_deref()?)))
-            .filter(|(_, known)| matches!(known.role, QuorumRole::Candidate | QuorumRole::Prospective))
+            .filter(|(_, known)| {
+                matches!(known.role, QuorumRole::Candidate | QuorumRole::Prospective)
+            })
             .collect();
-        candidates
-            .sort_by_key(|(broker, known)| std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id)));
+        candidates.sort_by_key(|(broker, known)| {
+            std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id))
+        });
         candidates
     }
 
@@ -264,7 +318,10 @@ impl<'a> QuorumReader<'a> {
                 .terms()
                 .iter()
                 .any(|term| (term.epoch, term.leader) == (epoch, candidate)),
-            votes: voters.iter().map(|voter| (*voter, self.past_voter_answer(*voter, candidate, epoch))).collect(),
+            votes: voters
+                .iter()
+                .map(|voter| (*voter, self.past_voter_answer(*voter, candidate, epoch)))
+                .collect(),
         };
         votes.into_iter().map(|(candidate, _)| ballot(candidate)).collect()
     }
@@ -283,7 +340,12 @@ impl<'a> QuorumReader<'a> {
             if known.votes_granted.contains(&voter) {
                 VoterAnswer::Granted
             } else if known.votes_refused.contains(&voter) {
-                VoterAnswer::Refused(self.vote_rejection_reason(candidate, voter, known.epoch, is_pre_vote))
+                VoterAnswer::Refused(self.vote_rejection_reason(
+                    candidate,
+                    voter,
+                    known.epoch,
+                    is_pre_vote,
+                ))
             } else if let Some(reason) = self.unreachable_reason(candidate, voter) {
                 VoterAnswer::Silent(reason)
             } else if is_requested {
@@ -314,21 +376,34 @@ impl<'a> QuorumReader<'a> {
     }
 
     /// Why a voter refused, as it reports itself.
-    fn vote_rejection_reason(&self, candidate: BrokerId, voter: BrokerId, epoch: i32, is_pre_vote: bool) -> String {
+    fn vote_rejection_reason(
+        &self,
+        candidate: BrokerId,
+        voter: BrokerId,
+        epoch: i32,
+        is_pre_vote: bool,
+    ) -> String {
         let is_match = |response: &&VoteDecision| {
-            (response.candidate, response.epoch, response.is_pre_vote) == (candidate, epoch, is_pre_vote)
+            (response.candidate, response.epoch, response.is_pre_vote)
+                == (candidate, epoch, is_pre_vote)
         };
-        let response =
-            self.quorum_node_status(voter).and_then(|known| known.vote_decisions.iter().rev().find(is_match));
+        let response = self
+            .quorum_node_status(voter)
+            .and_then(|known| known.vote_decisions.iter().rev().find(is_match));
         let rejection = response.and_then(|response| response.rejection);
-        rejection.map_or_else(|| "refused".to_owned(), |rejection| describe_vote_rejection(rejection, candidate, voter))
+        rejection.map_or_else(
+            || "refused".to_owned(),
+            |rejection| describe_vote_rejection(rejection, candidate, voter),
+        )
     }
 
     /// The votes of an epoch, most first.
     fn vote_counts(&self, voters: &[BrokerId], epoch: i32) -> Vec<(BrokerId, usize)> {
         let mut votes: BTreeMap<BrokerId, usize> = BTreeMap::new();
-        for known in
-            voters.iter().filter_map(|voter| self.quorum_node_status(*voter)).filter(|known| known.epoch == epoch)
+        for known in voters
+            .iter()
+            .filter_map(|voter| self.quorum_node_status(*voter))
+            .filter(|known| known.epoch == epoch)
         {
             if let Some(candidate) = known.voted_for {
                 *votes.entry(candidate).or_default() += 1;
@@ -344,11 +419,15 @@ impl<'a> QuorumReader<'a> {
         let known = self.quorum_node_status(voter).filter(|known| known.epoch == epoch);
         match known.map(|known| known.voted_for) {
             Some(Some(other)) if other == candidate => VoterAnswer::Granted,
-            Some(Some(other)) if other == voter => VoterAnswer::Refused("it chose itself".to_owned()),
+            Some(Some(other)) if other == voter => {
+                VoterAnswer::Refused("it chose itself".to_owned())
+            }
             Some(Some(other)) => VoterAnswer::Refused(format!("it chose {other}")),
             // It follows without a vote.
             Some(None) => VoterAnswer::Unknown,
-            None => self.unreachable_reason(candidate, voter).map_or(VoterAnswer::Unknown, VoterAnswer::Silent),
+            None => self
+                .unreachable_reason(candidate, voter)
+                .map_or(VoterAnswer::Unknown, VoterAnswer::Silent),
         }
     }
 
@@ -364,9 +443,12 @@ impl<'a> QuorumReader<'a> {
                 .map(|rejection| describe_vote_rejection(rejection, decision.candidate, voter)),
         };
 
-        let known = self.brokers.iter().filter_map(|broker| Some((broker.id, broker.quorum.as_ref()?)));
+        let known =
+            self.brokers.iter().filter_map(|broker| Some((broker.id, broker.quorum.as_ref()?)));
         let mut entries: Vec<VoteHistoryEntry> = known
-            .flat_map(|(voter, known)| known.vote_decisions.iter().map(move |decision| to_view(voter, decision)))
+            .flat_map(|(voter, known)| {
+                known.vote_decisions.iter().map(move |decision| to_view(voter, decision))
+            })
             .collect();
 
         entries.sort_by_key(|entry| (std::cmp::Reverse(entry.at_ms), entry.voter));
@@ -383,22 +465,35 @@ impl<'a> QuorumReader<'a> {
                     PendingQuorumRequestKind::Vote { epoch, is_pre_vote } => {
                         let name = if *is_pre_vote { "PreVote" } else { "Vote" };
                         let epoch = election_epoch(*epoch, *is_pre_vote);
-                        (name, format!("epoch {epoch}, log end {}", format_thousands(known.log_end)))
+                        (
+                            name,
+                            format!("epoch {epoch}, log end {}", format_thousands(known.log_end)),
+                        )
                     }
-                    PendingQuorumRequestKind::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
-                    PendingQuorumRequestKind::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
+                    PendingQuorumRequestKind::Begin => {
+                        ("BeginEpoch", format!("leads epoch {}", known.epoch))
+                    }
+                    PendingQuorumRequestKind::End => {
+                        ("EndEpoch", format!("leads epoch {} no more", known.epoch))
+                    }
                     PendingQuorumRequestKind::Fetch { offset } => {
                         ("Fetch", format!("from {}", format_thousands(*offset)))
                     }
-                    PendingQuorumRequestKind::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
+                    PendingQuorumRequestKind::Snapshot => {
+                        ("Snapshot", "its log begins too late".to_owned())
+                    }
                 };
                 let lost = self.unreachable_reason(broker.id, *to);
-                messages.push((request, InFlightQuorumRequestView { from: broker.id, to: *to, name, detail, lost }));
+                messages.push((
+                    request,
+                    InFlightQuorumRequestView { from: broker.id, to: *to, name, detail, lost },
+                ));
             }
         }
 
         messages.sort_by_key(|(request, message)| (**request, message.from, message.to));
-        let mut messages: Vec<InFlightQuorumRequestView> = messages.into_iter().map(|(_, message)| message).collect();
+        let mut messages: Vec<InFlightQuorumRequestView> =
+            messages.into_iter().map(|(_, message)| message).collect();
         // A request can be sent again before the first one has timed out.
         messages.dedup();
         messages
@@ -421,14 +516,19 @@ impl<'a> QuorumReader<'a> {
             return None;
         }
 
-        let up: Vec<&ObservedBroker> =
-            voters.iter().filter_map(|voter| self.brokers.get(*voter)).filter(|broker| broker.is_in_quorum()).collect();
+        let up: Vec<&ObservedBroker> = voters
+            .iter()
+            .filter_map(|voter| self.brokers.get(*voter))
+            .filter(|broker| broker.is_in_quorum())
+            .collect();
         let reachable = up.iter().map(|broker| reachable_from(broker.id)).max().unwrap_or(0);
         let candidates = self.election_candidates(&voters);
         let epoch = self.quorum_epoch(&voters);
 
         // The next election begins when the first timer of a voter expires.
-        let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
+        let timer = |broker: &ObservedBroker| {
+            broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis())
+        };
         let others = up.iter().filter(|broker| cut_off.is_none_or(|leader| leader.id != broker.id));
         let next = others.filter_map(|broker| Some((timer(broker)?, broker.id))).min();
 
@@ -443,7 +543,9 @@ impl<'a> QuorumReader<'a> {
             cut_off: cut_off.map(|leader| (leader.id, timer(leader))),
             candidates: candidates
                 .iter()
-                .map(|(broker, known)| (broker.id, known.votes_granted.len(), known.role == QuorumRole::Prospective))
+                .map(|(broker, known)| {
+                    (broker.id, known.votes_granted.len(), known.role == QuorumRole::Prospective)
+                })
                 .collect(),
             split: self.split_vote_counts(&voters, epoch, needed, &up),
             next: next.map(|(at_ms, broker)| (broker, at_ms)),
@@ -460,7 +562,10 @@ impl<'a> QuorumReader<'a> {
     ) -> Option<Vec<(BrokerId, usize)>> {
         let tally = self.vote_counts(voters, epoch);
         let has_voted = |broker: &&&ObservedBroker| {
-            broker.quorum.as_ref().is_some_and(|known| known.epoch == epoch && known.voted_for.is_some())
+            broker
+                .quorum
+                .as_ref()
+                .is_some_and(|known| known.epoch == epoch && known.voted_for.is_some())
         };
         let undecided = up.len() - up.iter().filter(has_voted).count();
 
@@ -474,10 +579,9 @@ impl<'a> QuorumReader<'a> {
             return QuorumRoleView::Controller;
         }
         let is_candidate = broker.state.is_responsive()
-            && broker
-                .quorum
-                .as_ref()
-                .is_some_and(|quorum| matches!(quorum.role, QuorumRole::Candidate | QuorumRole::Prospective));
+            && broker.quorum.as_ref().is_some_and(|quorum| {
+                matches!(quorum.role, QuorumRole::Candidate | QuorumRole::Prospective)
+            });
         match (is_candidate, self.brokers.voters(self.image).contains(&broker.id)) {
             (true, _) => QuorumRoleView::Candidate,
             (false, true) => QuorumRoleView::Voter,

@@ -14,7 +14,9 @@ use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId};
 use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{LONG_TRANSACTION_MS, LongTransaction, OpenTransaction, PartitionName, TransactionRow};
+use kafkarium_view::{
+    LONG_TRANSACTION_MS, LongTransaction, OpenTransaction, PartitionName, TransactionRow,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +42,10 @@ pub(crate) struct ObservedCoordinators {
 
 impl ObservedCoordinators {
     /// From the fields of a recording.
-    pub(crate) fn restore(snapshots: CoordinatorSnapshots, groups: ObservedGroups) -> ObservedCoordinators {
+    pub(crate) fn restore(
+        snapshots: CoordinatorSnapshots,
+        groups: ObservedGroups,
+    ) -> ObservedCoordinators {
         ObservedCoordinators { snapshots, groups, offsets_reported_at: None }
     }
 
@@ -109,7 +114,13 @@ impl ObservedCoordinators {
             coordinated: &self.snapshots,
         };
         let requested = snapshot.requested_groups.as_deref();
-        self.groups.apply_snapshots(snapshot.broker, snapshot.at.as_millis(), &snapshot.groups, requested, &lookups);
+        self.groups.apply_snapshots(
+            snapshot.broker,
+            snapshot.at.as_millis(),
+            &snapshot.groups,
+            requested,
+            &lookups,
+        );
     }
 }
 
@@ -132,7 +143,9 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
     }
 
     fn has_current_high_watermark(&self, topic: &str, partition: i32) -> bool {
-        self.partitions.by_name(topic, partition).is_none_or(|known| known.has_current_high_watermark())
+        self.partitions
+            .by_name(topic, partition)
+            .is_none_or(|known| known.has_current_high_watermark())
     }
 
     fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
@@ -166,7 +179,8 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
     }
 
     fn lacks_share_coordinator(&self) -> bool {
-        let lacks_leader = |name: &PartitionName| !self.has_current_high_watermark(&name.topic, name.partition);
+        let lacks_leader =
+            |name: &PartitionName| !self.has_current_high_watermark(&name.topic, name.partition);
         self.partitions.names_in_topic(SHARE_TOPIC).any(lacks_leader)
     }
 
@@ -206,7 +220,9 @@ pub(crate) struct ObservedTransactionalId {
 impl ObservedTransactionalId {
     /// How long its transaction has been open, in milliseconds; `None` if that is unknown.
     fn open_ms(&self, wall_ms: i64) -> Option<u64> {
-        u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).ok().filter(|_| self.started_at_ms >= 0)
+        u64::try_from(wall_ms.saturating_sub(self.started_at_ms))
+            .ok()
+            .filter(|_| self.started_at_ms >= 0)
     }
 
     fn to_transaction_row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
@@ -239,14 +255,21 @@ impl CoordinatorSnapshots {
     /// Stores the groups and transactional ids that a broker coordinates.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         replace_if_changed(&mut self.shares, snapshot.broker, snapshot.shares.clone());
-        replace_if_changed(&mut self.stored_shares, snapshot.broker, snapshot.stored_shares.clone());
+        replace_if_changed(
+            &mut self.stored_shares,
+            snapshot.broker,
+            snapshot.stored_shares.clone(),
+        );
         if snapshot.requested_groups.is_some() {
             // The snapshot has only some groups. The last one with all of them remains.
             return;
         }
 
         let groups = snapshot.groups.iter().map(|group| {
-            let committed = group.offsets.iter().map(|(topic, partitions)| (topic.to_string(), partitions.len()));
+            let committed = group
+                .offsets
+                .iter()
+                .map(|(topic, partitions)| (topic.to_string(), partitions.len()));
             GroupOverview {
                 name: Arc::clone(&group.group),
                 members: group.members.len(),
@@ -255,16 +278,23 @@ impl CoordinatorSnapshots {
         });
         replace_if_changed(&mut self.groups, snapshot.broker, groups.collect());
 
-        let transactions = snapshot.transactions.iter().map(|transaction| ObservedTransactionalId {
-            id: Arc::clone(&transaction.id),
-            producer_id: transaction.state.producer_id,
-            is_open: transaction.is_open(),
-            is_ending: transaction.state.status.is_prepared(),
-            started_at_ms: transaction.state.started_at_ms,
-            timeout_ms: u64::try_from(transaction.state.timeout_ms).unwrap_or(0),
-            partitions: transaction.state.partitions.len(),
-            open_in: transaction.state.partitions.iter().filter(|_| transaction.is_open()).cloned().collect(),
-        });
+        let transactions =
+            snapshot.transactions.iter().map(|transaction| ObservedTransactionalId {
+                id: Arc::clone(&transaction.id),
+                producer_id: transaction.state.producer_id,
+                is_open: transaction.is_open(),
+                is_ending: transaction.state.status.is_prepared(),
+                started_at_ms: transaction.state.started_at_ms,
+                timeout_ms: u64::try_from(transaction.state.timeout_ms).unwrap_or(0),
+                partitions: transaction.state.partitions.len(),
+                open_in: transaction
+                    .state
+                    .partitions
+                    .iter()
+                    .filter(|_| transaction.is_open())
+                    .cloned()
+                    .collect(),
+            });
         replace_if_changed(&mut self.transactions, snapshot.broker, transactions.collect());
     }
 
@@ -272,7 +302,8 @@ impl CoordinatorSnapshots {
     pub(crate) fn unshared_bytes(&self, other: &CoordinatorSnapshots) -> usize {
         let groups = unshared_entries(&self.groups, &other.groups).count();
         let transactions = unshared_entries(&self.transactions, &other.transactions).count();
-        let shares: usize = unshared_entries(&self.shares, &other.shares).map(|share| 1 + share.ranges.len()).sum();
+        let shares: usize =
+            unshared_entries(&self.shares, &other.shares).map(|share| 1 + share.ranges.len()).sum();
         groups * GROUP_BYTES + (transactions + shares) * ENTRY_BYTES
     }
 
@@ -282,16 +313,32 @@ impl CoordinatorSnapshots {
     }
 
     /// The groups whose coordinator is up.
-    fn groups<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a GroupOverview> {
-        self.groups.iter().filter(|(id, _)| is_broker_up(liveness, **id)).flat_map(|(_, groups)| groups.iter())
+    fn groups<'a>(
+        &'a self,
+        liveness: &'a LivenessByBroker,
+    ) -> impl Iterator<Item = &'a GroupOverview> {
+        self.groups
+            .iter()
+            .filter(|(id, _)| is_broker_up(liveness, **id))
+            .flat_map(|(_, groups)| groups.iter())
     }
 
     /// The transactional ids whose coordinator is up.
-    fn transactions<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a ObservedTransactionalId> {
-        self.transactions.iter().filter(|(id, _)| is_broker_up(liveness, **id)).flat_map(|(_, known)| known.iter())
+    fn transactions<'a>(
+        &'a self,
+        liveness: &'a LivenessByBroker,
+    ) -> impl Iterator<Item = &'a ObservedTransactionalId> {
+        self.transactions
+            .iter()
+            .filter(|(id, _)| is_broker_up(liveness, **id))
+            .flat_map(|(_, known)| known.iter())
     }
 
-    pub(crate) fn group<'a>(&'a self, liveness: &'a LivenessByBroker, name: &str) -> Option<&'a GroupOverview> {
+    pub(crate) fn group<'a>(
+        &'a self,
+        liveness: &'a LivenessByBroker,
+        name: &str,
+    ) -> Option<&'a GroupOverview> {
         self.groups(liveness).find(|group| *group.name == *name)
     }
 
@@ -309,7 +356,9 @@ impl CoordinatorSnapshots {
         liveness: &LivenessByBroker,
         producer_id: i64,
     ) -> Option<Arc<str>> {
-        self.transactions(liveness).find(|known| known.producer_id == producer_id).map(|known| Arc::clone(&known.id))
+        self.transactions(liveness)
+            .find(|known| known.producer_id == producer_id)
+            .map(|known| Arc::clone(&known.id))
     }
 
     /// The transactional ids with this prefix, at most `limit`, in order.
@@ -325,7 +374,11 @@ impl CoordinatorSnapshots {
 
         let value = |known: &ObservedTransactionalId| {
             let note = if known.is_open { "open" } else { "no open transaction" };
-            CompletionCandidate { text: known.id.to_string(), note: note.to_owned(), is_rejected: false }
+            CompletionCandidate {
+                text: known.id.to_string(),
+                note: note.to_owned(),
+                is_rejected: false,
+            }
         };
         found.into_iter().take(limit).map(value).collect()
     }
@@ -340,7 +393,11 @@ impl CoordinatorSnapshots {
     }
 
     /// The oldest of the transactions that have been open for long.
-    pub(crate) fn long_transaction(&self, liveness: &LivenessByBroker, wall_ms: i64) -> Option<LongTransaction> {
+    pub(crate) fn long_transaction(
+        &self,
+        liveness: &LivenessByBroker,
+        wall_ms: i64,
+    ) -> Option<LongTransaction> {
         let is_long = |one: &ObservedTransactionalId| {
             one.is_open && !one.is_ending && one.open_ms(wall_ms) >= Some(LONG_TRANSACTION_MS)
         };
@@ -358,7 +415,8 @@ impl CoordinatorSnapshots {
         id: &str,
         wall_ms: i64,
     ) -> Option<TransactionRow> {
-        let (coordinator, known) = self.transactions_with_coordinator(liveness).find(|(_, known)| *known.id == *id)?;
+        let (coordinator, known) =
+            self.transactions_with_coordinator(liveness).find(|(_, known)| *known.id == *id)?;
         Some(known.to_transaction_row(coordinator, wall_ms))
     }
 
@@ -373,7 +431,8 @@ impl CoordinatorSnapshots {
         let total = all.len();
         sort_and_truncate_transactions(&mut all, count, wall_ms);
 
-        let rows = all.iter().map(|(coordinator, known)| known.to_transaction_row(*coordinator, wall_ms));
+        let rows =
+            all.iter().map(|(coordinator, known)| known.to_transaction_row(*coordinator, wall_ms));
         (rows.collect(), total)
     }
 
@@ -395,12 +454,18 @@ impl CoordinatorSnapshots {
 
 /// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top. The others are ordered by name, so that rows do
 /// not jump.
-fn sort_and_truncate_transactions(all: &mut Vec<(BrokerId, &ObservedTransactionalId)>, count: usize, wall_ms: i64) {
+fn sort_and_truncate_transactions(
+    all: &mut Vec<(BrokerId, &ObservedTransactionalId)>,
+    count: usize,
+    wall_ms: i64,
+) {
     let since = |one: &ObservedTransactionalId| {
-        let is_long_open = one.is_open && one.open_ms(wall_ms) >= Some(LONG_OPEN_MS.cast_unsigned());
+        let is_long_open =
+            one.is_open && one.open_ms(wall_ms) >= Some(LONG_OPEN_MS.cast_unsigned());
         if is_long_open { one.started_at_ms } else { i64::MAX }
     };
-    let order = |(_, one): &(BrokerId, &ObservedTransactionalId), (_, other): &(BrokerId, &ObservedTransactionalId)| {
+    let order = |(_, one): &(BrokerId, &ObservedTransactionalId),
+                 (_, other): &(BrokerId, &ObservedTransactionalId)| {
         (since(one), &one.id).cmp(&(since(other), &other.id))
     };
 
@@ -417,12 +482,18 @@ fn unshared_entries<'a, T>(
     own: &'a BTreeMap<BrokerId, Arc<Vec<T>>>,
     other: &'a BTreeMap<BrokerId, Arc<Vec<T>>>,
 ) -> impl Iterator<Item = &'a T> {
-    let unshared = own.iter().filter(|(broker, list)| !other.get(broker).is_some_and(|other| Arc::ptr_eq(other, list)));
+    let unshared = own
+        .iter()
+        .filter(|(broker, list)| !other.get(broker).is_some_and(|other| Arc::ptr_eq(other, list)));
     unshared.flat_map(|(_, list)| list.iter())
 }
 
 /// Keeps the old list if it has not changed, because copies share it.
-fn replace_if_changed<T: PartialEq>(known: &mut BTreeMap<BrokerId, Arc<Vec<T>>>, broker: BrokerId, reported: Vec<T>) {
+fn replace_if_changed<T: PartialEq>(
+    known: &mut BTreeMap<BrokerId, Arc<Vec<T>>>,
+    broker: BrokerId,
+    reported: Vec<T>,
+) {
     if known.get(&broker).is_none_or(|before| **before != reported) {
         known.insert(broker, Arc::new(reported));
     }
@@ -460,7 +531,12 @@ mod tests {
 
     #[test]
     fn hanging_transactions_come_first_and_short_ones_keep_their_order() {
-        let reported = [known("a", None), known("b", Some(9_900)), known("c", Some(5_000)), known("d", Some(2_000))];
+        let reported = [
+            known("a", None),
+            known("b", Some(9_900)),
+            known("c", Some(5_000)),
+            known("d", Some(2_000)),
+        ];
         let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
             reported.iter().map(|one| (BrokerId(1), one)).collect();
         sort_and_truncate_transactions(&mut all, 9, 10_000);

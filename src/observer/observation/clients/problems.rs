@@ -3,7 +3,9 @@
 use super::super::snapshot_planner::ROUND_ROBIN_PARTITIONS;
 use super::ClientReader;
 use kafkarium_engine::observe::ReplicaRole;
-use kafkarium_view::{CommitBeyondLogEnd, GroupsWithoutCoordinator, LongTransaction, ThrottledClient};
+use kafkarium_view::{
+    CommitBeyondLogEnd, GroupsWithoutCoordinator, LongTransaction, ThrottledClient,
+};
 use std::sync::Arc;
 
 /// A hosted broker sends a snapshot within this time, in milliseconds.
@@ -45,12 +47,19 @@ impl ClientReader<'_> {
     pub(crate) fn throttled_client(&self) -> Option<ThrottledClient> {
         let clients = self.traffic.clients();
         let mut throttled: Vec<(&Arc<str>, u64)> = clients
-            .filter_map(|(key, client)| Some((&key.client_id, client.recent_throttle_ms(self.time.at_ms)?)))
+            .filter_map(|(key, client)| {
+                Some((&key.client_id, client.recent_throttle_ms(self.time.at_ms)?))
+            })
             .collect();
-        let (client, throttle_ms) = throttled.iter().copied().max_by_key(|(_, throttle_ms)| *throttle_ms)?;
+        let (client, throttle_ms) =
+            throttled.iter().copied().max_by_key(|(_, throttle_ms)| *throttle_ms)?;
 
         // They are sorted by client id, and several processes can share one.
         throttled.dedup_by_key(|(client, _)| *client);
-        Some(ThrottledClient { client: Arc::clone(client), throttle_ms, client_count: throttled.len() })
+        Some(ThrottledClient {
+            client: Arc::clone(client),
+            throttle_ms,
+            client_count: throttled.len(),
+        })
     }
 }

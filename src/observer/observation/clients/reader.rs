@@ -10,7 +10,8 @@ use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
-    ClusterTime, GroupsScreenData, GroupsViewParameters, Measured, PartitionCommittedOffsetsView, PartitionName,
+    ClusterTime, GroupsScreenData, GroupsViewParameters, Measured, PartitionCommittedOffsetsView,
+    PartitionName,
 };
 use std::sync::Arc;
 
@@ -48,7 +49,9 @@ impl<'a> ClientReader<'a> {
     /// The present users of a topic, a line each: groups that read it, and whether it is written to.
     pub(crate) fn describe_topic_usage(&self, topic: &str) -> Vec<String> {
         let mut lines = Vec::new();
-        for TopicReader { group, members, lag } in self.groups.groups_reading_topic(topic, &self.group_lookups()) {
+        for TopicReader { group, members, lag } in
+            self.groups.groups_reading_topic(topic, &self.group_lookups())
+        {
             lines.push(format!("{group} reads it: {}, lag {lag}", format_member_count(members)));
         }
 
@@ -63,7 +66,9 @@ impl<'a> ClientReader<'a> {
     /// The partitions with committed offsets of these groups: their lag depends on the ends of these.
     pub(crate) fn partitions_read_by(&self, groups: &[Arc<str>]) -> Vec<PartitionId> {
         let mut ids = Vec::new();
-        for (topic, partitions) in groups.iter().filter_map(|group| self.groups.committed_offsets(group)).flatten() {
+        for (topic, partitions) in
+            groups.iter().filter_map(|group| self.groups.committed_offsets(group)).flatten()
+        {
             let Some(id) = self.image.topic_ids.get(&**topic) else { continue };
             ids.extend(partitions.keys().map(|number| PartitionId::new(*id, *number)));
         }
@@ -81,27 +86,41 @@ impl<'a> ClientReader<'a> {
         // Only a partition with a leader will get an end.
         let awaits_end = |topic: &str, number: i32| {
             let partition = self.partitions.by_name(topic, number);
-            partition.is_some_and(|one| one.high_watermark.is_none() && one.reachable_leader(self.liveness).is_some())
+            partition.is_some_and(|one| {
+                one.high_watermark.is_none() && one.reachable_leader(self.liveness).is_some()
+            })
         };
         let mut topics = self.groups.committed_offsets(group).into_iter().flatten();
         if topics.any(|(topic, offsets)| offsets.keys().any(|number| awaits_end(topic, *number))) {
             return Measured::Awaited;
         }
 
-        let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
+        let end =
+            |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
         let stats = self.groups.predicate_stats(group, &self.group_lookups(), end);
         let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
         let has_last_known_end = self.groups.has_last_known_lag(group, &self.group_lookups());
-        lag.map_or(Measured::Unknown, if has_last_known_end { Measured::AtLeast } else { Measured::Current })
+        lag.map_or(
+            Measured::Unknown,
+            if has_last_known_end { Measured::AtLeast } else { Measured::Current },
+        )
     }
 
     /// Fills in the lags of the topics in view, and their numbers of records if `counts_records`.
-    pub(crate) fn add_records_and_lags(&self, rows: &mut [kafkarium_view::TopicRow], counts_records: bool) {
+    pub(crate) fn add_records_and_lags(
+        &self,
+        rows: &mut [kafkarium_view::TopicRow],
+        counts_records: bool,
+    ) {
         let lags = self.groups.worst_lags(rows.iter().map(|row| &row.name), self.time.at_ms);
         for row in rows {
             row.lag = lags.get(&row.name).copied().unwrap_or_default();
             if counts_records {
-                row.records = self.partitions.names_in_topic(&row.name).map(|name| self.record_count(name)).sum();
+                row.records = self
+                    .partitions
+                    .names_in_topic(&row.name)
+                    .map(|name| self.record_count(name))
+                    .sum();
             }
         }
     }
@@ -119,7 +138,10 @@ impl<'a> ClientReader<'a> {
         name: &PartitionName,
     ) -> Option<PartitionCommittedOffsetsView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(self.liveness);
-        Some(PartitionCommittedOffsetsView { row, groups: self.groups.committed_offsets_in_partition(name) })
+        Some(PartitionCommittedOffsetsView {
+            row,
+            groups: self.groups.committed_offsets_in_partition(name),
+        })
     }
 
     /// The groups and transactional ids.

@@ -18,15 +18,21 @@ use std::collections::BTreeMap;
 impl ClientReader<'_> {
     /// Adds the records of share groups to the groups in view.
     pub(super) fn fill_share_partitions(&self, view: &mut GroupsScreenData) {
-        let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else { return };
-        detail.shared = share_partitions(self.coordinated, self.partitions, self.liveness, &detail.name);
+        let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else {
+            return;
+        };
+        detail.shared =
+            share_partitions(self.coordinated, self.partitions, self.liveness, &detail.name);
 
-        for one in share_partition_lags(self.coordinated, self.partitions, self.liveness, &detail.name) {
+        for one in
+            share_partition_lags(self.coordinated, self.partitions, self.liveness, &detail.name)
+        {
             // It may have no reader at the moment.
             if !detail.partitions.iter().any(|partition| partition.name == one.name) {
-                detail
-                    .partitions
-                    .push(GroupPartitionView { committed: Some(one.start), ..empty_partition_view(one.name) });
+                detail.partitions.push(GroupPartitionView {
+                    committed: Some(one.start),
+                    ..empty_partition_view(one.name)
+                });
             }
         }
         detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
@@ -47,7 +53,9 @@ fn share_partitions(
 ) -> Vec<SharePartitionView> {
     let reports = leader_reports(coordinated, partitions, liveness, group);
     let mut all: Vec<_> = reports
-        .map(|(report, partition)| to_share_partition(report, partition.name.clone(), partition.high_watermark))
+        .map(|(report, partition)| {
+            to_share_partition(report, partition.name.clone(), partition.high_watermark)
+        })
         .collect();
     all.sort_by(|left, right| left.name.cmp(&right.name));
     all
@@ -74,8 +82,13 @@ pub(crate) fn share_partition_lags(
 ) -> Vec<SharePartitionLag> {
     let mut lags = BTreeMap::new();
 
-    let is_up = |broker: BrokerId| matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. });
-    let stored = coordinated.stored_shares.iter().filter(|(broker, _)| is_up(**broker)).flat_map(|(_, all)| all.iter());
+    let is_up =
+        |broker: BrokerId| matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. });
+    let stored = coordinated
+        .stored_shares
+        .iter()
+        .filter(|(broker, _)| is_up(**broker))
+        .flat_map(|(_, all)| all.iter());
     for progress in stored.filter(|progress| *progress.group == *group) {
         let Some(partition) = partitions.get(progress.partition) else { continue };
         let Some(end) = partition.high_watermark else { continue };
@@ -90,7 +103,10 @@ pub(crate) fn share_partition_lags(
     for (report, partition) in leader_reports(coordinated, partitions, liveness, group) {
         let end = share_end_offset(report, partition.high_watermark);
         let lag = unfinished_record_count(report, partition.high_watermark);
-        lags.insert(&partition.name, SharePartitionLag { name: partition.name.clone(), start: report.start, end, lag });
+        lags.insert(
+            &partition.name,
+            SharePartitionLag { name: partition.name.clone(), start: report.start, end, lag },
+        );
     }
 
     lags.into_values().collect()
@@ -103,7 +119,10 @@ fn leader_reports<'a>(
     liveness: &'a LivenessByBroker,
     group: &'a str,
 ) -> impl Iterator<Item = (&'a SharePartitionSnapshot, &'a ObservedPartition)> {
-    let all = coordinated.shares.iter().flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
+    let all = coordinated
+        .shares
+        .iter()
+        .flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
     all.filter(move |(_, one)| *one.group == *group).filter_map(move |(broker, one)| {
         let partition = partitions.get(one.partition)?;
         (partition.reachable_leader(liveness) == Some(broker)).then_some((one, partition))
@@ -143,9 +162,11 @@ fn share_end_offset(snapshot: &SharePartitionSnapshot, high_watermark: Option<i6
 
 /// The records that are available or acquired.
 fn unfinished_record_count(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> u64 {
-    let is_done =
-        |range: &&ShareRecordRange| matches!(range.state, ShareRecordState::Acknowledged | ShareRecordState::Archived);
-    let done: i64 = snapshot.ranges.iter().filter(is_done).map(|range| range.last + 1 - range.first).sum();
+    let is_done = |range: &&ShareRecordRange| {
+        matches!(range.state, ShareRecordState::Acknowledged | ShareRecordState::Archived)
+    };
+    let done: i64 =
+        snapshot.ranges.iter().filter(is_done).map(|range| range.last + 1 - range.first).sum();
     u64::try_from(share_end_offset(snapshot, high_watermark) - snapshot.start - done).unwrap_or(0)
 }
 
@@ -195,8 +216,14 @@ mod tests {
 
     #[test]
     fn undelivered_records_are_available() {
-        let range =
-            |first, last, state| ShareRecordRange { first, last, state, deliveries: 1, member: None, until: None };
+        let range = |first, last, state| ShareRecordRange {
+            first,
+            last,
+            state,
+            deliveries: 1,
+            member: None,
+            until: None,
+        };
         let snapshot = SharePartitionSnapshot {
             group: Arc::from("billing"),
             partition: PartitionId::new(TopicId(uuid::Uuid::nil()), 0),
@@ -218,6 +245,12 @@ mod tests {
         assert_eq!(last, Some((20, 24, ShareRecordState::Available)));
         let behind = to_share_partition(&snapshot, PartitionName::new("orders", 0), None);
         assert_eq!((behind.end, behind.available), (20, 2));
-        assert_eq!((unfinished_record_count(&snapshot, Some(25)), unfinished_record_count(&snapshot, None)), (9, 4));
+        assert_eq!(
+            (
+                unfinished_record_count(&snapshot, Some(25)),
+                unfinished_record_count(&snapshot, None)
+            ),
+            (9, 4)
+        );
     }
 }

@@ -10,8 +10,8 @@ use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_command::values::join_ids;
 use kafkarium_view::assessment::format_nodes;
 use kafkarium_view::{
-    ClientError, ClientErrorKind, ClientErrorResource, ClientErrorSeverity, ClusterProblemDiagnosis, DiagnosisCause,
-    FaultSuspect, PartitionWriteState, ViewTimeMode,
+    ClientError, ClientErrorKind, ClientErrorResource, ClientErrorSeverity,
+    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionWriteState, ViewTimeMode,
 };
 use std::sync::Arc;
 
@@ -37,8 +37,9 @@ impl Diagnoser<'_> {
         };
 
         let listed = self.client_errors.series.iter().filter(is_listed);
-        let mut errors: Vec<ClientError> =
-            listed.map(|error| ClientError { has_recovered: self.has_recovered(error), ..error.clone() }).collect();
+        let mut errors: Vec<ClientError> = listed
+            .map(|error| ClientError { has_recovered: self.has_recovered(error), ..error.clone() })
+            .collect();
         errors.sort_by_cached_key(|error| (!self.is_problem(error), error.key.clone()));
         errors
     }
@@ -48,14 +49,17 @@ impl Diagnoser<'_> {
         let ClientErrorResource::Topic(topic) = &error.key.resource else { return false };
         let transfer_ms = |id| self.traffic.last_transfer_ms(&error.key.client, id);
         self.time.at_ms >= error.last_ms + REPEAT_MS
-            && self.image.topic_ids.get(&**topic).copied().and_then(transfer_ms) > Some(error.last_ms)
+            && self.image.topic_ids.get(&**topic).copied().and_then(transfer_ms)
+                > Some(error.last_ms)
     }
 
     fn is_problem(&self, error: &ClientError) -> bool {
         let meaning = error.key.kind.meaning();
         match meaning.severity {
             // Other records do not make up for one that was refused or skipped.
-            ClientErrorSeverity::Final => meaning.cause != DiagnosisCause::AccessDenied || !error.has_recovered,
+            ClientErrorSeverity::Final => {
+                meaning.cause != DiagnosisCause::AccessDenied || !error.has_recovered
+            }
             _ => has_repeated(error) && self.time.at_ms < error.last_ms + REPEAT_MS,
         }
     }
@@ -63,7 +67,11 @@ impl Diagnoser<'_> {
     /// The problems of brokers, disks and links, then those of clients.
     pub(in crate::observation) fn all_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = self.cluster_diagnoses();
-        found.extend(self.partitions.find_below_min_isr().and_then(|partition| self.diagnose_min_isr(partition)));
+        found.extend(
+            self.partitions
+                .find_below_min_isr()
+                .and_then(|partition| self.diagnose_min_isr(partition)),
+        );
         found.extend(self.diagnose_slow_client_links());
 
         let is_explained = !found.is_empty();
@@ -83,13 +91,22 @@ impl Diagnoser<'_> {
 
     /// Real brokers that are paused. The clients of a simulated cluster are paused with it.
     pub(in crate::observation) fn diagnose_pause(&self) -> Option<ClusterProblemDiagnosis> {
-        (self.time.clock == ViewTimeMode::Paused { stale_ms: None } && !self.setup.can.step).then(|| {
-            let symptom = "No client gets a response.".to_owned();
-            let summary = "The brokers are paused.".to_owned();
-            let diagnosis = certain_diagnosis(DiagnosisCause::Paused, Vec::new(), symptom, summary, self.time.at_ms);
-            let advice = "The clients' timeouts continue. Space or `run` resumes the brokers.".to_owned();
-            ClusterProblemDiagnosis { details: vec![advice], ..diagnosis }
-        })
+        (self.time.clock == ViewTimeMode::Paused { stale_ms: None } && !self.setup.can.step).then(
+            || {
+                let symptom = "No client gets a response.".to_owned();
+                let summary = "The brokers are paused.".to_owned();
+                let diagnosis = certain_diagnosis(
+                    DiagnosisCause::Paused,
+                    Vec::new(),
+                    symptom,
+                    summary,
+                    self.time.at_ms,
+                );
+                let advice = "The clients' timeouts continue. Space or `run` resumes the brokers."
+                    .to_owned();
+                ClusterProblemDiagnosis { details: vec![advice], ..diagnosis }
+            },
+        )
     }
 
     /// A partition whose leader has too few in-sync replicas for `acks=all`.
@@ -105,12 +122,15 @@ impl Diagnoser<'_> {
         let in_sync = state.isr.len();
         let count = self.partitions.below_min_isr_count();
         let symptom = self.refused_writes_symptom(partition);
-        let isr = if count.total() > 1 { format!("the ISR of {name}") } else { "its ISR".to_owned() };
+        let isr =
+            if count.total() > 1 { format!("the ISR of {name}") } else { "its ISR".to_owned() };
         let summary = format!("min.insync.replicas is {min_isr}, and {isr} has {in_sync}.");
 
         let suspects = vec![FaultSuspect::Partition { partition: name.clone() }];
-        let since_ms = partition.isr_change.map_or(partition.severity_since_ms, |change| change.at_ms);
-        let missing: Vec<_> = partition.out_of_sync().into_iter().map(|id| self.brokers.name_of(id)).collect();
+        let since_ms =
+            partition.isr_change.map_or(partition.severity_since_ms, |change| change.at_ms);
+        let missing: Vec<_> =
+            partition.out_of_sync().into_iter().map(|id| self.brokers.name_of(id)).collect();
         let advice = if *min_isr as usize > state.replicas.len() {
             format!(
                 "Producers get NOT_ENOUGH_REPLICAS until {name} has more replicas, or the setting is lower. \
@@ -122,32 +142,55 @@ impl Diagnoser<'_> {
                 format_nodes(&missing)
             )
         };
-        let diagnosis = certain_diagnosis(DiagnosisCause::NotEnoughReplicas, suspects, symptom, summary, since_ms);
+        let diagnosis = certain_diagnosis(
+            DiagnosisCause::NotEnoughReplicas,
+            suspects,
+            symptom,
+            summary,
+            since_ms,
+        );
         Some(ClusterProblemDiagnosis { details: vec![advice], ..diagnosis })
     }
 
     pub(super) fn diagnose_slow_client_links(&self) -> Option<ClusterProblemDiagnosis> {
-        let links = self.client_errors.slow_links.iter().filter(|(_, link)| self.time.at_ms < link.until_ms);
+        let links = self
+            .client_errors
+            .slow_links
+            .iter()
+            .filter(|(_, link)| self.time.at_ms < link.until_ms);
         let (_, slowest) = links.clone().max_by_key(|(_, link)| link.transit_ms)?;
         let brokers: Vec<_> = links.map(|(broker, _)| *broker).collect();
 
         let ids = join_ids(&brokers);
         let took = format_duration(slowest.transit_ms);
         let summary = format!("Link {ids} ⇄ clients takes {took} for a message.");
-        let suspects = brokers.into_iter().map(|broker| FaultSuspect::ClientLink { broker }).collect();
+        let suspects =
+            brokers.into_iter().map(|broker| FaultSuspect::ClientLink { broker }).collect();
         let symptom = "Clients get their responses late.".to_owned();
-        Some(certain_diagnosis(DiagnosisCause::SlowClientLink, suspects, symptom, summary, slowest.since_ms))
+        Some(certain_diagnosis(
+            DiagnosisCause::SlowClientLink,
+            suspects,
+            symptom,
+            summary,
+            slowest.since_ms,
+        ))
     }
 
-    pub(in crate::observation) fn diagnose_client_error(&self, error: &ClientError) -> ClusterProblemDiagnosis {
+    pub(in crate::observation) fn diagnose_client_error(
+        &self,
+        error: &ClientError,
+    ) -> ClusterProblemDiagnosis {
         let client = &error.key.client;
         let meaning = error.key.kind.meaning();
         let location = error.location();
         let (symptom, summary) = match &error.key.kind {
-            ClientErrorKind::TlsHandshake(reason) => {
-                (format!("A TLS handshake with {location} has failed."), format!("{client} cannot connect: {reason}."))
+            ClientErrorKind::TlsHandshake(reason) => (
+                format!("A TLS handshake with {location} has failed."),
+                format!("{client} cannot connect: {reason}."),
+            ),
+            kind => {
+                (format!("{client} got {} on {location}.", kind.name()), meaning.reason.to_owned())
             }
-            kind => (format!("{client} got {} on {location}.", kind.name()), meaning.reason.to_owned()),
         };
 
         let mut suspects = vec![FaultSuspect::Client { client: Arc::clone(client) }];
@@ -163,7 +206,10 @@ impl Diagnoser<'_> {
         let seconds = self.time.at_ms.saturating_sub(error.last_ms) / 1_000;
         ClusterProblemDiagnosis {
             is_certain: suspects.len() == 1,
-            details: vec![format!("It has happened {times}, last {seconds} s ago."), meaning.advice.to_owned()],
+            details: vec![
+                format!("It has happened {times}, last {seconds} s ago."),
+                meaning.advice.to_owned(),
+            ],
             ..certain_diagnosis(meaning.cause, suspects, symptom, summary, error.first_ms)
         }
     }

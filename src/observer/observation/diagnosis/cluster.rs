@@ -8,7 +8,9 @@ use super::io_anomalies::{DiskOrNetworkAnomaly, DiskOrNetworkAnomalyKind, Monito
 use kafkarium_base::format::format_duration;
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionSeverity};
+use kafkarium_view::{
+    BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionSeverity,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a diagnosis outlasts its symptom, in milliseconds: with a slow disk or link, stalls come and go.
@@ -37,7 +39,13 @@ impl Diagnoser<'_> {
         let symptom = format!("{} lacks records on broker {broker}.", loss.name);
         let summary = format!("Broker {broker}'s disk has lost records.");
         let suspects = vec![FaultSuspect::Disk { broker }];
-        Some(certain_diagnosis(DiagnosisCause::DiskDamaged, suspects, symptom, summary, self.time.at_ms))
+        Some(certain_diagnosis(
+            DiagnosisCause::DiskDamaged,
+            suspects,
+            symptom,
+            summary,
+            self.time.at_ms,
+        ))
     }
 
     fn diagnose_broker_process(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
@@ -49,18 +57,26 @@ impl Diagnoser<'_> {
         let since_ms = known.since_ms;
         let name = known.name();
         let effect = if known.is_controller_only { "does not vote" } else { "serves no client" };
-        let symptom = self.worst_symptom_of_brokers(&[broker]).unwrap_or_else(|| format!("{name:#} {effect}."));
+        let symptom = self
+            .worst_symptom_of_brokers(&[broker])
+            .unwrap_or_else(|| format!("{name:#} {effect}."));
 
         // The error may be that of an earlier process.
         if let (Some(error), BrokerState::Crashed { .. }) = (&known.disk_error, &known.state) {
             let summary = format!("{name:#} has ended: its disk failed.");
             let suspects = vec![FaultSuspect::Disk { broker }];
-            let diagnosis = certain_diagnosis(DiagnosisCause::DiskFailed, suspects, symptom, summary, since_ms);
-            return Some(ClusterProblemDiagnosis { details: vec![format!("The error: {error}.")], ..diagnosis });
+            let diagnosis =
+                certain_diagnosis(DiagnosisCause::DiskFailed, suspects, symptom, summary, since_ms);
+            return Some(ClusterProblemDiagnosis {
+                details: vec![format!("The error: {error}.")],
+                ..diagnosis
+            });
         }
 
         let summary = match &known.state {
-            BrokerState::Silent { reason } => format!("{name:#} {}.", BrokerState::describe_silence(reason)),
+            BrokerState::Silent { reason } => {
+                format!("{name:#} {}.", BrokerState::describe_silence(reason))
+            }
             BrokerState::Suspended => format!("{name:#} is suspended."),
             state => format!("{name:#} is down: {}.", state.description()),
         };
@@ -70,7 +86,13 @@ impl Diagnoser<'_> {
             FaultSuspect::Broker { broker }
         };
 
-        let mut diagnosis = certain_diagnosis(DiagnosisCause::BrokerDown, vec![suspect], symptom, summary, since_ms);
+        let mut diagnosis = certain_diagnosis(
+            DiagnosisCause::BrokerDown,
+            vec![suspect],
+            symptom,
+            summary,
+            since_ms,
+        );
         // Any other state is known from the node command.
         if self.is_attached && matches!(known.state, BrokerState::Silent { .. }) {
             self.add_link_suspects(&mut diagnosis, known);
@@ -81,7 +103,10 @@ impl Diagnoser<'_> {
     /// Adds the links whose failure an attached console cannot tell from that of the node.
     fn add_link_suspects(&self, diagnosis: &mut ClusterProblemDiagnosis, known: &ObservedBroker) {
         let broker = known.id;
-        let reaches_cluster = self.brokers.iter().any(|other| !other.is_controller_only && other.state.is_responsive());
+        let reaches_cluster = self
+            .brokers
+            .iter()
+            .any(|other| !other.is_controller_only && other.state.is_responsive());
         let is_fenced = self.image.brokers.get(&broker).is_none_or(|registered| registered.fenced);
 
         if known.is_controller_only {
@@ -97,7 +122,9 @@ impl Diagnoser<'_> {
                 diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
             }
             if !is_fenced {
-                diagnosis.details.push("The metadata still lists it, because no controller can fence it.".to_owned());
+                diagnosis.details.push(
+                    "The metadata still lists it, because no controller can fence it.".to_owned(),
+                );
             }
         } else if is_fenced {
             // The controller does not hear from it either, so the diagnosis stays certain.
@@ -109,7 +136,10 @@ impl Diagnoser<'_> {
             if self.time.at_ms > known.since_ms + self.setup.cluster.broker_session_timeout_ms {
                 diagnosis.cause = DiagnosisCause::BrokerUnreachable;
                 diagnosis.symptom = format!("Broker {broker} does not answer this client.");
-                let error = std::mem::replace(&mut diagnosis.summary, "The cluster counts it as alive.".to_owned());
+                let error = std::mem::replace(
+                    &mut diagnosis.summary,
+                    "The cluster counts it as alive.".to_owned(),
+                );
                 diagnosis.details.push(error);
             }
         }
@@ -127,8 +157,15 @@ impl Diagnoser<'_> {
 
         let suspects = brokers.into_iter().map(|broker| FaultSuspect::Disk { broker }).collect();
         let symptom = "Producers get KAFKA_STORAGE_ERROR.".to_owned();
-        let diagnosis = certain_diagnosis(DiagnosisCause::DiskFull, suspects, symptom, summary, self.time.at_ms);
-        let remedy = "Delete a topic, shorten its retention, or delete other files on the disk.".to_owned();
+        let diagnosis = certain_diagnosis(
+            DiagnosisCause::DiskFull,
+            suspects,
+            symptom,
+            summary,
+            self.time.at_ms,
+        );
+        let remedy =
+            "Delete a topic, shorten its retention, or delete other files on the disk.".to_owned();
         Some(ClusterProblemDiagnosis { details: vec![remedy], ..diagnosis })
     }
 
@@ -137,13 +174,23 @@ impl Diagnoser<'_> {
         if !known.is_back {
             return None;
         }
-        let symptom = self.partition_symptom(self.partitions.find_to_catch_up(broker, self.io, self.is_attached)?);
+        let symptom = self.partition_symptom(self.partitions.find_to_catch_up(
+            broker,
+            self.io,
+            self.is_attached,
+        )?);
 
         let is_fetching = !self.is_attached && self.partitions.is_fetching_out_of_sync(broker);
         let fetches = if is_fetching { "fetches" } else { "has to fetch" };
         let summary = format!("Broker {broker} is back, and {fetches} what it missed.");
         let suspects = vec![FaultSuspect::Broker { broker }];
-        Some(certain_diagnosis(DiagnosisCause::CatchingUp, suspects, symptom, summary, known.since_ms))
+        Some(certain_diagnosis(
+            DiagnosisCause::CatchingUp,
+            suspects,
+            symptom,
+            summary,
+            known.since_ms,
+        ))
     }
 
     /// The anomalies with a recent symptom. All links with the same kind of anomaly are one diagnosis.
@@ -152,10 +199,17 @@ impl Diagnoser<'_> {
         let mut links: BTreeMap<DiagnosisCause, Vec<FaultyLink<'_>>> = BTreeMap::new();
 
         for (device, anomaly) in self.io.anomalies() {
-            let is_recent = |(at_ms, _): &&(u64, String)| self.time.at_ms < at_ms + SYMPTOM_RETENTION_MS;
+            let is_recent =
+                |(at_ms, _): &&(u64, String)| self.time.at_ms < at_ms + SYMPTOM_RETENTION_MS;
             let Some((_, symptom)) = anomaly.symptom.as_ref().filter(is_recent) else { continue };
             let mut add = |cause, suspect, summary| {
-                found.push(certain_diagnosis(cause, vec![suspect], symptom.clone(), summary, anomaly.since_ms));
+                found.push(certain_diagnosis(
+                    cause,
+                    vec![suspect],
+                    symptom.clone(),
+                    summary,
+                    anomaly.since_ms,
+                ));
             };
 
             match (*device, anomaly.kind) {
@@ -170,7 +224,11 @@ impl Diagnoser<'_> {
                 (MonitoredDiskOrLink::Disk(_), _) => {}
                 (MonitoredDiskOrLink::ClientLink(broker), _) => {
                     let summary = format!("Clients do not reach broker {broker}.");
-                    add(DiagnosisCause::ClientLinkDown, FaultSuspect::ClientLink { broker }, summary);
+                    add(
+                        DiagnosisCause::ClientLinkDown,
+                        FaultSuspect::ClientLink { broker },
+                        summary,
+                    );
                 }
                 (MonitoredDiskOrLink::Link(from, to), kind) => {
                     let cause = match kind {
@@ -188,7 +246,10 @@ impl Diagnoser<'_> {
     }
 
     /// The worst partition that no diagnosis explains, with everything that its offsets and its ISR leave possible.
-    fn diagnose_unexplained_partition(&self, found: &[ClusterProblemDiagnosis]) -> Option<ClusterProblemDiagnosis> {
+    fn diagnose_unexplained_partition(
+        &self,
+        found: &[ClusterProblemDiagnosis],
+    ) -> Option<ClusterProblemDiagnosis> {
         // The ISRs that an attached console gets may be old.
         if self.is_attached && self.controller.missing_since_ms().is_some() {
             return None;
@@ -196,7 +257,9 @@ impl Diagnoser<'_> {
 
         let is_explained = |partition: &ObservedPartition| {
             let blocking = partition.blocking_broker(partition.counted.severity, self.liveness);
-            let is_down = |id: &BrokerId| !matches!(liveness_of(self.liveness, *id), BrokerAvailability::Up { .. });
+            let is_down = |id: &BrokerId| {
+                !matches!(liveness_of(self.liveness, *id), BrokerAvailability::Up { .. })
+            };
             partition.state.leader.iter().chain(&blocking).any(is_down)
                 || found.iter().any(|one| blocking.is_none_or(|broker| one.involves_broker(broker)))
         };
@@ -225,7 +288,9 @@ impl Diagnoser<'_> {
                 .into_iter()
                 .chain(state.leader)
                 .chain(self.controller.active());
-            suspects.extend(peers.filter(|peer| peer != broker).map(|peer| FaultSuspect::link(*broker, peer)));
+            suspects.extend(
+                peers.filter(|peer| peer != broker).map(|peer| FaultSuspect::link(*broker, peer)),
+            );
         }
 
         let summary = match self.is_attached {
@@ -234,14 +299,21 @@ impl Diagnoser<'_> {
         };
         let cause = DiagnosisCause::Unknown;
         let since_ms = partition.severity_since_ms;
-        let diagnosis = certain_diagnosis(cause, suspects.into_iter().collect(), symptom, summary.to_owned(), since_ms);
+        let diagnosis = certain_diagnosis(
+            cause,
+            suspects.into_iter().collect(),
+            symptom,
+            summary.to_owned(),
+            since_ms,
+        );
         Some(ClusterProblemDiagnosis { is_certain: false, ..diagnosis })
     }
 
     /// The leaders of the partitions in which a broker's replica is out of sync.
     fn leaders_of_lagging_replicas(&self, broker: BrokerId) -> BTreeSet<BrokerId> {
         let states = self.partitions.worst_first().map(|partition| &partition.state);
-        let missing = states.filter(|state| state.replicas.contains(&broker) && !state.isr.contains(&broker));
+        let missing =
+            states.filter(|state| state.replicas.contains(&broker) && !state.isr.contains(&broker));
         missing.filter_map(|state| state.leader).collect()
     }
 }
@@ -258,7 +330,13 @@ fn diagnose_failed_log_dirs(known: &ObservedBroker) -> Option<ClusterProblemDiag
 
     let summary = "The broker keeps running, and its replicas on that disk are offline.".to_owned();
     let suspects = vec![FaultSuspect::Disk { broker }];
-    let diagnosis = certain_diagnosis(DiagnosisCause::DiskFailed, suspects, symptom, summary, known.snapshot_at_ms);
+    let diagnosis = certain_diagnosis(
+        DiagnosisCause::DiskFailed,
+        suspects,
+        symptom,
+        summary,
+        known.snapshot_at_ms,
+    );
     Some(ClusterProblemDiagnosis {
         details: vec!["Repair or replace the disk, and restart the broker.".to_owned()],
         ..diagnosis
@@ -277,7 +355,9 @@ fn describe_link_anomaly(kind: DiskOrNetworkAnomalyKind) -> String {
     match kind {
         DiskOrNetworkAnomalyKind::Silent => "delivers nothing".to_owned(),
         DiskOrNetworkAnomalyKind::Loss(_) => "loses messages".to_owned(),
-        DiskOrNetworkAnomalyKind::Slow(took_ms) => format!("takes {} for a message", format_duration(took_ms)),
+        DiskOrNetworkAnomalyKind::Slow(took_ms) => {
+            format!("takes {} for a message", format_duration(took_ms))
+        }
     }
 }
 
@@ -303,23 +383,33 @@ fn diagnose_links(cause: DiagnosisCause, links: &[FaultyLink<'_>]) -> ClusterPro
         _ if links.len() == 1 => format!("Link {from} → {to}"),
         _ if pairs.len() == 1 => format!("Link {} ⇄ {}", from.min(to), from.max(to)),
         Some(end) => {
-            let others: Vec<BrokerId> = pairs.iter().flatten().copied().filter(|other| *other != end).collect();
+            let others: Vec<BrokerId> =
+                pairs.iter().flatten().copied().filter(|other| *other != end).collect();
             format!("Link {end} ⇄ {}", join_ids(&others))
         }
         None => format!("Each of {} links", pairs.len()),
     };
-    let summary =
-        format!("{subject} {}.", describe_slowest(links).unwrap_or_else(|| describe_link_anomaly(first.kind)));
+    let summary = format!(
+        "{subject} {}.",
+        describe_slowest(links).unwrap_or_else(|| describe_link_anomaly(first.kind))
+    );
 
     let detail = |FaultyLink { from, to, anomaly }: &FaultyLink<'_>| match anomaly.kind {
-        DiskOrNetworkAnomalyKind::Loss(count) => Some(format!("{count} messages from {from} have not reached {to}.")),
+        DiskOrNetworkAnomalyKind::Loss(count) => {
+            Some(format!("{count} messages from {from} have not reached {to}."))
+        }
         // Without a shared end, the summary does not name the links.
-        kind => shared_end.is_none().then(|| format!("Link {from} → {to} {}.", describe_link_anomaly(kind))),
+        kind => shared_end
+            .is_none()
+            .then(|| format!("Link {from} → {to} {}.", describe_link_anomaly(kind))),
     };
     let details = links.iter().filter_map(detail).collect();
 
     let symptom = first.symptom.as_ref().map(|(_, symptom)| symptom.clone()).unwrap_or_default();
     let suspects = pairs.iter().map(|brokers| FaultSuspect::Link { brokers: *brokers }).collect();
     let since_ms = links.iter().map(|link| link.anomaly.since_ms).min().unwrap_or(first.since_ms);
-    ClusterProblemDiagnosis { details, ..certain_diagnosis(cause, suspects, symptom, summary, since_ms) }
+    ClusterProblemDiagnosis {
+        details,
+        ..certain_diagnosis(cause, suspects, symptom, summary, since_ms)
+    }
 }

@@ -36,7 +36,9 @@ pub(crate) enum MonitoredDiskOrLink {
 impl MonitoredDiskOrLink {
     pub(crate) fn involves(self, id: BrokerId) -> bool {
         match self {
-            MonitoredDiskOrLink::Disk(broker) | MonitoredDiskOrLink::ClientLink(broker) => broker == id,
+            MonitoredDiskOrLink::Disk(broker) | MonitoredDiskOrLink::ClientLink(broker) => {
+                broker == id
+            }
             MonitoredDiskOrLink::Link(from, to) => from == id || to == id,
         }
     }
@@ -122,7 +124,10 @@ pub(crate) struct BrokerIoAnomalyDetector {
 impl BrokerIoAnomalyDetector {
     /// A copy without the measurements, which only later reports need.
     pub(crate) fn clone_for_recording(&self) -> BrokerIoAnomalyDetector {
-        BrokerIoAnomalyDetector { anomalies: self.anomalies.clone(), ..BrokerIoAnomalyDetector::default() }
+        BrokerIoAnomalyDetector {
+            anomalies: self.anomalies.clone(),
+            ..BrokerIoAnomalyDetector::default()
+        }
     }
 
     /// Drops everything about a broker whose process has changed its state.
@@ -144,20 +149,31 @@ impl BrokerIoAnomalyDetector {
         let metrics = &snapshot.io;
         let before = self.reports.remove(&id);
         let running_since_ms = before.as_ref().map_or(now_ms, |before| before.running_since_ms);
-        self.set_anomaly(MonitoredDiskOrLink::Disk(id), detect_disk_anomaly(metrics, running_since_ms, now_ms));
+        self.set_anomaly(
+            MonitoredDiskOrLink::Disk(id),
+            detect_disk_anomaly(metrics, running_since_ms, now_ms),
+        );
 
         let mut judged = Vec::with_capacity(self.reports.len());
         for (from, sender) in &self.reports {
             let valid_since_ms = running_since_ms.max(sender.running_since_ms);
-            let Some(sent_ms) = sender.metrics.sent.get(&id).map(|stamp| stamp.sent_at_ms) else { continue };
+            let Some(sent_ms) = sender.metrics.sent.get(&id).map(|stamp| stamp.sent_at_ms) else {
+                continue;
+            };
             // A link that the sender no longer uses may have healed.
-            let is_used = sent_ms >= valid_since_ms && now_ms < sent_ms + request_timeout_ms + CURRENT_MS;
+            let is_used =
+                sent_ms >= valid_since_ms && now_ms < sent_ms + request_timeout_ms + CURRENT_MS;
             let progress = self.links.entry((*from, id)).or_default();
-            let mut anomaly =
-                progress.detect_anomaly(is_used.then_some(sent_ms), metrics.received.get(from), valid_since_ms, now_ms);
+            let mut anomaly = progress.detect_anomaly(
+                is_used.then_some(sent_ms),
+                metrics.received.get(from),
+                valid_since_ms,
+                now_ms,
+            );
 
             // Brokers count whole messages, so they cannot tell a link that is down from one that still passes the bytes of a large message.
-            if let Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms }) = anomaly
+            if let Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms }) =
+                anomaly
                 && is_throttled((*from, id))
             {
                 anomaly = TimedOperation::between(since_ms, now_ms).slowness();
@@ -170,15 +186,26 @@ impl BrokerIoAnomalyDetector {
     }
 
     /// Judges the network between clients and a broker by the oldest frame that has not arrived.
-    pub(crate) fn judge_client_link(&mut self, broker: BrokerId, undelivered_since_ms: Option<u64>, now_ms: u64) {
-        let silent_since_ms = undelivered_since_ms.filter(|since_ms| now_ms >= since_ms + CLIENT_FRAME_TIMEOUT_MS);
-        let anomaly =
-            silent_since_ms.map(|since_ms| MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms });
+    pub(crate) fn judge_client_link(
+        &mut self,
+        broker: BrokerId,
+        undelivered_since_ms: Option<u64>,
+        now_ms: u64,
+    ) {
+        let silent_since_ms =
+            undelivered_since_ms.filter(|since_ms| now_ms >= since_ms + CLIENT_FRAME_TIMEOUT_MS);
+        let anomaly = silent_since_ms
+            .map(|since_ms| MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms });
         self.set_anomaly(MonitoredDiskOrLink::ClientLink(broker), anomaly);
     }
 
     /// Notes what users notice of an anomaly now.
-    pub(crate) fn record_symptom(&mut self, device: MonitoredDiskOrLink, symptom: String, now_ms: u64) {
+    pub(crate) fn record_symptom(
+        &mut self,
+        device: MonitoredDiskOrLink,
+        symptom: String,
+        now_ms: u64,
+    ) {
         if let Some(anomaly) = self.anomalies.get_mut(&device) {
             anomaly.symptom = Some((now_ms, symptom));
         }
@@ -193,8 +220,11 @@ impl BrokerIoAnomalyDetector {
         match anomaly {
             Some(MeasuredAnomaly { kind, since_ms }) => {
                 // An anomaly that continues keeps its start and its symptom.
-                let known =
-                    self.anomalies.entry(device).or_insert(DiskOrNetworkAnomaly { kind, since_ms, symptom: None });
+                let known = self.anomalies.entry(device).or_insert(DiskOrNetworkAnomaly {
+                    kind,
+                    since_ms,
+                    symptom: None,
+                });
                 known.kind = kind;
             }
             None => _ = self.anomalies.remove(&device),
@@ -203,7 +233,8 @@ impl BrokerIoAnomalyDetector {
 
     /// Whether messages between two brokers do not arrive, in either direction.
     pub(crate) fn is_link_silent(&self, one: BrokerId, other: BrokerId) -> bool {
-        let directions = [MonitoredDiskOrLink::Link(one, other), MonitoredDiskOrLink::Link(other, one)];
+        let directions =
+            [MonitoredDiskOrLink::Link(one, other), MonitoredDiskOrLink::Link(other, one)];
         directions
             .iter()
             .filter_map(|device| self.anomalies.get(device))
@@ -216,21 +247,34 @@ impl BrokerIoAnomalyDetector {
     }
 }
 
-fn detect_disk_anomaly(metrics: &BrokerIoMetrics, valid_since_ms: u64, now_ms: u64) -> Option<MeasuredAnomaly> {
+fn detect_disk_anomaly(
+    metrics: &BrokerIoMetrics,
+    valid_since_ms: u64,
+    now_ms: u64,
+) -> Option<MeasuredAnomaly> {
     let pending = metrics.oldest_pending_write_ms.map(|started_ms| (started_ms, now_ms));
     let last = metrics.last_write_ms.filter(|(_, ended_ms)| now_ms < ended_ms + CURRENT_MS);
-    let writes = pending.into_iter().chain(last).filter(|(started_ms, _)| *started_ms >= valid_since_ms);
-    writes.map(|(started_ms, ended_ms)| TimedOperation::between(started_ms, ended_ms)).max()?.slowness()
+    let writes =
+        pending.into_iter().chain(last).filter(|(started_ms, _)| *started_ms >= valid_since_ms);
+    writes
+        .map(|(started_ms, ended_ms)| TimedOperation::between(started_ms, ended_ms))
+        .max()?
+        .slowness()
 }
 
 /// The longest transit that describes the present.
-fn slowest_transit(received: &PeerMessageArrivalMetrics, valid_since_ms: u64, now_ms: u64) -> Option<TimedOperation> {
+fn slowest_transit(
+    received: &PeerMessageArrivalMetrics,
+    valid_since_ms: u64,
+    now_ms: u64,
+) -> Option<TimedOperation> {
     let newest = (received.newest.sent_at_ms, received.arrived_at_ms);
     let newest = Some(newest).filter(|(_, arrived_ms)| now_ms < arrived_ms + CURRENT_MS);
 
     // On a throttled link, the next response with records takes as long again.
     let fetch_response = received.last_fetch_response_ms.filter(|(sent_ms, arrived_ms)| {
-        *sent_ms >= valid_since_ms && now_ms < arrived_ms + CURRENT_MS + arrived_ms.saturating_sub(*sent_ms)
+        *sent_ms >= valid_since_ms
+            && now_ms < arrived_ms + CURRENT_MS + arrived_ms.saturating_sub(*sent_ms)
     });
 
     let transits = newest.into_iter().chain(fetch_response);
@@ -246,25 +290,34 @@ impl ObservedLinkDeliveryState {
         valid_since_ms: u64,
         now_ms: u64,
     ) -> Option<MeasuredAnomaly> {
-        let is_undelivered = |sent_ms: &u64| received.is_none_or(|received| received.newest.sent_at_ms < *sent_ms);
+        let is_undelivered =
+            |sent_ms: &u64| received.is_none_or(|received| received.newest.sent_at_ms < *sent_ms);
         let oldest_ms = sent_ms.and(self.undelivered_since_ms).filter(is_undelivered);
         self.undelivered_since_ms = oldest_ms.or(sent_ms.filter(is_undelivered));
 
         let received = received.filter(|received| received.newest.sent_at_ms >= valid_since_ms);
         let lost = received.map_or(0, |received| self.count_recent_losses(received, now_ms));
-        let transit =
-            received.and_then(|received| slowest_transit(received, valid_since_ms, now_ms)).unwrap_or_default();
+        let transit = received
+            .and_then(|received| slowest_transit(received, valid_since_ms, now_ms))
+            .unwrap_or_default();
 
         // On a slow link, messages are in flight for as long as the last one took.
-        let overdue_ms =
-            self.undelivered_since_ms.filter(|sent_ms| now_ms >= sent_ms + SILENT_MS + 2 * transit.took_ms);
+        let overdue_ms = self
+            .undelivered_since_ms
+            .filter(|sent_ms| now_ms >= sent_ms + SILENT_MS + 2 * transit.took_ms);
         match overdue_ms {
             Some(sent_ms) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
                 Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms: sent_ms })
             }
             // One gap can be as old as the last use of its connection. Only another one shows that the link still loses messages.
-            _ if lost >= LOST_MIN && self.previous_loss_ms > 0 && now_ms < self.previous_loss_ms + CURRENT_MS => {
-                Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Loss(lost), since_ms: self.last_loss_ms })
+            _ if lost >= LOST_MIN
+                && self.previous_loss_ms > 0
+                && now_ms < self.previous_loss_ms + CURRENT_MS =>
+            {
+                Some(MeasuredAnomaly {
+                    kind: DiskOrNetworkAnomalyKind::Loss(lost),
+                    since_ms: self.last_loss_ms,
+                })
             }
             _ => transit.slowness(),
         }
@@ -274,7 +327,8 @@ impl ObservedLinkDeliveryState {
     fn count_recent_losses(&mut self, received: &PeerMessageArrivalMetrics, now_ms: u64) -> u64 {
         let missing = received.missing;
         // A loss shows only with the next message. After a long pause, it may be as old as the pause.
-        let previous_sent_ms = std::mem::replace(&mut self.last_sent_ms, received.newest.sent_at_ms);
+        let previous_sent_ms =
+            std::mem::replace(&mut self.last_sent_ms, received.newest.sent_at_ms);
         if received.newest.sent_at_ms > previous_sent_ms + CURRENT_MS {
             self.missing = None;
         }

@@ -4,14 +4,17 @@
 //! group's lag history, as do those of the Groups and Pipelines screens.
 
 use super::super::coordinators::format_member_count;
-use super::super::groups::{COMMIT_DELAY_MS, MARKERS_MAX, PartitionLagTrend, REBALANCES_MIN, REBALANCES_WINDOW_MS};
+use super::super::groups::{
+    COMMIT_DELAY_MS, MARKERS_MAX, PartitionLagTrend, REBALANCES_MIN, REBALANCES_WINDOW_MS,
+};
 use super::Diagnoser;
 use super::certain_diagnosis;
 use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend,
-    GroupState, GroupSummaries, GroupsScreenData, Measured, STUCK_AFTER_MS, shorten_member_ids,
+    BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail,
+    GroupLagDiagnosis, GroupLagTrend, GroupState, GroupSummaries, GroupsScreenData, Measured,
+    STUCK_AFTER_MS, shorten_member_ids,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -58,8 +61,14 @@ impl LaggingGroup {
 
     /// The clients that read the partitions that fall behind, or the group if they are not known.
     fn suspect_consumers(&self) -> Vec<FaultSuspect> {
-        let reads = |owns: &[_]| self.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name));
-        let members = self.detail.members.iter().filter(|member| !member.client.is_empty() && reads(&member.owns));
+        let reads = |owns: &[_]| {
+            self.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name))
+        };
+        let members = self
+            .detail
+            .members
+            .iter()
+            .filter(|member| !member.client.is_empty() && reads(&member.owns));
         let clients: BTreeSet<_> =
             members.map(|one| FaultSuspect::Client { client: Arc::clone(&one.client) }).collect();
         if clients.is_empty() { vec![self.group_suspect()] } else { clients.into_iter().collect() }
@@ -76,25 +85,37 @@ fn format_number(value: u64) -> String {
 
 impl Diagnoser<'_> {
     /// The worst groups that fall behind and are not idle, then the selected group if it falls behind too.
-    pub(in crate::observation) fn lagging_groups(&self, view: Option<&GroupsScreenData>) -> Vec<GroupLagDiagnosis> {
+    pub(in crate::observation) fn lagging_groups(
+        &self,
+        view: Option<&GroupsScreenData>,
+    ) -> Vec<GroupLagDiagnosis> {
         let mut names = self.groups.lagging_group_names(CANDIDATES_MAX, false, self.time.at_ms);
         names.retain(|name| !self.groups.is_idle(name, self.time.at_ms));
 
-        let selected = view.and_then(|view| view.detail.as_ref()).map(|detail| Arc::clone(&detail.name));
+        let selected =
+            view.and_then(|view| view.detail.as_ref()).map(|detail| Arc::clone(&detail.name));
         let selected = selected.filter(|name| !names.contains(name));
         names.iter().chain(&selected).filter_map(|name| self.diagnose_lag(name)).collect()
     }
 
     /// At most `limit` groups that fall behind, with idle ones, and with those whose lag is in partitions without a leader.
-    pub(in crate::observation) fn all_lagging_groups(&self, limit: usize) -> Vec<GroupLagDiagnosis> {
+    pub(in crate::observation) fn all_lagging_groups(
+        &self,
+        limit: usize,
+    ) -> Vec<GroupLagDiagnosis> {
         let has_leaderless = self.partitions.health_counts().no_leader > 0;
         let names = self.groups.lagging_group_names(limit, has_leaderless, self.time.at_ms);
         names.iter().filter_map(|name| self.diagnose_lag(name)).collect()
     }
 
     /// The `count` worst groups, the first ones with the cause of a growing lag. `known` has diagnoses of this moment.
-    pub(in crate::observation) fn group_summaries(&self, count: usize, known: &[GroupLagDiagnosis]) -> GroupSummaries {
-        let mut groups = self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
+    pub(in crate::observation) fn group_summaries(
+        &self,
+        count: usize,
+        known: &[GroupLagDiagnosis],
+    ) -> GroupSummaries {
+        let mut groups =
+            self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
 
         // A group that cannot read one of its partitions does not keep up, even before its lag has a trend.
         let has_leaderless = self.partitions.health_counts().no_leader > 0;
@@ -113,7 +134,9 @@ impl Diagnoser<'_> {
         }
 
         // Between two rare commits, only the fetches show how far a group is. A throttled consumer commits rarely too.
-        for group in groups.rows.iter_mut().filter(|group| group.age_ms.value() > Some(COMMIT_DELAY_MS)) {
+        for group in
+            groups.rows.iter_mut().filter(|group| group.age_ms.value() > Some(COMMIT_DELAY_MS))
+        {
             if !matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit) {
                 continue;
             }
@@ -124,10 +147,18 @@ impl Diagnoser<'_> {
             }
         }
 
-        for group in groups.rows.iter_mut().filter(|group| group.trend == GroupLagTrend::Grows).take(CANDIDATES_MAX) {
+        for group in groups
+            .rows
+            .iter_mut()
+            .filter(|group| group.trend == GroupLagTrend::Grows)
+            .take(CANDIDATES_MAX)
+        {
             let known = known.iter().find(|known| known.group == group.row.name).cloned();
-            let diagnosis = known.or_else(|| self.diagnose_lag(&group.row.name)).map(|lagging| lagging.diagnosis);
-            group.cause = diagnosis.filter(|diagnosis| diagnosis.is_certain).map(|diagnosis| diagnosis.cause);
+            let diagnosis = known
+                .or_else(|| self.diagnose_lag(&group.row.name))
+                .map(|lagging| lagging.diagnosis);
+            group.cause =
+                diagnosis.filter(|diagnosis| diagnosis.is_certain).map(|diagnosis| diagnosis.cause);
         }
         groups
     }
@@ -153,10 +184,16 @@ impl Diagnoser<'_> {
 
         let records = format_number(lag);
         // Nothing is written to a partition without a leader.
-        let grows = if is_growing && diagnosis.cause != DiagnosisCause::NoLeader { ", and its lag grows" } else { "" };
+        let grows = if is_growing && diagnosis.cause != DiagnosisCause::NoLeader {
+            ", and its lag grows"
+        } else {
+            ""
+        };
         let is_last_known = self.groups.has_last_known_lag(name, &self.clients.group_lookups());
         diagnosis.symptom = match age_ms {
-            _ if is_last_known => format!("{name} is {records} records behind by the last known offsets{grows}."),
+            _ if is_last_known => {
+                format!("{name} is {records} records behind by the last known offsets{grows}.")
+            }
             Measured::Unknown => format!("{name} is {records} records behind{grows}."),
             _ => {
                 let age = age_ms.describe(|ms| format_duration(ms / 1_000 * 1_000));
@@ -165,13 +202,18 @@ impl Diagnoser<'_> {
         };
         diagnosis.since_ms = self.time.at_ms;
         if self.groups.is_idle(name, self.time.at_ms) {
-            diagnosis
-                .details
-                .push("It has been idle for long: `group delete` removes a group that is not needed.".to_owned());
+            diagnosis.details.push(
+                "It has been idle for long: `group delete` removes a group that is not needed."
+                    .to_owned(),
+            );
         }
         Some(GroupLagDiagnosis {
             group: Arc::clone(&group.detail.name),
-            lag: if is_last_known { Measured::Old { value: lag, age_ms: None } } else { Measured::Current(lag) },
+            lag: if is_last_known {
+                Measured::Old { value: lag, age_ms: None }
+            } else {
+                Measured::Current(lag)
+            },
             age_ms,
             diagnosis,
         })
@@ -183,7 +225,12 @@ impl Diagnoser<'_> {
         partitions.sort_by_key(|trend| (!trend.is_behind(), std::cmp::Reverse(trend.lag)));
 
         // If none is behind by the commit interval, the one with the largest lag counts.
-        let behind_count = partitions.iter().filter(|trend| trend.is_behind()).count().max(1).min(partitions.len());
+        let behind_count = partitions
+            .iter()
+            .filter(|trend| trend.is_behind())
+            .count()
+            .max(1)
+            .min(partitions.len());
         Some(LaggingGroup { detail, partitions, behind_count })
     }
 
@@ -194,11 +241,15 @@ impl Diagnoser<'_> {
         is_growing: bool,
     ) -> ClusterProblemDiagnosis {
         let cause = DiagnosisCause::RecordsDeleted;
-        let summary = format!("Retention has deleted {} of its unread records.", format_number(deleted));
+        let summary =
+            format!("Retention has deleted {} of its unread records.", format_number(deleted));
 
         let cause_of_lag = is_growing.then(|| self.diagnose_growing_lag(group).summary);
         let details = cause_of_lag.into_iter().chain(advice(group, cause)).collect();
-        ClusterProblemDiagnosis { details, ..LagCause::new(cause, group.group_suspect(), summary).into_diagnosis() }
+        ClusterProblemDiagnosis {
+            details,
+            ..LagCause::new(cause, group.group_suspect(), summary).into_diagnosis()
+        }
     }
 
     fn diagnose_growing_lag(&self, group: &LaggingGroup) -> ClusterProblemDiagnosis {
@@ -209,7 +260,9 @@ impl Diagnoser<'_> {
             .or_else(|| self.quota_cause(group))
             .or_else(|| self.open_transaction_cause(group));
         let is_inferred = known.is_none();
-        let found = known.or_else(|| hot_partition_cause(group)).unwrap_or_else(|| slow_consumer_cause(group));
+        let found = known
+            .or_else(|| hot_partition_cause(group))
+            .unwrap_or_else(|| slow_consumer_cause(group));
         let cause = found.cause;
         let mut diagnosis = found.into_diagnosis();
 
@@ -245,37 +298,53 @@ impl Diagnoser<'_> {
         assignments.peek().is_some()
             && assignments.all(|(member, topic)| {
                 let topic = self.image.topic_ids.get(topic.as_str());
-                let timestamp_ms = topic.and_then(|id| self.traffic.last_fetched_timestamp_ms(group, member, *id));
+                let timestamp_ms =
+                    topic.and_then(|id| self.traffic.last_fetched_timestamp_ms(group, member, *id));
                 timestamp_ms.is_some_and(|ms| self.time.wall_ms.abs_diff(ms) < FETCH_DELAY_MAX_MS)
             })
     }
 
     fn leader_of(&self, trend: &PartitionLagTrend) -> Option<BrokerId> {
-        self.partitions.by_name(&trend.name.topic, trend.name.partition)?.reachable_leader(self.liveness)
+        self.partitions
+            .by_name(&trend.name.topic, trend.name.partition)?
+            .reachable_leader(self.liveness)
     }
 
     /// A partition that the group has not read to its end, and that has had no leader for longer than an election takes.
     fn leaderless_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let is_leaderless = |trend: &&PartitionLagTrend| {
             let partition = self.partitions.by_name(&trend.name.topic, trend.name.partition);
-            let since_ms = partition.filter(|_| self.leader_of(trend).is_none()).map(|one| one.severity_since_ms);
-            trend.lag > 0 && since_ms.is_some_and(|since_ms| self.time.at_ms >= since_ms + COMMIT_DELAY_MS)
+            let since_ms = partition
+                .filter(|_| self.leader_of(trend).is_none())
+                .map(|one| one.severity_since_ms);
+            trend.lag > 0
+                && since_ms.is_some_and(|since_ms| self.time.at_ms >= since_ms + COMMIT_DELAY_MS)
         };
         let mut leaderless = group.partitions.iter().filter(is_leaderless);
         let partition = leaderless.next()?.name.clone();
 
         let summary = match leaderless.count() {
             0 => format!("{partition} has no leader, so it cannot be read."),
-            others => format!("{} of its partitions have no leader, so they cannot be read.", others + 1),
+            others => {
+                format!("{} of its partitions have no leader, so they cannot be read.", others + 1)
+            }
         };
-        Some(LagCause::new(DiagnosisCause::NoLeader, FaultSuspect::Partition { partition }, summary))
+        Some(LagCause::new(
+            DiagnosisCause::NoLeader,
+            FaultSuspect::Partition { partition },
+            summary,
+        ))
     }
 
     /// A coordinator or leader that clients reach slowly, or not at all.
     fn client_link_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
-        let leaders = group.partitions_falling_behind().iter().filter_map(|trend| self.leader_of(trend));
+        let leaders =
+            group.partitions_falling_behind().iter().filter_map(|trend| self.leader_of(trend));
         let needed: Vec<BrokerId> = leaders.chain([group.detail.coordinator]).collect();
-        let down = self.diagnose_io_anomalies().into_iter().filter(|one| one.cause == DiagnosisCause::ClientLinkDown);
+        let down = self
+            .diagnose_io_anomalies()
+            .into_iter()
+            .filter(|one| one.cause == DiagnosisCause::ClientLinkDown);
         let mut found = down.chain(self.diagnose_slow_client_links());
 
         // A group without members reads nothing over any link. The link is its cause only if it has made them leave.
@@ -292,21 +361,31 @@ impl Diagnoser<'_> {
     fn rebalance_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let detail = &group.detail;
         let now_ms = self.time.at_ms;
-        let recent = detail.rebalances.iter().take_while(|one| now_ms < one.at_ms + REBALANCES_WINDOW_MS);
+        let recent =
+            detail.rebalances.iter().take_while(|one| now_ms < one.at_ms + REBALANCES_WINDOW_MS);
         let count = recent.filter(|one| one.generation.is_some()).count();
-        let lasts_ms = now_ms.saturating_sub(detail.stable_until_ms.unwrap_or(detail.since_ms)) / 1_000 * 1_000;
+        let lasts_ms = now_ms.saturating_sub(detail.stable_until_ms.unwrap_or(detail.since_ms))
+            / 1_000
+            * 1_000;
 
         let summary = match detail.state {
             // A new coordinator is still loading the group.
             GroupState::NoCoordinator
-                if self.brokers.get(detail.coordinator).is_some_and(|one| one.state == BrokerState::Running) =>
+                if self
+                    .brokers
+                    .get(detail.coordinator)
+                    .is_some_and(|one| one.state == BrokerState::Running) =>
             {
                 return None;
             }
             GroupState::NoCoordinator => {
                 let broker = detail.coordinator;
                 let summary = "It has no coordinator, so it cannot commit.".to_owned();
-                return Some(LagCause::new(DiagnosisCause::BrokerDown, FaultSuspect::Broker { broker }, summary));
+                return Some(LagCause::new(
+                    DiagnosisCause::BrokerDown,
+                    FaultSuspect::Broker { broker },
+                    summary,
+                ));
             }
             // The members of a share group keep reading while others join or leave.
             _ if detail.is_share_group() => return None,
@@ -314,10 +393,15 @@ impl Diagnoser<'_> {
             // The rebalances of its start say nothing about a group that has been stable since.
             GroupState::Stable if now_ms >= detail.since_ms + 2 * COMMIT_DELAY_MS => return None,
             _ if count >= REBALANCES_MIN => {
-                format!("It has rebalanced {count} times in {}.", format_duration(REBALANCES_WINDOW_MS))
+                format!(
+                    "It has rebalanced {count} times in {}.",
+                    format_duration(REBALANCES_WINDOW_MS)
+                )
             }
             GroupState::Stable | GroupState::Empty => return None,
-            _ if lasts_ms >= COMMIT_DELAY_MS => format!("It has rebalanced for {}.", format_duration(lasts_ms)),
+            _ if lasts_ms >= COMMIT_DELAY_MS => {
+                format!("It has rebalanced for {}.", format_duration(lasts_ms))
+            }
             _ => return None,
         };
         Some(LagCause::new(DiagnosisCause::Rebalances, group.group_suspect(), summary))
@@ -325,9 +409,13 @@ impl Diagnoser<'_> {
 
     fn quota_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let members = group.detail.members.iter();
-        let (wait_ms, client) =
-            members.map(|one| (self.traffic.max_throttle_ms(&one.client, &one.host), &one.client)).max()?;
-        let summary = format!("A quota makes {client} wait up to {} after a request.", format_duration(wait_ms));
+        let (wait_ms, client) = members
+            .map(|one| (self.traffic.max_throttle_ms(&one.client, &one.host), &one.client))
+            .max()?;
+        let summary = format!(
+            "A quota makes {client} wait up to {} after a request.",
+            format_duration(wait_ms)
+        );
         let suspect = FaultSuspect::Quota { group: Arc::clone(&group.detail.name) };
         (wait_ms > 0).then(|| LagCause::new(DiagnosisCause::Quota, suspect, summary))
     }
@@ -341,9 +429,13 @@ impl Diagnoser<'_> {
                 .oldest_transaction_in(self.liveness, &trend.name, self.time.wall_ms)
                 .filter(|(_, ms)| *ms >= COMMIT_DELAY_MS)?;
             let waits = if self.is_attached {
-                trend.behind_ms.is_none_or(|behind_ms| behind_ms + COMMIT_DELAY_MS >= open_ms) && !trend.is_advancing
+                trend.behind_ms.is_none_or(|behind_ms| behind_ms + COMMIT_DELAY_MS >= open_ms)
+                    && !trend.is_advancing
             } else {
-                let first = self.partitions.by_name(&trend.name.topic, trend.name.partition)?.open_transaction_offset?;
+                let first = self
+                    .partitions
+                    .by_name(&trend.name.topic, trend.name.partition)?
+                    .open_transaction_offset?;
                 (0..=MARKERS_MAX).contains(&(first - trend.position))
             };
 
@@ -355,14 +447,23 @@ impl Diagnoser<'_> {
     }
 
     /// The causes that look like a slow consumer, and that nothing observed excludes.
-    fn unexcluded_lag_suspects(&self, group: &LaggingGroup, cause: DiagnosisCause) -> Vec<FaultSuspect> {
+    fn unexcluded_lag_suspects(
+        &self,
+        group: &LaggingGroup,
+        cause: DiagnosisCause,
+    ) -> Vec<FaultSuspect> {
         // Its commits or fetches may wait for a broker that is at fault itself.
-        let leaders = group.partitions_falling_behind().iter().filter_map(|trend| self.leader_of(trend));
+        let leaders =
+            group.partitions_falling_behind().iter().filter_map(|trend| self.leader_of(trend));
         let needed: BTreeSet<BrokerId> = leaders.chain([group.detail.coordinator]).collect();
-        let of_cluster = self.cluster_diagnoses().into_iter().filter(|one| one.cause != DiagnosisCause::CatchingUp);
+        let of_cluster = self
+            .cluster_diagnoses()
+            .into_iter()
+            .filter(|one| one.cause != DiagnosisCause::CatchingUp);
         let suspects = of_cluster.flat_map(|diagnosis| diagnosis.suspects);
-        let mut alternatives =
-            Vec::from_iter(suspects.filter(|suspect| needed.iter().any(|id| suspect.involves_broker(*id))));
+        let mut alternatives = Vec::from_iter(
+            suspects.filter(|suspect| needed.iter().any(|id| suspect.involves_broker(*id))),
+        );
 
         if self.is_attached && !self.is_without_quotas {
             alternatives.push(FaultSuspect::Quota { group: Arc::clone(&group.detail.name) });
@@ -371,7 +472,10 @@ impl Diagnoser<'_> {
         // The group keeps up with every other leader.
         let leaders: BTreeSet<_> =
             group.partitions_falling_behind().iter().map(|trend| self.leader_of(trend)).collect();
-        let mut others = group.partitions[group.behind_count..].iter().filter(|trend| trend.is_advancing).peekable();
+        let mut others = group.partitions[group.behind_count..]
+            .iter()
+            .filter(|trend| trend.is_advancing)
+            .peekable();
         if let (1, Some(Some(broker))) = (leaders.len(), leaders.first().copied())
             && cause != DiagnosisCause::HotPartition
             && others.peek().is_some()
@@ -386,8 +490,15 @@ impl Diagnoser<'_> {
 /// Consumers that assign partitions to themselves commit without being members.
 fn no_member_cause(group: &LaggingGroup) -> Option<LagCause> {
     let is_idle = group.partitions.iter().all(|trend| !trend.is_advancing);
-    let has_none = group.detail.state == GroupState::Empty && (is_idle || !group.detail.rebalances.is_empty());
-    has_none.then(|| LagCause::new(DiagnosisCause::NoMember, group.group_suspect(), "It has no member.".to_owned()))
+    let has_none =
+        group.detail.state == GroupState::Empty && (is_idle || !group.detail.rebalances.is_empty());
+    has_none.then(|| {
+        LagCause::new(
+            DiagnosisCause::NoMember,
+            group.group_suspect(),
+            "It has no member.".to_owned(),
+        )
+    })
 }
 
 /// The only partition that falls behind, if it gets far more records than the others of its topic.
@@ -403,7 +514,11 @@ fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
     let summary = format!("{} is hot: it gets {rate} records/s, the others {usual}.", hot.name);
     let is_hot = hot.written_per_min > average * HOT_FACTOR && hot.lag > lag * HOT_FACTOR;
     is_hot.then(|| {
-        LagCause::new(DiagnosisCause::HotPartition, FaultSuspect::Partition { partition: hot.name.clone() }, summary)
+        LagCause::new(
+            DiagnosisCause::HotPartition,
+            FaultSuspect::Partition { partition: hot.name.clone() },
+            summary,
+        )
     })
 }
 
@@ -415,16 +530,24 @@ fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
     };
 
     // The rates are those of all partitions that the slow members read, or of all if the members are not known.
-    let is_reader = |owns: &[_]| group.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name));
-    let members: Vec<_> = group.detail.members.iter().filter(|member| is_reader(&member.owns)).collect();
-    let is_read =
-        |trend: &&PartitionLagTrend| members.is_empty() || members.iter().any(|one| one.owns.contains(&trend.name));
+    let is_reader = |owns: &[_]| {
+        group.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name))
+    };
+    let members: Vec<_> =
+        group.detail.members.iter().filter(|member| is_reader(&member.owns)).collect();
+    let is_read = |trend: &&PartitionLagTrend| {
+        members.is_empty() || members.iter().any(|one| one.owns.contains(&trend.name))
+    };
     let read = || group.partitions.iter().filter(is_read);
 
     if let stuck @ [worst, ..] = group.partitions_falling_behind()
         && stuck.iter().all(|trend| !trend.is_advancing)
     {
-        let place = if read().any(|trend| trend.is_advancing) { format!(" in {}", worst.name) } else { String::new() };
+        let place = if read().any(|trend| trend.is_advancing) {
+            format!(" in {}", worst.name)
+        } else {
+            String::new()
+        };
         let waited = format_duration(STUCK_AFTER_MS.max(worst.waited_ms / 1_000 * 1_000));
         let summary = format!("{subject} has committed nothing{place} for {waited} or more.");
         return LagCause { cause: DiagnosisCause::StuckConsumer, suspects: readers, summary };

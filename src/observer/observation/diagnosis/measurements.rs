@@ -45,12 +45,23 @@ impl Diagnoser<'_> {
         let senders: BTreeMap<BrokerId, &BrokerIoMetrics> = self.io.broker_metrics().collect();
 
         let measure = |(broker, metrics): (BrokerId, &BrokerIoMetrics)| {
-            let last_write_ms = metrics.last_write_ms.map(|(started_ms, ended_ms)| ended_ms.saturating_sub(started_ms));
-            let received = metrics.received.iter().filter(|(from, _)| **from != broker).map(|(from, last)| {
-                let sent = senders.get(from).and_then(|sender| sender.sent.get(&broker));
-                let is_outdated = sent.is_some_and(|sent| sent.sent_at_ms > last.newest.sent_at_ms);
-                (*from, LastPeerMessageAge { age_ms: age(last.arrived_at_ms), missing: last.missing, is_outdated })
-            });
+            let last_write_ms = metrics
+                .last_write_ms
+                .map(|(started_ms, ended_ms)| ended_ms.saturating_sub(started_ms));
+            let received =
+                metrics.received.iter().filter(|(from, _)| **from != broker).map(|(from, last)| {
+                    let sent = senders.get(from).and_then(|sender| sender.sent.get(&broker));
+                    let is_outdated =
+                        sent.is_some_and(|sent| sent.sent_at_ms > last.newest.sent_at_ms);
+                    (
+                        *from,
+                        LastPeerMessageAge {
+                            age_ms: age(last.arrived_at_ms),
+                            missing: last.missing,
+                            is_outdated,
+                        },
+                    )
+                });
 
             let handshakes = self.client_errors.series.iter().filter(|error| {
                 matches!(error.key.kind, ClientErrorKind::TlsHandshake(_))
@@ -78,7 +89,14 @@ pub(super) fn measurements_reply(brokers: &[BrokerIoTimings]) -> Reply {
         Some(ms) => format!("{} s", ms / 1_000),
     };
     let format_row = |first: [String; 3], peers: Vec<String>| {
-        first.iter().chain(&peers).map(|cell| format!("{cell:<7}")).collect::<Vec<_>>().join(" ").trim_end().to_owned()
+        first
+            .iter()
+            .chain(&peers)
+            .map(|cell| format!("{cell:<7}"))
+            .collect::<Vec<_>>()
+            .join(" ")
+            .trim_end()
+            .to_owned()
     };
 
     let headings = brokers.iter().map(|from| format!("FROM {}", from.broker)).collect();
@@ -88,14 +106,18 @@ pub(super) fn measurements_reply(brokers: &[BrokerIoTimings]) -> Reply {
             Some(last) if last.age_ms >= IDLE_MS && !last.is_outdated => "idle".to_owned(),
             last => format_time(last.map(|last| last.age_ms)),
         };
-        let own = [one.broker.to_string(), format_time(one.write_ms), format_time(one.client_request_age_ms)];
+        let own = [
+            one.broker.to_string(),
+            format_time(one.write_ms),
+            format_time(one.client_request_age_ms),
+        ];
         lines.push(format_row(own, brokers.iter().map(last_message).collect()));
     }
     lines.push("DISK: how long a write takes. Others: the time since the last message.".to_owned());
 
     let failing = brokers.iter().filter(|one| one.failed_handshakes > 0);
-    lines.extend(
-        failing.map(|one| format!("Failed TLS handshakes on broker {}: {}.", one.broker, one.failed_handshakes)),
-    );
+    lines.extend(failing.map(|one| {
+        format!("Failed TLS handshakes on broker {}: {}.", one.broker, one.failed_handshakes)
+    }));
     Reply::success_with_data(lines.join("\n"), json!(brokers))
 }

@@ -30,7 +30,9 @@ use kafkarium_command::Reply;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_view::ClusterTime;
 use kafkarium_view::assessment::{Finding, group_findings};
-use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis, HealthSummary};
+use kafkarium_view::{
+    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis, HealthSummary,
+};
 use measurements::{BrokerIoTimings, measurements_reply};
 use serde::Serialize;
 
@@ -109,7 +111,11 @@ impl<'a> Diagnoser<'a> {
     }
 
     /// The report of these observations, and of the findings that follow from them.
-    pub(super) fn report(&self, health: HealthSummary, findings: Vec<Finding>) -> ClusterDiagnosisReport {
+    pub(super) fn report(
+        &self,
+        health: HealthSummary,
+        findings: Vec<Finding>,
+    ) -> ClusterDiagnosisReport {
         ClusterDiagnosisReport {
             cluster: health.diagnoses,
             groups: health.lagging,
@@ -127,5 +133,13 @@ fn certain_diagnosis(
     summary: String,
     since_ms: u64,
 ) -> ClusterProblemDiagnosis {
-    ClusterProblemDiagnosis { cause, is_certain: true, suspects, symptom, summary, details: Vec::new(), since_ms }
+    ClusterProblemDiagnosis {
+        cause,
+        is_certain: true,
+        suspects,
+        symptom,
+        summary,
+        details: Vec::new(),
+        since_ms,
+    }
 }

@@ -16,12 +16,21 @@ impl Diagnoser<'_> {
             MonitoredDiskOrLink::Link(from, to) => self.worst_symptom_of_brokers(&[from, to]),
             MonitoredDiskOrLink::ClientLink(broker) => Some(self.client_link_symptom(broker)),
         };
-        self.io.anomalies().keys().filter_map(|device| Some((*device, symptom_of(*device)?))).collect()
+        self.io
+            .anomalies()
+            .keys()
+            .filter_map(|device| Some((*device, symptom_of(*device)?)))
+            .collect()
     }
 
     fn client_link_symptom(&self, broker: BrokerId) -> String {
         let all = self.partitions.broker_partition_counts(broker).leaders;
-        let internal = self.partitions.internal_counts().brokers.get(&broker).map_or(0, |counts| counts.leaders);
+        let internal = self
+            .partitions
+            .internal_counts()
+            .brokers
+            .get(&broker)
+            .map_or(0, |counts| counts.leaders);
         let led = PartitionCount { user: all.saturating_sub(internal), internal }.shortened();
 
         match led.is_zero() {
@@ -35,15 +44,19 @@ impl Diagnoser<'_> {
         let is_affected = |partition: &&ObservedPartition| {
             // A replica that cannot lead has no part in a missing leader.
             let state = &partition.state;
-            let waits_for_eligible = partition.counted.leader.is_none() && state.isr.len() + state.elr.len() > 0;
-            state.replicas.iter().any(|id| brokers.contains(id) && (!waits_for_eligible || partition.is_eligible(*id)))
+            let waits_for_eligible =
+                partition.counted.leader.is_none() && state.isr.len() + state.elr.len() > 0;
+            state.replicas.iter().any(|id| {
+                brokers.contains(id) && (!waits_for_eligible || partition.is_eligible(*id))
+            })
         };
         if let Some(partition) = self.partitions.worst_first().find(is_affected) {
             return Some(self.partition_symptom(partition));
         }
 
-        let is_fenced =
-            |id: &&BrokerId| self.brokers.get(**id).is_some_and(|broker| broker.state == BrokerState::Fenced);
+        let is_fenced = |id: &&BrokerId| {
+            self.brokers.get(**id).is_some_and(|broker| broker.state == BrokerState::Fenced)
+        };
         if let Some(fenced) = brokers.iter().find(is_fenced) {
             return Some(format!("Broker {fenced} is fenced."));
         }
@@ -61,20 +74,32 @@ impl Diagnoser<'_> {
 
         let count_of = |count: fn(&PartitionHealthCounts) -> u32| {
             let internal = count(&self.partitions.internal_counts().totals);
-            PartitionCount { user: count(&self.partitions.health_counts()).saturating_sub(internal), internal }
+            PartitionCount {
+                user: count(&self.partitions.health_counts()).saturating_sub(internal),
+                internal,
+            }
         };
         match partition.counted.severity {
             PartitionSeverity::NoLeader => {
-                format!("{} no leader.", subject(partition, count_of(|counts| counts.no_leader), "has", "have"))
+                format!(
+                    "{} no leader.",
+                    subject(partition, count_of(|counts| counts.no_leader), "has", "have")
+                )
             }
             PartitionSeverity::Stalled => {
-                let refusing =
-                    self.partitions.unreadable_records().map(|unreadable| unreadable.count).unwrap_or_default();
+                let refusing = self
+                    .partitions
+                    .unreadable_records()
+                    .map(|unreadable| unreadable.count)
+                    .unwrap_or_default();
                 let waiting = count_of(|counts| counts.stalled).without(refusing);
                 format!("{}: acks=all waits.", subject(partition, waiting, "stalls", "stall"))
             }
             PartitionSeverity::MissingCopy | PartitionSeverity::Healthy => {
-                format!("{} under-replicated.", subject(partition, count_of(|counts| counts.missing_copy), "is", "are"))
+                format!(
+                    "{} under-replicated.",
+                    subject(partition, count_of(|counts| counts.missing_copy), "is", "are")
+                )
             }
         }
     }
@@ -87,7 +112,12 @@ impl Diagnoser<'_> {
 }
 
 /// The name of a partition if it is the only one of its kind, or else the number of partitions, with the verb that agrees.
-fn subject(partition: &ObservedPartition, count: PartitionCount, singular: &str, plural: &str) -> String {
+fn subject(
+    partition: &ObservedPartition,
+    count: PartitionCount,
+    singular: &str,
+    plural: &str,
+) -> String {
     let count = count.shortened();
     let is_only_one = count.total() <= 1 && partition.name.is_internal() == (count.user == 0);
     if is_only_one || count.is_zero() {

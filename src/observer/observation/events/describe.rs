@@ -15,25 +15,34 @@ use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::log::CleanerStats;
 use kafkarium_engine::observe::{
-    BrokerEvent, CausalEventId, EventKind, FailoverDifference, GroupCoordinatorEvent, PartitionElectionReason,
-    QuorumRole, TruncationReason,
+    BrokerEvent, CausalEventId, EventKind, FailoverDifference, GroupCoordinatorEvent,
+    PartitionElectionReason, QuorumRole, TruncationReason,
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{BrokerState, NodeName, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids};
+use kafkarium_view::{
+    BrokerState, NodeName, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids,
+};
 
 /// The entry for the state of a broker's process; `None` if another event describes it better.
-pub(crate) fn describe_process_state(node: NodeName, state: &BrokerState) -> Option<(TimelineKind, String)> {
+pub(crate) fn describe_process_state(
+    node: NodeName,
+    state: &BrokerState,
+) -> Option<(TimelineKind, String)> {
     Some(match state {
         BrokerState::Killed => (TimelineKind::BrokerDied, format!("kill −9 {node}")),
         BrokerState::PowerLost => (TimelineKind::BrokerDied, format!("{node} lost power")),
-        BrokerState::Crashed { message } => (TimelineKind::BrokerDied, format!("{node} crashed: {message}")),
+        BrokerState::Crashed { message } => {
+            (TimelineKind::BrokerDied, format!("{node} crashed: {message}"))
+        }
         BrokerState::Silent { reason } => {
             (TimelineKind::BrokerDied, format!("{node} {}", BrokerState::describe_silence(reason)))
         }
         BrokerState::Stopped => (TimelineKind::BrokerStopped, format!("{node} stopped")),
         BrokerState::Suspended => (TimelineKind::Suspended, format!("{node} suspended")),
         BrokerState::Starting => (TimelineKind::BrokerStarting, format!("{node} starts")),
-        BrokerState::Stopping => (TimelineKind::BrokerStopped, format!("{node} hands over to stop")),
+        BrokerState::Stopping => {
+            (TimelineKind::BrokerStopped, format!("{node} hands over to stop"))
+        }
         // A resumed broker just continues. A start is complete when the controller unfences the broker.
         BrokerState::Running | BrokerState::Fenced | BrokerState::Unknown => return None,
     })
@@ -122,27 +131,40 @@ impl Observer {
 
                 // Other replicas have the records after a damaged range.
                 let is_repair = *reason == TruncationReason::Damaged;
-                if is_repair { None } else { self.on_truncated(event.id.broker, *partition, from - to) }
+                if is_repair {
+                    None
+                } else {
+                    self.on_truncated(event.id.broker, *partition, from - to)
+                }
             }
-            EventKind::LogDamaged { .. } | EventKind::LogRepaired { .. } | EventKind::LeadsWithLoss { .. } => {
-                self.on_log_damage(event)
+            EventKind::LogDamaged { .. }
+            | EventKind::LogRepaired { .. }
+            | EventKind::LeadsWithLoss { .. } => self.on_log_damage(event),
+            EventKind::LogDirChanged { partition, from, to } => {
+                self.partitions.get(*partition).map(|partition| {
+                    let broker = event.id.broker;
+                    let name = &partition.name;
+                    let text = format!(
+                        "{name} moved from log directory {from} to {to} on broker {broker}"
+                    );
+                    EventDescription::new(TimelineKind::TopicChanged, text)
+                        .with_partition(partition.id, partition.name.clone())
+                })
             }
-            EventKind::LogDirChanged { partition, from, to } => self.partitions.get(*partition).map(|partition| {
-                let broker = event.id.broker;
-                let name = &partition.name;
-                let text = format!("{name} moved from log directory {from} to {to} on broker {broker}");
-                EventDescription::new(TimelineKind::TopicChanged, text)
-                    .with_partition(partition.id, partition.name.clone())
-            }),
             EventKind::LogCleaned { partition, stats, .. } => {
                 self.describe_compaction(event.id.broker, *partition, stats)
             }
-            EventKind::ReassignmentDone { partition, replicas } => self.partitions.get(*partition).map(|partition| {
-                let text = format!("{} moved to {}", partition.name, format_broker_ids(replicas));
-                EventDescription::new(TimelineKind::TopicChanged, text)
-                    .with_partition(partition.id, partition.name.clone())
-            }),
-            EventKind::KafkaDiffers { partition, difference } => self.describe_difference(*partition, *difference),
+            EventKind::ReassignmentDone { partition, replicas } => {
+                self.partitions.get(*partition).map(|partition| {
+                    let text =
+                        format!("{} moved to {}", partition.name, format_broker_ids(replicas));
+                    EventDescription::new(TimelineKind::TopicChanged, text)
+                        .with_partition(partition.id, partition.name.clone())
+                })
+            }
+            EventKind::KafkaDiffers { partition, difference } => {
+                self.describe_difference(*partition, *difference)
+            }
             EventKind::Group(payload) => self.on_group_event(event.id, payload),
             EventKind::QuorumRole { from, to, epoch, .. } => {
                 self.controller.history_mut().on_role_change(event.id, at_ms, *from, *to, *epoch);
@@ -150,7 +172,11 @@ impl Observer {
             }
             EventKind::AuthenticationFailed { host, user, error, .. } => {
                 let client = user.clone().unwrap_or_else(|| format!("a client at {host}"));
-                self.describe_login_failure(event.id.broker, at_ms, format!("{client} cannot log in: {error}"))
+                self.describe_login_failure(
+                    event.id.broker,
+                    at_ms,
+                    format!("{client} cannot log in: {error}"),
+                )
             }
             kind => self.on_broker_event(event.id, at_ms, kind),
         };
@@ -158,17 +184,35 @@ impl Observer {
     }
 
     /// Adds an event to the timeline. Of one without a description, only the cause is kept.
-    fn record_event(&mut self, event: &BrokerEvent, cause: Option<CausalEventId>, line: Option<EventDescription>) {
+    fn record_event(
+        &mut self,
+        event: &BrokerEvent,
+        cause: Option<CausalEventId>,
+        line: Option<EventDescription>,
+    ) {
         let at_ms = event.at.as_millis();
         let Some(EventDescription { kind, text, broker, partition, is_ongoing }) = line else {
             self.timeline.events_mut().link_cause(event.id, cause);
             return;
         };
-        let new = NewClusterEvent { event: event.id, cause, at_ms, kind, text, broker, partition, is_ongoing };
+        let new = NewClusterEvent {
+            event: event.id,
+            cause,
+            at_ms,
+            kind,
+            text,
+            broker,
+            partition,
+            is_ongoing,
+        };
         self.timeline.events_mut().add_with_source(new, Some(&event.kind));
     }
 
-    fn describe_difference(&self, id: PartitionId, difference: FailoverDifference) -> Option<EventDescription> {
+    fn describe_difference(
+        &self,
+        id: PartitionId,
+        difference: FailoverDifference,
+    ) -> Option<EventDescription> {
         let name = &self.partitions.get(id).filter(|partition| !partition.name.is_internal())?.name;
         let text = match difference {
             FailoverDifference::EligibleReplicasKept => format!(
@@ -196,14 +240,26 @@ impl Observer {
                  Here it is recognized as a duplicate"
             ),
         };
-        Some(EventDescription::new(TimelineKind::KafkaDiffers, text).with_partition(id, name.clone()))
+        Some(
+            EventDescription::new(TimelineKind::KafkaDiffers, text)
+                .with_partition(id, name.clone()),
+        )
     }
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
-    fn describe_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventDescription> {
-        let mut recent = self.timeline.events().of_kind_since(TimelineKind::Access, at_ms.saturating_sub(60_000));
+    fn describe_login_failure(
+        &self,
+        broker: BrokerId,
+        at_ms: u64,
+        text: String,
+    ) -> Option<EventDescription> {
+        let mut recent = self
+            .timeline
+            .events()
+            .of_kind_since(TimelineKind::Access, at_ms.saturating_sub(60_000));
         let is_repeated = recent.any(|entry| entry.text() == text);
-        (!is_repeated).then(|| EventDescription::new(TimelineKind::Access, text).with_broker(broker))
+        (!is_repeated)
+            .then(|| EventDescription::new(TimelineKind::Access, text).with_broker(broker))
     }
 
     /// The line for records that a disk has lost, or that the broker has again.
@@ -220,10 +276,17 @@ impl Observer {
 
         match &event.kind {
             EventKind::LogDamaged { partition, from, until, is_certain, reason } => {
-                self.brokers.disk_losses_mut().record(*partition, disk_loss(*from, *until, *is_certain));
+                self.brokers
+                    .disk_losses_mut()
+                    .record(*partition, disk_loss(*from, *until, *is_certain));
                 let lacks = if *is_certain { "lacks" } else { "may lack" };
                 let text = format!("{lacks} {}: {reason}", format_offset_range(*from, *until));
-                Some(self.describe_log_damage(event.id.broker, *partition, TimelineKind::DiskFault, &text))
+                Some(self.describe_log_damage(
+                    event.id.broker,
+                    *partition,
+                    TimelineKind::DiskFault,
+                    &text,
+                ))
             }
             EventKind::LogRepaired { partition } => {
                 self.brokers.disk_losses_mut().clear(event.id.broker, *partition);
@@ -235,14 +298,22 @@ impl Observer {
                 ))
             }
             EventKind::LeadsWithLoss { partition, from, until, is_certain } => {
-                let loss = ObservedDiskRecordLoss { is_permanent: true, ..disk_loss(*from, *until, *is_certain) };
+                let loss = ObservedDiskRecordLoss {
+                    is_permanent: true,
+                    ..disk_loss(*from, *until, *is_certain)
+                };
                 self.brokers.disk_losses_mut().record(*partition, loss);
                 let are = if *is_certain { "are" } else { "may be" };
                 let text = format!(
                     "leads with what is left, no other replica is complete: {} {are} lost",
                     format_offset_range(*from, *until)
                 );
-                Some(self.describe_log_damage(event.id.broker, *partition, TimelineKind::RecordsLost, &text))
+                Some(self.describe_log_damage(
+                    event.id.broker,
+                    *partition,
+                    TimelineKind::RecordsLost,
+                    &text,
+                ))
             }
             _ => None,
         }
@@ -256,14 +327,18 @@ impl Observer {
         kind: TimelineKind,
         what: &str,
     ) -> EventDescription {
-        let partition = self.partitions.get(id).map(|partition| (partition.id, partition.name.clone()));
+        let partition =
+            self.partitions.get(id).map(|partition| (partition.id, partition.name.clone()));
         let name = match &partition {
             Some((_, name)) => name.to_string(),
             None if id == PartitionId::METADATA => "the metadata log".to_owned(),
             None => "a partition".to_owned(),
         };
-        EventDescription { partition, ..EventDescription::new(kind, format!("{name} on {broker} {what}")) }
-            .with_broker(broker)
+        EventDescription {
+            partition,
+            ..EventDescription::new(kind, format!("{name} on {broker} {what}"))
+        }
+        .with_broker(broker)
     }
 
     fn describe_compaction(
@@ -273,18 +348,27 @@ impl Observer {
         done: &CleanerStats,
     ) -> Option<EventDescription> {
         let partition = self.partitions.get(partition)?;
-        let number = |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), format_thousands);
+        let number =
+            |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), format_thousands);
         let before = number(done.records_before);
         let after = number(done.records_after);
-        let text = format!("{} compacted on broker {broker}: {before} records to {after}", partition.name);
+        let text =
+            format!("{} compacted on broker {broker}: {before} records to {after}", partition.name);
         let about = Some((partition.id, partition.name.clone()));
         Some(
-            EventDescription { partition: about, ..EventDescription::new(TimelineKind::TopicChanged, text) }
-                .with_broker(broker),
+            EventDescription {
+                partition: about,
+                ..EventDescription::new(TimelineKind::TopicChanged, text)
+            }
+            .with_broker(broker),
         )
     }
 
-    fn on_group_event(&mut self, event: CausalEventId, change: &GroupCoordinatorEvent) -> Option<EventDescription> {
+    fn on_group_event(
+        &mut self,
+        event: CausalEventId,
+        change: &GroupCoordinatorEvent,
+    ) -> Option<EventDescription> {
         Some(match change {
             GroupCoordinatorEvent::Rebalancing { group, cause, .. } => {
                 self.coordinators.record_rebalance_event(group, event);
@@ -294,14 +378,19 @@ impl Observer {
                 )
             }
             GroupCoordinatorEvent::Stable { group, generation, members } => {
-                let members = format_counted_noun(i64::try_from(*members).unwrap_or(i64::MAX), "member");
+                let members =
+                    format_counted_noun(i64::try_from(*members).unwrap_or(i64::MAX), "member");
                 EventDescription::new(
                     TimelineKind::GroupStable,
                     format!("{group} is stable, generation {generation}, {members}"),
                 )
             }
             GroupCoordinatorEvent::CoordinatorLoaded { partition, .. } => {
-                self.coordinators.record_load(partition.partition, event.broker, self.timeline.now_ms());
+                self.coordinators.record_load(
+                    partition.partition,
+                    event.broker,
+                    self.timeline.now_ms(),
+                );
                 return None;
             }
             GroupCoordinatorEvent::CoordinatorUnloaded { .. }
@@ -310,7 +399,12 @@ impl Observer {
         })
     }
 
-    fn on_broker_event(&mut self, event: CausalEventId, at_ms: u64, kind: &EventKind) -> Option<EventDescription> {
+    fn on_broker_event(
+        &mut self,
+        event: CausalEventId,
+        at_ms: u64,
+        kind: &EventKind,
+    ) -> Option<EventDescription> {
         let reporter = event.broker;
         Some(match kind {
             EventKind::BrokerFenced { broker: id, .. } => {
@@ -319,18 +413,23 @@ impl Observer {
             }
             EventKind::BrokerUnfenced { broker } => {
                 self.brokers.record_unfenced(*broker);
-                EventDescription::new(TimelineKind::BrokerUp, format!("{} is up", self.brokers.name_of(*broker)))
-                    .with_broker(*broker)
+                EventDescription::new(
+                    TimelineKind::BrokerUp,
+                    format!("{} is up", self.brokers.name_of(*broker)),
+                )
+                .with_broker(*broker)
             }
             EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => {
                 let text = format!("{reporter} is the controller, epoch {epoch}");
                 EventDescription::new(TimelineKind::ControllerElected, text).with_broker(reporter)
             }
-            EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => EventDescription::new(
-                TimelineKind::CandidateStands,
-                format!("{reporter} is a candidate in epoch {epoch}"),
-            )
-            .with_broker(reporter),
+            EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => {
+                EventDescription::new(
+                    TimelineKind::CandidateStands,
+                    format!("{reporter} is a candidate in epoch {epoch}"),
+                )
+                .with_broker(reporter)
+            }
             // Each broker reports it when it reads the record in its log.
             EventKind::VotersChanged { voters } => {
                 if !self.controller.history_mut().update_voters(voters) {
@@ -342,8 +441,10 @@ impl Observer {
                 )
             }
             EventKind::TopicCreated { topic, partitions, .. } => {
-                let text =
-                    format!("topic {topic} created, {}", format_counted_noun(i64::from(*partitions), "partition"));
+                let text = format!(
+                    "topic {topic} created, {}",
+                    format_counted_noun(i64::from(*partitions), "partition")
+                );
                 EventDescription::new(TimelineKind::TopicChanged, text)
             }
             EventKind::TopicDeleted { topic } => {
@@ -358,7 +459,11 @@ impl Observer {
                 .with_broker(reporter)
             }
             EventKind::StoreDamaged { everything, reason: why } => {
-                let what = if *everything { "nothing on it can be read" } else { "votes and settings may be old" };
+                let what = if *everything {
+                    "nothing on it can be read"
+                } else {
+                    "votes and settings may be old"
+                };
                 EventDescription::new(
                     TimelineKind::DiskFault,
                     format!("broker {reporter}'s disk is damaged, {what}: {why}"),
@@ -376,13 +481,16 @@ impl Observer {
             EventKind::BrokerFenced { broker, .. } => {
                 let known = self.brokers.get(*broker)?;
                 match liveness_of(self.brokers.liveness(), *broker) {
-                    BrokerAvailability::Up { .. } if known.host_state != BrokerState::Stopping => None,
+                    BrokerAvailability::Up { .. } if known.host_state != BrokerState::Stopping => {
+                        None
+                    }
                     _ => known.state_event,
                 }
             }
             EventKind::BrokerUnfenced { broker } => self.brokers.get(*broker)?.state_event,
             // A periodic heartbeat, which has no cause, asks for a controlled shutdown.
-            EventKind::LeaderElected { partition, .. } | EventKind::IsrChanged { partition, shrunk: true, .. } => {
+            EventKind::LeaderElected { partition, .. }
+            | EventKind::IsrChanged { partition, shrunk: true, .. } => {
                 let replicas = &self.partitions.get(*partition)?.state.replicas;
                 let mut brokers = replicas.iter().filter_map(|id| self.brokers.get(*id));
                 brokers.find(|broker| broker.host_state == BrokerState::Stopping)?.state_event
@@ -408,13 +516,18 @@ impl Observer {
         }
 
         self.elections.count_election(reason);
-        let former = self.partitions.get(id).and_then(|partition| self.brokers.get(partition.last_leader?));
+        let former =
+            self.partitions.get(id).and_then(|partition| self.brokers.get(partition.last_leader?));
         let has_died = former.is_some_and(|former| {
-            matches!(former.state, BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. })
+            matches!(
+                former.state,
+                BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. }
+            )
         });
 
         // A new controller can decide an epoch again that its predecessor has not committed.
-        let committed = self.metadata.image().partition(id).filter(|state| state.leader_epoch < epoch).cloned();
+        let committed =
+            self.metadata.image().partition(id).filter(|state| state.leader_epoch < epoch).cloned();
         let deposed = self.update_partition(id, |partition| {
             if let Some(committed) = committed.filter(|_| epoch <= partition.state.leader_epoch) {
                 partition.revert_to_committed(committed);
@@ -424,11 +537,24 @@ impl Observer {
         })?;
         self.record_leader_change(id, deposed, mark.at_ms);
 
-        if matches!(reason, PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader) {
+        if matches!(
+            reason,
+            PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader
+        ) {
             self.brokers.record_unclean_election();
             if let Some(leader) = leader {
-                let committed = self.partitions.get(id).and_then(|partition| partition.high_watermark).unwrap_or(0);
-                self.elections.record_unclean(id, leader, reason, committed, self.timeline.now_ms());
+                let committed = self
+                    .partitions
+                    .get(id)
+                    .and_then(|partition| partition.high_watermark)
+                    .unwrap_or(0);
+                self.elections.record_unclean(
+                    id,
+                    leader,
+                    reason,
+                    committed,
+                    self.timeline.now_ms(),
+                );
             }
         }
         self.elections.record_uncommitted(id, self.timeline.now_ms());
@@ -436,9 +562,15 @@ impl Observer {
         let name = self.partitions.get(id)?.name.clone();
         let line = match leader {
             Some(leader) => {
-                self.timeline.events_mut().end_for_partition(TimelineKind::LeaderLost, id, mark.at_ms);
+                self.timeline.events_mut().end_for_partition(
+                    TimelineKind::LeaderLost,
+                    id,
+                    mark.at_ms,
+                );
                 let how = match reason {
-                    PartitionElectionReason::Unclean => ", elected out of sync: records may be lost",
+                    PartitionElectionReason::Unclean => {
+                        ", elected out of sync: records may be lost"
+                    }
                     PartitionElectionReason::EligibleLeaderReplica => ", from the ELR",
                     PartitionElectionReason::Preferred => ", its preferred replica",
                     _ => "",
@@ -451,7 +583,10 @@ impl Observer {
             }
             None => {
                 let text = format!("{name} has no leader: no eligible replica runs");
-                EventDescription { is_ongoing: true, ..EventDescription::new(TimelineKind::LeaderLost, text) }
+                EventDescription {
+                    is_ongoing: true,
+                    ..EventDescription::new(TimelineKind::LeaderLost, text)
+                }
             }
         };
         Some(EventDescription { partition: Some((id, name)), ..line })
@@ -472,7 +607,8 @@ impl Observer {
         let before = before?;
         let name = self.partitions.get(id)?.name.clone();
         let kind = if shrunk { TimelineKind::IsrShrunk } else { TimelineKind::IsrExpanded };
-        let text = format!("{name} ISR {} → {}", format_broker_ids(&before), format_broker_ids(isr));
+        let text =
+            format!("{name} ISR {} → {}", format_broker_ids(&before), format_broker_ids(isr));
         let changed = if shrunk {
             before.iter().find(|broker| !isr.contains(broker))
         } else {
@@ -486,7 +622,12 @@ impl Observer {
         })
     }
 
-    fn on_truncated(&mut self, broker: BrokerId, id: PartitionId, records: i64) -> Option<EventDescription> {
+    fn on_truncated(
+        &mut self,
+        broker: BrokerId,
+        id: PartitionId,
+        records: i64,
+    ) -> Option<EventDescription> {
         let name = self.partitions.get(id)?.name.clone();
         if records <= 0 {
             return None;
@@ -504,7 +645,9 @@ impl Observer {
 
     /// Adds an entry for the acknowledged records that the ledger has found lost.
     pub(crate) fn on_records_lost(&mut self) {
-        let Some(loss) = self.ledger.loss_report().and_then(|report| report.lost.as_ref()) else { return };
+        let Some(loss) = self.ledger.loss_report().and_then(|report| report.lost.as_ref()) else {
+            return;
+        };
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let named = partition.map(|partition| (partition.id, partition.name.clone()));
         let cause = partition.and_then(|partition| partition.election).map(|(mark, _)| mark.event);
@@ -547,7 +690,9 @@ fn describe_client_event(reporter: BrokerId, kind: &EventKind) -> Option<EventDe
             let text = format!("{client} is throttled, {} is {limit}", quota.name());
             EventDescription::new(TimelineKind::Throttled, text).with_broker(reporter)
         }
-        EventKind::AuthorizationFailed { principal, operation, resource, name, is_denied, .. } => {
+        EventKind::AuthorizationFailed {
+            principal, operation, resource, name, is_denied, ..
+        } => {
             let on = AclResource { kind: *resource, name: name.clone() };
             let user = principal.trim_start_matches("User:");
             let right = operation.name();
@@ -556,8 +701,11 @@ fn describe_client_event(reporter: BrokerId, kind: &EventKind) -> Option<EventDe
             } else {
                 format!("acl add {user} {right} {on} allows it")
             };
-            EventDescription::new(TimelineKind::Access, format!("{user} has no right to {right} {on}: {advice}"))
-                .with_broker(reporter)
+            EventDescription::new(
+                TimelineKind::Access,
+                format!("{user} has no right to {right} {on}: {advice}"),
+            )
+            .with_broker(reporter)
         }
         _ => return None,
     })

@@ -10,7 +10,9 @@
 use kafkarium_engine::observe::{CausalEventId, EventKind, FencingReason, GroupCoordinatorEvent};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
-use kafkarium_view::{BrokerState, PartitionCount, PartitionName, Timeline, TimelineEvent, TimelineEventKind};
+use kafkarium_view::{
+    BrokerState, PartitionCount, PartitionName, Timeline, TimelineEvent, TimelineEventKind,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -121,21 +123,34 @@ impl ClusterEvent {
     /// In one line.
     pub(crate) fn text(&self) -> String {
         let n = self.count;
-        let partitions = PartitionCount { user: n.saturating_sub(self.internal_count), internal: self.internal_count };
+        let partitions = PartitionCount {
+            user: n.saturating_sub(self.internal_count),
+            internal: self.internal_count,
+        };
         let partitions = partitions.shortened();
         match self.kind {
             _ if n == 1 => self.text.clone(),
-            TimelineEventKind::LeaderElected => partitions.with_verb("has a new leader", "have new leaders"),
-            TimelineEventKind::LeaderLost => partitions.with_verb("has no leader", "have no leader"),
+            TimelineEventKind::LeaderElected => {
+                partitions.with_verb("has a new leader", "have new leaders")
+            }
+            TimelineEventKind::LeaderLost => {
+                partitions.with_verb("has no leader", "have no leader")
+            }
             TimelineEventKind::IsrShrunk => format!("ISR of {partitions} shrank"),
             TimelineEventKind::IsrExpanded => format!("ISR of {partitions} grew"),
-            TimelineEventKind::HighWatermarkStalled => format!("the high watermark of {partitions} stalled"),
+            TimelineEventKind::HighWatermarkStalled => {
+                format!("the high watermark of {partitions} stalled")
+            }
             TimelineEventKind::Truncated => match self.broker {
                 Some(broker) => format!("broker {broker} truncated its log of {partitions}"),
                 None => format!("logs of {partitions} were truncated"),
             },
-            TimelineEventKind::TopicChanged if n == 2 => format!("{} and one more change of topics", self.text),
-            TimelineEventKind::TopicChanged => format!("{} and {} more changes of topics", self.text, n - 1),
+            TimelineEventKind::TopicChanged if n == 2 => {
+                format!("{} and one more change of topics", self.text)
+            }
+            TimelineEventKind::TopicChanged => {
+                format!("{} and {} more changes of topics", self.text, n - 1)
+            }
             _ => format!("{} ×{n}", self.text),
         }
     }
@@ -164,11 +179,18 @@ impl ClusterEvent {
 /// Kinds that happen to many partitions at once.
 fn is_mergeable(kind: TimelineEventKind) -> bool {
     use TimelineEventKind::{
-        HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, TopicChanged, Truncated,
+        HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, TopicChanged,
+        Truncated,
     };
     matches!(
         kind,
-        LeaderElected | LeaderLost | IsrShrunk | IsrExpanded | HighWatermarkStalled | Truncated | TopicChanged
+        LeaderElected
+            | LeaderLost
+            | IsrShrunk
+            | IsrExpanded
+            | HighWatermarkStalled
+            | Truncated
+            | TopicChanged
     )
 }
 
@@ -255,7 +277,11 @@ impl EventRing {
     }
 
     /// The same for an event that may be made from a broker's, which names its topic or group.
-    pub(crate) fn add_with_source(&mut self, mut new: NewClusterEvent, source: Option<&EventKind>) -> u64 {
+    pub(crate) fn add_with_source(
+        &mut self,
+        mut new: NewClusterEvent,
+        source: Option<&EventKind>,
+    ) -> u64 {
         self.revision += 1;
         new.cause = self.controller_decision_cause(&new);
         let partition = new.partition.as_ref().map(|(id, _)| *id);
@@ -263,9 +289,12 @@ impl EventRing {
         let id = match self.find_merge_target(&new) {
             Some(id) => {
                 // An ISR can change twice within one entry.
-                let is_isr_change = matches!(new.kind, TimelineEventKind::IsrExpanded | TimelineEventKind::IsrShrunk);
-                let is_repeated =
-                    is_isr_change && partition.is_some_and(|partition| self.counted.contains(&(id, partition)));
+                let is_isr_change = matches!(
+                    new.kind,
+                    TimelineEventKind::IsrExpanded | TimelineEventKind::IsrShrunk
+                );
+                let is_repeated = is_isr_change
+                    && partition.is_some_and(|partition| self.counted.contains(&(id, partition)));
                 self.merge_into(id, single, is_repeated)
             }
             None => self.push(single),
@@ -288,9 +317,14 @@ impl EventRing {
     }
 
     /// Derives details from kinds and texts, for a recording that has none.
-    pub(crate) fn fill_missing_details(&mut self, detail: fn(TimelineEventKind, &str) -> Option<EventDetail>) {
+    pub(crate) fn fill_missing_details(
+        &mut self,
+        detail: fn(TimelineEventKind, &str) -> Option<EventDetail>,
+    ) {
         let missing = self.ring.iter().filter(|entry| entry.detail.is_none());
-        let found: Vec<_> = missing.filter_map(|entry| Some((entry.id, detail(entry.kind, &entry.text)?))).collect();
+        let found: Vec<_> = missing
+            .filter_map(|entry| Some((entry.id, detail(entry.kind, &entry.text)?)))
+            .collect();
         for (id, detail) in found {
             self.set_detail(id, Some(detail));
         }
@@ -299,8 +333,12 @@ impl EventRing {
     fn new_entry(&self, new: &NewClusterEvent, source: Option<&EventKind>) -> ClusterEvent {
         use GroupCoordinatorEvent::{Rebalancing, Stable};
         let (topic, group) = match source {
-            Some(EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic }) => (Some(topic), None),
-            Some(EventKind::Group(Rebalancing { group, .. } | Stable { group, .. })) => (None, Some(group)),
+            Some(EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic }) => {
+                (Some(topic), None)
+            }
+            Some(EventKind::Group(Rebalancing { group, .. } | Stable { group, .. })) => {
+                (None, Some(group))
+            }
             _ => (None, None),
         };
         ClusterEvent {
@@ -316,7 +354,11 @@ impl EventRing {
             broker: new.broker,
             partition: new.partition.as_ref().map(|(_, name)| name.clone()),
             count: 1,
-            internal_count: new.partition.as_ref().is_some_and(|(_, name)| name.is_internal()).into(),
+            internal_count: new
+                .partition
+                .as_ref()
+                .is_some_and(|(_, name)| name.is_internal())
+                .into(),
             detail: source.and_then(EventDetail::of_broker_event),
             combined: Vec::new(),
             arrival: self.revision,
@@ -328,12 +370,15 @@ impl EventRing {
     /// `is_repeated`: the entry has counted the partition of the event before.
     fn merge_into(&mut self, id: u64, single: ClusterEvent, is_repeated: bool) -> u64 {
         if self.combined_count >= COMBINED_MAX
-            && let Some(oldest) = self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|entry| entry.id)
+            && let Some(oldest) =
+                self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|entry| entry.id)
             && let Some(oldest) = Arc::make_mut(&mut self.ring).by_number_mut(oldest)
         {
             self.combined_count -= std::mem::take(&mut oldest.combined).len();
         }
-        let entry = Arc::make_mut(&mut self.ring).by_number_mut(id).expect("the entry was found in the ring");
+        let entry = Arc::make_mut(&mut self.ring)
+            .by_number_mut(id)
+            .expect("the entry was found in the ring");
         if entry.count == 1 && entry.combined.is_empty() {
             entry.combined.push(entry.clone());
             self.combined_count += 1;
@@ -372,9 +417,12 @@ impl EventRing {
     /// A broker names its previous event as the cause of the next one in a step. For decisions about several partitions that is not the
     /// cause: it is what made the controller decide.
     fn controller_decision_cause(&self, new: &NewClusterEvent) -> Option<CausalEventId> {
-        let event = new.cause.filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
+        let event = new
+            .cause
+            .filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
         let before = event.and_then(|event| self.entry_or_nearest_cause(event).ok().flatten());
-        match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms) {
+        match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms)
+        {
             Some(entry) => entry.cause,
             None => new.cause,
         }
@@ -387,7 +435,8 @@ impl EventRing {
         }
         let is_one = |entry: &&ClusterEvent| {
             let distance_ms = entry.at_ms.abs_diff(new.at_ms);
-            let is_same_repair = new.kind == TimelineEventKind::IsrExpanded && distance_ms <= REPAIR_WINDOW_MS;
+            let is_same_repair =
+                new.kind == TimelineEventKind::IsrExpanded && distance_ms <= REPAIR_WINDOW_MS;
             entry.kind == new.kind
                 && (is_same_repair || (distance_ms <= MERGE_WINDOW_MS && entry.cause == new.cause))
                 && (new.kind != TimelineEventKind::Truncated || entry.broker == new.broker)
@@ -397,7 +446,12 @@ impl EventRing {
     }
 
     /// Ends the ongoing entry of a partition.
-    pub(crate) fn end_for_partition(&mut self, kind: TimelineEventKind, partition: PartitionId, at_ms: u64) {
+    pub(crate) fn end_for_partition(
+        &mut self,
+        kind: TimelineEventKind,
+        partition: PartitionId,
+        at_ms: u64,
+    ) {
         if self.ongoing_for.contains_key(&(kind, partition))
             && let Some(id) = Arc::make_mut(&mut self.ongoing_for).remove(&(kind, partition))
         {
@@ -425,7 +479,10 @@ impl EventRing {
     }
 
     /// The entry of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
-    pub(crate) fn entry_or_nearest_cause(&self, event: CausalEventId) -> Result<Option<&ClusterEvent>, ()> {
+    pub(crate) fn entry_or_nearest_cause(
+        &self,
+        event: CausalEventId,
+    ) -> Result<Option<&ClusterEvent>, ()> {
         let mut event = event;
         // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
         for _ in 0..LINKS_MAX {
@@ -444,7 +501,8 @@ impl EventRing {
         let mut known = BTreeSet::from([first.id]);
         let mut found = Vec::new();
         for entry in self.ring.events_after(first.id).filter(|entry| entry.at_ms <= until_ms) {
-            let cause = entry.cause.and_then(|cause| self.entry_or_nearest_cause(cause).ok().flatten());
+            let cause =
+                entry.cause.and_then(|cause| self.entry_or_nearest_cause(cause).ok().flatten());
             if cause.is_some_and(|cause| known.contains(&cause.id)) {
                 known.insert(entry.id);
                 found.push(entry);
@@ -473,12 +531,20 @@ impl EventRing {
     }
 
     /// The newest entry of a kind whose text contains a name.
-    pub(crate) fn newest_mentioning(&self, kind: TimelineEventKind, name: &str) -> Option<&ClusterEvent> {
+    pub(crate) fn newest_mentioning(
+        &self,
+        kind: TimelineEventKind,
+        name: &str,
+    ) -> Option<&ClusterEvent> {
         self.ring.iter().rev().find(|entry| entry.kind == kind && entry.text.contains(name))
     }
 
     /// The entries of a kind since a time, oldest first.
-    pub(crate) fn of_kind_since(&self, kind: TimelineEventKind, at_ms: u64) -> impl Iterator<Item = &ClusterEvent> {
+    pub(crate) fn of_kind_since(
+        &self,
+        kind: TimelineEventKind,
+        at_ms: u64,
+    ) -> impl Iterator<Item = &ClusterEvent> {
         self.ring.iter().filter(move |entry| entry.kind == kind && entry.at_ms >= at_ms)
     }
 
@@ -499,7 +565,11 @@ impl EventRing {
     /// than `after`: then no entry is returned, and some are reported as missing.
     pub(crate) fn events_after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
         let has_gap = after > self.last_id || self.ring.missed_count_after(after) > 0;
-        (self.ring.events_after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
+        (
+            self.ring.events_after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(),
+            self.last_id,
+            has_gap,
+        )
     }
 
     /// The ongoing entries without the ring, for a recording, whose states share one ring.
@@ -524,9 +594,16 @@ impl EventRing {
 
     /// The size of the ongoing entries in memory, without the data that they share with another.
     pub(crate) fn ongoing_unshared_bytes(&self, other: &EventRing) -> usize {
-        let open =
-            if Arc::ptr_eq(&self.ongoing_for, &other.ongoing_for) { 0 } else { self.ongoing_for.len() * OPEN_BYTES };
-        let ongoing = if Arc::ptr_eq(&self.ongoing, &other.ongoing) { 0 } else { self.ongoing.len() * OPEN_BYTES };
+        let open = if Arc::ptr_eq(&self.ongoing_for, &other.ongoing_for) {
+            0
+        } else {
+            self.ongoing_for.len() * OPEN_BYTES
+        };
+        let ongoing = if Arc::ptr_eq(&self.ongoing, &other.ongoing) {
+            0
+        } else {
+            self.ongoing.len() * OPEN_BYTES
+        };
         open + ongoing
     }
 
@@ -547,7 +624,9 @@ impl EventRing {
         shown.retain(|entry| {
             let near = (entry.kind, entry.at_ms.saturating_sub(REPAIR_WINDOW_MS))
                 ..=(entry.kind, entry.at_ms + REPAIR_WINDOW_MS);
-            entry.count > entry.internal_count || !is_mergeable(entry.kind) || of_users.range(near).next().is_none()
+            entry.count > entry.internal_count
+                || !is_mergeable(entry.kind)
+                || of_users.range(near).next().is_none()
         });
 
         // What still lasts is dropped last, because it describes the present.
@@ -577,7 +656,10 @@ mod tests {
     use uuid::Uuid;
 
     fn partition(number: i32) -> (PartitionId, PartitionName) {
-        (PartitionId::new(TopicId(Uuid::from_u128(9)), number), PartitionName::new("orders", number))
+        (
+            PartitionId::new(TopicId(Uuid::from_u128(9)), number),
+            PartitionName::new("orders", number),
+        )
     }
 
     fn new(
@@ -595,7 +677,8 @@ mod tests {
             text: format!("{kind:?} {number:?}"),
             broker: None,
             partition: number.map(partition),
-            is_ongoing: kind == TimelineEventKind::LeaderLost || kind == TimelineEventKind::BrokerDied,
+            is_ongoing: kind == TimelineEventKind::LeaderLost
+                || kind == TimelineEventKind::BrokerDied,
         }
     }
 
@@ -612,7 +695,9 @@ mod tests {
         let timeline = events.timeline(2_000, 60_000);
         assert_eq!(timeline.events.len(), 2);
         assert_eq!(timeline.events[1].text, "50 partitions have no leader");
-        (0..49).for_each(|number| events.end_for_partition(TimelineEventKind::LeaderLost, partition(number).0, 3_000));
+        (0..49).for_each(|number| {
+            events.end_for_partition(TimelineEventKind::LeaderLost, partition(number).0, 3_000)
+        });
         assert!(events.timeline(3_000, 60_000).events[1].ongoing);
         events.end_for_partition(TimelineEventKind::LeaderLost, partition(49).0, 3_500);
         let lost = events.timeline(4_000, 60_000).events[1].clone();
@@ -624,7 +709,8 @@ mod tests {
         let mut events = EventRing::default();
         let mut elect = |at_ms, count| {
             for number in 0..count {
-                let elected = new(&mut events, at_ms, TimelineEventKind::LeaderElected, None, Some(number));
+                let elected =
+                    new(&mut events, at_ms, TimelineEventKind::LeaderElected, None, Some(number));
                 events.add_or_merge(elected);
             }
             events.single_events().map(ClusterEvent::text).collect::<Vec<_>>()
@@ -658,7 +744,10 @@ mod tests {
             events.add_or_merge(mark);
         }
         assert_eq!(events.ring.len(), EVENTS_MAX);
-        assert!(events.entry_or_nearest_cause(first_event).is_err(), "the first entry is reported as evicted");
+        assert!(
+            events.entry_or_nearest_cause(first_event).is_err(),
+            "the first entry is reported as evicted"
+        );
         let timeline = events.timeline(10_000, 60_000);
         assert_eq!(timeline.events.len() + timeline.dropped as usize, EVENTS_MAX);
         assert!(events.ongoing.is_empty());

@@ -21,7 +21,10 @@ pub(crate) struct MetadataRecordTopicNames<'a> {
 
 impl MetadataRecordTopicNames<'_> {
     fn topic_name(&self, id: TopicId) -> String {
-        let known = self.images.iter().find_map(|image| image.topics.get(&id).map(|topic| topic.name.clone()));
+        let known = self
+            .images
+            .iter()
+            .find_map(|image| image.topics.get(&id).map(|topic| topic.name.clone()));
         let beside = || {
             self.records.iter().find_map(|one| match &*one.record {
                 MetadataRecord::Topic { name, id: other } if *other == id => Some(name.clone()),
@@ -40,9 +43,14 @@ fn format_broker_ids(brokers: &[BrokerId]) -> String {
 }
 
 /// The text of a record.
-pub(crate) fn describe_record(record: &MetadataRecord, names: MetadataRecordTopicNames<'_>) -> String {
+pub(crate) fn describe_record(
+    record: &MetadataRecord,
+    names: MetadataRecordTopicNames<'_>,
+) -> String {
     match record {
-        MetadataRecord::LeaderChange { leader, epoch } => format!("{leader} leads the quorum in epoch {epoch}"),
+        MetadataRecord::LeaderChange { leader, epoch } => {
+            format!("{leader} leads the quorum in epoch {epoch}")
+        }
         MetadataRecord::Voters { voters } => {
             format!("voters are {}", format_broker_ids(&voters.keys().copied().collect::<Vec<_>>()))
         }
@@ -51,7 +59,9 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: MetadataRecordTopi
             format!("broker {broker} registers, broker epoch {}", format_thousands(*broker_epoch))
         }
         MetadataRecord::UnregisterBroker { broker, .. } => format!("broker {broker} unregistered"),
-        MetadataRecord::BrokerRegistrationChange { broker, fenced, in_controlled_shutdown, .. } => {
+        MetadataRecord::BrokerRegistrationChange {
+            broker, fenced, in_controlled_shutdown, ..
+        } => {
             let what = match (fenced, in_controlled_shutdown) {
                 (Some(true), _) => "is fenced",
                 (Some(false), _) => "is unfenced",
@@ -78,7 +88,8 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: MetadataRecordTopi
                 ConfigResource::Group(name) => format!("group {name}"),
                 ConfigResource::ClientMetrics(name) => format!("client metrics {name}"),
             };
-            let is_of_broker = matches!(resource, ConfigResource::Cluster | ConfigResource::Broker(_));
+            let is_of_broker =
+                matches!(resource, ConfigResource::Cluster | ConfigResource::Broker(_));
             match value {
                 // Written before secrets were kept out of the metadata.
                 Some(_) if is_of_broker && secrets::is_secret(key) => {
@@ -106,15 +117,22 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: MetadataRecordTopi
         MetadataRecord::DelegationToken { token } => {
             format!("{} can log in with the delegation token {}", token.owner, token.id)
         }
-        MetadataRecord::RemoveDelegationToken { id } => format!("the delegation token {id} is gone"),
+        MetadataRecord::RemoveDelegationToken { id } => {
+            format!("the delegation token {id} is gone")
+        }
         MetadataRecord::NoOp => "nothing: keeps the high watermark moving".to_owned(),
     }
 }
 
 fn describe_partition_state(state: &PartitionState) -> String {
-    let leader = state.leader.map_or_else(|| "has no leader".to_owned(), |leader| format!("led by {leader}"));
-    let mut text = format!("{leader}, epoch {}, ISR {}", state.leader_epoch, format_broker_ids(&state.isr));
-    for (word, brokers) in [("ELR", &state.elr), ("adding", &state.adding), ("removing", &state.removing)] {
+    let leader = state
+        .leader
+        .map_or_else(|| "has no leader".to_owned(), |leader| format!("led by {leader}"));
+    let mut text =
+        format!("{leader}, epoch {}, ISR {}", state.leader_epoch, format_broker_ids(&state.isr));
+    for (word, brokers) in
+        [("ELR", &state.elr), ("adding", &state.adding), ("removing", &state.removing)]
+    {
         if !brokers.is_empty() {
             text.push_str(&format!(", {word} {}", format_broker_ids(brokers)));
         }
@@ -132,7 +150,8 @@ mod tests {
     fn a_record_is_described_with_the_name_of_its_topic() {
         let image = MetadataImage::default();
         let id = TopicId(Uuid::from_u128(0xABCDEF << 104));
-        let state = PartitionState::new(vec![BrokerId(1), BrokerId(2)], vec![BrokerId(1), BrokerId(2)]);
+        let state =
+            PartitionState::new(vec![BrokerId(1), BrokerId(2)], vec![BrokerId(1), BrokerId(2)]);
         let mut change = state.clone();
         change.leader = None;
         change.isr = Vec::new();
@@ -145,6 +164,9 @@ mod tests {
         let beside = [MetadataLogEntry { offset: 7, epoch: 1, record: Arc::new(topic) }];
         let names = MetadataRecordTopicNames { records: &beside, ..alone };
         assert_eq!(describe_record(&created, names), "orders-3 created on 1,2");
-        assert_eq!(describe_record(&changed, names), "orders-3 has no leader, epoch 0, ISR none, ELR 2");
+        assert_eq!(
+            describe_record(&changed, names),
+            "orders-3 has no leader, epoch 0, ISR none, ELR 2"
+        );
     }
 }

@@ -6,7 +6,8 @@ use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_confi
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerState, CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, TimelineEventKind,
+    BrokerState, CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause,
+    TimelineEventKind,
 };
 
 impl Explainer<'_> {
@@ -51,15 +52,20 @@ impl Explainer<'_> {
                 BrokerState::Unknown => "Only the active controller reports it, and none answers.",
                 _ => "Nothing: it has been up since then, and no fault acts on it.",
             };
-            explanation.steps.push(observed_step(broker.since_ms, TimelineEventKind::BrokerUp, text));
+            explanation.steps.push(observed_step(
+                broker.since_ms,
+                TimelineEventKind::BrokerUp,
+                text,
+            ));
         }
         Some(explanation)
     }
 
     /// Whether a broker has had an outage, and nothing is wrong with it now.
     fn has_recovered(&self, broker: &ObservedBroker) -> bool {
-        let suspects_it =
-            |one: &ClusterProblemDiagnosis| one.cause != DiagnosisCause::CatchingUp && one.involves_broker(broker.id);
+        let suspects_it = |one: &ClusterProblemDiagnosis| {
+            one.cause != DiagnosisCause::CatchingUp && one.involves_broker(broker.id)
+        };
         broker.state == BrokerState::Running
             && broker.chips.is_empty()
             && broker.outage.is_some()
@@ -75,7 +81,8 @@ impl Explainer<'_> {
     ) {
         // A controlled shutdown has its effects before the process ends.
         let shutdown = broker.outage.as_ref().and_then(|outage| outage.start_event);
-        let start = shutdown.filter(|_| broker.state == BrokerState::Stopped).unwrap_or(state_event);
+        let start =
+            shutdown.filter(|_| broker.state == BrokerState::Stopped).unwrap_or(state_event);
 
         // The fencing can have another cause: a later heartbeat, or an earlier fault.
         if let Ok(Some(event)) = self.events.entry_or_nearest_cause(start)
@@ -96,9 +103,12 @@ impl Explainer<'_> {
     pub(super) fn last_lost_broker(&self) -> Option<&ObservedBroker> {
         let is_recent = |outage: &BrokerOutage| {
             outage.start_event.is_some()
-                && outage.back_at_ms.is_none_or(|back_ms| self.time.at_ms.saturating_sub(back_ms) < RECENT_MS)
+                && outage
+                    .back_at_ms
+                    .is_none_or(|back_ms| self.time.at_ms.saturating_sub(back_ms) < RECENT_MS)
         };
-        let lost = self.brokers.iter().filter(|broker| broker.outage.as_ref().is_some_and(is_recent));
+        let lost =
+            self.brokers.iter().filter(|broker| broker.outage.as_ref().is_some_and(is_recent));
         lost.max_by_key(|broker| broker.outage.as_ref().map(|outage| outage.at_ms))
     }
 
@@ -118,12 +128,18 @@ impl Explainer<'_> {
         };
         explanation.steps.push(observed_step(back_at_ms, TimelineEventKind::BrokerUp, text));
 
-        if self.partitions.broker_partition_counts(broker.id).leaders == 0 && !broker.is_controller_only {
+        if self.partitions.broker_partition_counts(broker.id).leaders == 0
+            && !broker.is_controller_only
+        {
             let text = format!(
                 "{} follows everywhere until its preferred partitions are given back to it: elect preferred does so now.",
                 broker.id
             );
-            explanation.steps.push(expected_step(self.time.at_ms, TimelineEventKind::LeaderElected, text));
+            explanation.steps.push(expected_step(
+                self.time.at_ms,
+                TimelineEventKind::LeaderElected,
+                text,
+            ));
         }
         Some(explanation)
     }
@@ -140,7 +156,10 @@ impl Explainer<'_> {
 
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
         let index = explanation.steps.partition_point(|step| step.at_ms <= outage.last_election_ms);
-        explanation.steps.insert(index, observed_step(outage.last_election_ms, TimelineEventKind::LeaderElected, text));
+        explanation.steps.insert(
+            index,
+            observed_step(outage.last_election_ms, TimelineEventKind::LeaderElected, text),
+        );
     }
 
     pub(super) fn expected_fence_step(&self, broker: BrokerId) -> Option<CausalExplanationStep> {
@@ -148,7 +167,8 @@ impl Explainer<'_> {
         let can_predict = self.controller.can_predict_fencing(self.is_attached);
         let at_ms = self.brokers.get(broker)?.predicted_fencing_ms(timeout_ms, can_predict)?;
 
-        let time = format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms);
+        let time =
+            format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms);
         let text = format!(
             "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
         );
@@ -159,6 +179,9 @@ impl Explainer<'_> {
 /// The step for a `wipe` during the broker's last outage.
 fn disk_replacement_step(broker: &ObservedBroker) -> Option<CausalExplanationStep> {
     let at_ms = broker.outage.as_ref()?.disk_replaced_at_ms?;
-    let text = format!("Broker {} got an empty disk: it has to fetch every record from the leaders.", broker.id);
+    let text = format!(
+        "Broker {} got an empty disk: it has to fetch every record from the leaders.",
+        broker.id
+    );
     Some(observed_step(at_ms, TimelineEventKind::DiskFault, text))
 }

@@ -2,7 +2,8 @@
 
 use super::{Explainer, explanation_of, observed_step};
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause,
+    TimelineEventKind,
 };
 
 /// A stall that began at most this long before a cause was measured counts as its effect, in milliseconds. The cause then takes
@@ -15,7 +16,9 @@ fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
         DiagnosisCause::DiskFailed | DiagnosisCause::DiskFull | DiagnosisCause::DiskDamaged => {
             TimelineEventKind::DiskFault
         }
-        DiagnosisCause::BrokerDown | DiagnosisCause::BrokerUnreachable => TimelineEventKind::BrokerDied,
+        DiagnosisCause::BrokerDown | DiagnosisCause::BrokerUnreachable => {
+            TimelineEventKind::BrokerDied
+        }
         DiagnosisCause::LinkDown | DiagnosisCause::ClientLinkDown => TimelineEventKind::LinkCut,
         DiagnosisCause::LinkLosesMessages => TimelineEventKind::LinkLossy,
         DiagnosisCause::SlowDisk => TimelineEventKind::DiskSlow,
@@ -23,9 +26,9 @@ fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
         DiagnosisCause::NoLeader => TimelineEventKind::LeaderLost,
         DiagnosisCause::Rebalances | DiagnosisCause::NoMember => TimelineEventKind::GroupRebalances,
         DiagnosisCause::NotEnoughReplicas => TimelineEventKind::IsrShrunk,
-        DiagnosisCause::TlsHandshakeFailed | DiagnosisCause::LoginFailed | DiagnosisCause::AccessDenied => {
-            TimelineEventKind::Access
-        }
+        DiagnosisCause::TlsHandshakeFailed
+        | DiagnosisCause::LoginFailed
+        | DiagnosisCause::AccessDenied => TimelineEventKind::Access,
         DiagnosisCause::Quota => TimelineEventKind::Throttled,
         _ => TimelineEventKind::Mark,
     }
@@ -47,13 +50,17 @@ fn insert_cause(explanation: &mut CausalExplanation, mut cause: CausalExplanatio
     use TimelineEventKind::{BrokerUp, Healed, HighWatermarkStalled, IsrExpanded, Resumed};
 
     // Only a stall can begin before its cause is measured. Every other effect takes a timeout.
-    let delay_ms =
-        |step: &CausalExplanationStep| if step.kind == HighWatermarkStalled { MEASUREMENT_DELAY_MS } else { 0 };
-    let is_earlier = |step: &&CausalExplanationStep| !step.expected && step.at_ms + delay_ms(step) < cause.at_ms;
+    let delay_ms = |step: &CausalExplanationStep| {
+        if step.kind == HighWatermarkStalled { MEASUREMENT_DELAY_MS } else { 0 }
+    };
+    let is_earlier =
+        |step: &&CausalExplanationStep| !step.expected && step.at_ms + delay_ms(step) < cause.at_ms;
     let mut index = explanation.steps.iter().take_while(is_earlier).count();
 
     // A chain of events can reach back into an earlier problem. If that had ended, it explains nothing.
-    let is_recovery = |step: &CausalExplanationStep| matches!(step.kind, BrokerUp | Healed | IsrExpanded | Resumed);
+    let is_recovery = |step: &CausalExplanationStep| {
+        matches!(step.kind, BrokerUp | Healed | IsrExpanded | Resumed)
+    };
     if let Some(recovery) = explanation.steps[..index].iter().rposition(is_recovery) {
         explanation.steps.drain(..=recovery);
         explanation.truncated = false;
@@ -67,7 +74,10 @@ fn insert_cause(explanation: &mut CausalExplanation, mut cause: CausalExplanatio
 }
 
 impl Explainer<'_> {
-    pub(super) fn symptom_step(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
+    pub(super) fn symptom_step(
+        &self,
+        diagnosis: &ClusterProblemDiagnosis,
+    ) -> CausalExplanationStep {
         self.present_step(TimelineEventKind::HighWatermarkStalled, &diagnosis.symptom)
     }
 
@@ -97,7 +107,8 @@ impl Explainer<'_> {
 
         // Suspects are a conclusion, so they follow what was observed.
         let uncertain = found.iter().filter(|one| !one.is_certain);
-        let conclusions = uncertain.map(|one| CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(one) });
+        let conclusions = uncertain
+            .map(|one| CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(one) });
         let index = observed_count(explanation);
         explanation.steps.splice(index..index, conclusions);
         !found.is_empty()
@@ -106,17 +117,25 @@ impl Explainer<'_> {
     /// The diagnoses and their symptoms, while no partition has a problem to explain.
     pub(super) fn explain_diagnoses(&self) -> Option<CausalExplanation> {
         let worst = self.diagnoses_beyond_events().into_iter().next()?;
-        let mut explanation = explanation_of("What is wrong with the cluster?", vec![self.symptom_step(&worst)]);
+        let mut explanation =
+            explanation_of("What is wrong with the cluster?", vec![self.symptom_step(&worst)]);
         self.insert_diagnoses(&mut explanation, |_| true);
         Some(explanation)
     }
 
     /// What clients get, and why.
-    pub(super) fn explain_client_diagnosis(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanation {
+    pub(super) fn explain_client_diagnosis(
+        &self,
+        diagnosis: &ClusterProblemDiagnosis,
+    ) -> CausalExplanation {
         let earlier = match diagnosis.cause {
             // Denials name the ACL that would allow the request.
-            DiagnosisCause::AccessDenied => self.explain_denials().or_else(|| self.explain_faults()),
-            DiagnosisCause::Paused => self.explain_present_problem().or_else(|| self.explain_faults()),
+            DiagnosisCause::AccessDenied => {
+                self.explain_denials().or_else(|| self.explain_faults())
+            }
+            DiagnosisCause::Paused => {
+                self.explain_present_problem().or_else(|| self.explain_faults())
+            }
             _ => self.explain_faults(),
         };
 
@@ -127,7 +146,11 @@ impl Explainer<'_> {
     }
 
     /// Adds a symptom and its cause after the observed steps.
-    pub(super) fn append_diagnosis(&self, explanation: &mut CausalExplanation, diagnosis: &ClusterProblemDiagnosis) {
+    pub(super) fn append_diagnosis(
+        &self,
+        explanation: &mut CausalExplanation,
+        diagnosis: &ClusterProblemDiagnosis,
+    ) {
         let index = observed_count(explanation);
         let cause = CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(diagnosis) };
         explanation.steps.splice(index..index, [self.symptom_step(diagnosis), cause]);
@@ -148,10 +171,25 @@ impl Explainer<'_> {
         let text = if loss.is_permanent {
             format!("No other replica of {name} is complete: {broker} leads with what it has.")
         } else {
-            format!("{broker} fetches them again from the leader of {name}, and joins the ISR when it has all.")
+            format!(
+                "{broker} fetches them again from the leader of {name}, and joins the ISR when it has all."
+            )
         };
-        let kind = if loss.is_permanent { TimelineEventKind::RecordsLost } else { TimelineEventKind::DiskFault };
-        let next = CausalExplanationStep { at_ms: self.time.at_ms, kind, text, expected: !loss.is_permanent };
-        Some(self.build_explanation(format!("Why does {broker} lack records of {name}?"), Some(loss.event), Some(next)))
+        let kind = if loss.is_permanent {
+            TimelineEventKind::RecordsLost
+        } else {
+            TimelineEventKind::DiskFault
+        };
+        let next = CausalExplanationStep {
+            at_ms: self.time.at_ms,
+            kind,
+            text,
+            expected: !loss.is_permanent,
+        };
+        Some(self.build_explanation(
+            format!("Why does {broker} lack records of {name}?"),
+            Some(loss.event),
+            Some(next),
+        ))
     }
 }

@@ -57,7 +57,9 @@ impl Explainer<'_> {
         let starts_with_name = entry.partition.is_some()
             || matches!(
                 entry.kind,
-                TimelineEventKind::GroupRebalances | TimelineEventKind::GroupStable | TimelineEventKind::Throttled
+                TimelineEventKind::GroupRebalances
+                    | TimelineEventKind::GroupStable
+                    | TimelineEventKind::Throttled
             );
 
         match (entry.kind, entry.broker) {
@@ -66,7 +68,10 @@ impl Explainer<'_> {
                 format!("{:#} was killed (kill −9).", self.brokers.name_of(broker))
             }
             (_, Some(broker)) if entry.detail == Some(EventDetail::PowerLost) => {
-                format!("{:#} lost power, and with it the writes that were not synced.", self.brokers.name_of(broker))
+                format!(
+                    "{:#} lost power, and with it the writes that were not synced.",
+                    self.brokers.name_of(broker)
+                )
             }
             _ if starts_with_name => format!("{}.", entry.text()),
             _ => format!("{}.", capitalize(&entry.text())),
@@ -76,7 +81,8 @@ impl Explainer<'_> {
     fn describe_fencing(&self, entry: &ClusterEvent, broker: BrokerId) -> String {
         let outage = self.brokers.get(broker).and_then(|broker| broker.outage.as_ref());
         let is_stopped = outage.is_some_and(|outage| {
-            outage.at_ms <= entry.at_ms && matches!(outage.state, BrokerState::Stopping | BrokerState::Stopped)
+            outage.at_ms <= entry.at_ms
+                && matches!(outage.state, BrokerState::Stopping | BrokerState::Stopped)
         });
         let reason = match entry.detail {
             Some(EventDetail::Fenced(reason)) => reason,
@@ -91,7 +97,9 @@ impl Explainer<'_> {
                     self.setup.cluster.broker_session_timeout_ms,
                     kafka_default_config().broker_session_timeout_ms,
                 );
-                format!("The controller received no heartbeat from broker {broker} in time ({time}), and fenced it.")
+                format!(
+                    "The controller received no heartbeat from broker {broker} in time ({time}), and fenced it."
+                )
             }
             FencingReason::ControlledShutdown => {
                 format!(
@@ -99,15 +107,25 @@ impl Explainer<'_> {
                 )
             }
             FencingReason::Restarted => {
-                format!("A new process of broker {broker} asked to register, so the controller fenced the old one.")
+                format!(
+                    "A new process of broker {broker} asked to register, so the controller fenced the old one."
+                )
             }
-            FencingReason::Requested => format!("Broker {broker} asked the controller to fence it."),
-            FencingReason::Unregistered => format!("The controller unregistered broker {broker}, which fences it."),
+            FencingReason::Requested => {
+                format!("Broker {broker} asked the controller to fence it.")
+            }
+            FencingReason::Unregistered => {
+                format!("The controller unregistered broker {broker}, which fences it.")
+            }
         }
     }
 
     /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
-    pub(super) fn add_consequence_steps(&self, explanation: &mut CausalExplanation, event: CausalEventId) {
+    pub(super) fn add_consequence_steps(
+        &self,
+        explanation: &mut CausalExplanation,
+        event: CausalEventId,
+    ) {
         use TimelineEventKind as Kind;
         let now_ms = self.time.at_ms;
         let is_included = |entry: &&ClusterEvent| match entry.kind {
@@ -135,7 +153,9 @@ impl Explainer<'_> {
         let recent = self.events.of_kind_since(TimelineEventKind::Access, since_ms);
         let denials = recent.filter(|entry| entry.detail == Some(EventDetail::AuthorizationFailed));
 
-        let step = |entry: &ClusterEvent| observed_step(entry.at_ms, entry.kind, format!("{}.", entry.text()));
+        let step = |entry: &ClusterEvent| {
+            observed_step(entry.at_ms, entry.kind, format!("{}.", entry.text()))
+        };
         let steps: Vec<CausalExplanationStep> = denials.map(step).take(STEPS_MAX).collect();
         (!steps.is_empty()).then(|| explanation_of("Why are clients refused?", steps))
     }

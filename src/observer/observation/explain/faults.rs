@@ -6,7 +6,8 @@ use super::super::active_faults::fault_event_kind;
 use super::{Explainer, explanation_of, observed_step};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    ActiveFault, CausalExplanation, CausalExplanationStep, FaultKind, TimelineEventKind, ViewTimeMode,
+    ActiveFault, CausalExplanation, CausalExplanationStep, FaultKind, TimelineEventKind,
+    ViewTimeMode,
 };
 
 /// How many faults are explained one by one.
@@ -40,7 +41,10 @@ impl Explainer<'_> {
 
         let mut steps = Vec::new();
         if let Some(newest_left_out) = newest_first.get(FAULTS_MAX) {
-            let text = format!("{} more: the Faults screen (7) lists all.", newest_first.len() - FAULTS_MAX);
+            let text = format!(
+                "{} more: the Faults screen (7) lists all.",
+                newest_first.len() - FAULTS_MAX
+            );
             steps.push(observed_step(newest_left_out.since_ms, TimelineEventKind::Mark, text));
         }
         steps.extend(newest_first.iter().take(FAULTS_MAX).rev().map(fault_step));
@@ -48,7 +52,10 @@ impl Explainer<'_> {
     }
 
     /// The active faults of a broker that has no symptom.
-    pub(super) fn tolerated_fault_steps(&self, broker: BrokerId) -> impl Iterator<Item = CausalExplanationStep> {
+    pub(super) fn tolerated_fault_steps(
+        &self,
+        broker: BrokerId,
+    ) -> impl Iterator<Item = CausalExplanationStep> {
         let acting = self.faults.active().iter().filter(move |fault| fault.acts_on(broker));
         acting.rev().map(fault_step)
     }
@@ -61,6 +68,9 @@ impl Explainer<'_> {
         } else {
             "It was paused: no timer expires, and messages arrive one by one as they are delivered."
         };
-        explanation_of("Why is time paused?", vec![self.present_step(TimelineEventKind::Clock, text)])
+        explanation_of(
+            "Why is time paused?",
+            vec![self.present_step(TimelineEventKind::Clock, text)],
+        )
     }
 }

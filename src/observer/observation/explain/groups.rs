@@ -8,8 +8,8 @@ use super::{Explainer, expected_step, explanation_of, observed_step};
 use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember, GroupState,
-    StuckGroup, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember,
+    GroupState, StuckGroup, TimelineEventKind,
 };
 use std::collections::BTreeMap;
 
@@ -37,7 +37,9 @@ impl Explainer<'_> {
         } else if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
             self.explain_stuck_group(&detail, &stuck)
         } else {
-            return self.explain_commit_beyond_log_end(name).or_else(|| self.explain_group_state(&detail));
+            return self
+                .explain_commit_beyond_log_end(name)
+                .or_else(|| self.explain_group_state(&detail));
         };
         explanation.steps.extend(self.slow_poll_step(&detail));
         Some(explanation)
@@ -45,7 +47,11 @@ impl Explainer<'_> {
 
     /// A log becomes shorter in an election. The finding adds the offsets.
     fn explain_commit_beyond_log_end(&self, name: &str) -> Option<CausalExplanation> {
-        let commit = self.clients.commits_beyond_log_end().into_iter().find(|commit| *commit.group == *name)?;
+        let commit = self
+            .clients
+            .commits_beyond_log_end()
+            .into_iter()
+            .find(|commit| *commit.group == *name)?;
         let question = format!("Why has {name} committed beyond the end of {}?", commit.partition);
         Some(self.build_explanation(question, self.last_election(&commit.partition), None))
     }
@@ -59,7 +65,9 @@ impl Explainer<'_> {
                 let failure = coordinator.and_then(|broker| broker.fencing.or(broker.state_event));
                 (format!("Why has {name} no coordinator?"), failure)
             }
-            GroupState::Stable | GroupState::Empty => (format!("Why did {name} rebalance last?"), status.rebalancing),
+            GroupState::Stable | GroupState::Empty => {
+                (format!("Why did {name} rebalance last?"), status.rebalancing)
+            }
             _ => (format!("Why does {name} rebalance?"), status.rebalancing),
         };
 
@@ -68,8 +76,10 @@ impl Explainer<'_> {
         explanation.steps.extend(self.throttled_member_step(group));
 
         let assigned = group.partitions.iter().filter(|one| one.owner.is_some());
-        let partitions = assigned.filter_map(|one| self.partitions.by_name(&one.name.topic, one.name.partition));
-        let follower_reads = partitions.flat_map(|partition| self.explain_follower_reads(partition));
+        let partitions =
+            assigned.filter_map(|one| self.partitions.by_name(&one.name.topic, one.name.partition));
+        let follower_reads =
+            partitions.flat_map(|partition| self.explain_follower_reads(partition));
         explanation.steps.extend(follower_reads.take(FOLLOWER_STEPS_MAX));
 
         if explanation.steps.is_empty() && !explanation.truncated {
@@ -85,11 +95,19 @@ impl Explainer<'_> {
 
     /// The member that brokers throttle most, because its client has used up a quota.
     fn throttled_member_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
-        let throttle_ms = |member: &&GroupMember| self.traffic.max_throttle_ms(&member.client, &member.host);
-        let worst = group.members.iter().max_by_key(throttle_ms).filter(|member| throttle_ms(member) > 0)?;
+        let throttle_ms =
+            |member: &&GroupMember| self.traffic.max_throttle_ms(&member.client, &member.host);
+        let worst = group
+            .members
+            .iter()
+            .max_by_key(throttle_ms)
+            .filter(|member| throttle_ms(member) > 0)?;
 
         let wait = format_duration(throttle_ms(&worst));
-        let text = format!("{} has used up a quota: brokers make it wait up to {wait} after a request.", worst.client);
+        let text = format!(
+            "{} has used up a quota: brokers make it wait up to {wait} after a request.",
+            worst.client
+        );
         Some(self.present_step(TimelineEventKind::Throttled, text))
     }
 
@@ -99,8 +117,10 @@ impl Explainer<'_> {
             return None;
         }
 
-        let metrics = |member: &GroupMember| self.traffic.client_metrics(&member.client, &member.host);
-        let between_polls_ms = |member: &&GroupMember| metrics(member).between_polls_us.unwrap_or(0) / 1_000;
+        let metrics =
+            |member: &GroupMember| self.traffic.client_metrics(&member.client, &member.host);
+        let between_polls_ms =
+            |member: &&GroupMember| metrics(member).between_polls_us.unwrap_or(0) / 1_000;
         let slowest = group.members.iter().max_by_key(between_polls_ms)?;
         let max_poll_ms = slowest.rebalance_timeout_ms;
 
@@ -127,22 +147,34 @@ impl Explainer<'_> {
 
     fn explain_stuck_group(&self, group: &GroupDetail, stuck: &StuckGroup) -> CausalExplanation {
         let StuckGroup { name, partition, stalled_ms, .. } = stuck;
-        let mut explanation = explanation_of(format!("Why does {name} commit nothing in {partition}?"), Vec::new());
+        let mut explanation =
+            explanation_of(format!("Why does {name} commit nothing in {partition}?"), Vec::new());
 
         // A leader that clients or followers cannot reach returns no records, and no error.
         let observed = self.partitions.by_name(&partition.topic, partition.partition);
         let leader = observed.and_then(|observed| observed.reachable_leader(self.liveness));
-        let is_of_leader = |one: &ClusterProblemDiagnosis| leader.is_some_and(|leader| one.involves_broker(leader));
+        let is_of_leader = |one: &ClusterProblemDiagnosis| {
+            leader.is_some_and(|leader| one.involves_broker(leader))
+        };
 
         if let Some(position) = group.partitions.iter().find(|one| one.name == *partition) {
             let offset = position.committed.map_or_else(|| "–".to_owned(), format_thousands);
-            let lag = position.lag().value().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
-            let text = format!("Its committed offset is {offset}, and its lag is {} records.", format_thousands(lag));
+            let lag =
+                position.lag().value().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
+            let text = format!(
+                "Its committed offset is {offset}, and its lag is {} records.",
+                format_thousands(lag)
+            );
             let since_ms = self.time.at_ms.saturating_sub(*stalled_ms);
-            explanation.steps.push(observed_step(since_ms, TimelineEventKind::HighWatermarkStalled, text));
+            explanation.steps.push(observed_step(
+                since_ms,
+                TimelineEventKind::HighWatermarkStalled,
+                text,
+            ));
 
             if let Some(member) = position.owner.and_then(|index| group.members.get(index)) {
-                let is_leader_at_fault = self.diagnoser.cluster_diagnoses().iter().any(is_of_leader);
+                let is_leader_at_fault =
+                    self.diagnoser.cluster_diagnoses().iter().any(is_of_leader);
                 explanation.steps.extend(self.stuck_member_steps(member, is_leader_at_fault));
             }
         }
@@ -152,27 +184,38 @@ impl Explainer<'_> {
     }
 
     /// What the heartbeats of a member that commits nothing show.
-    fn stuck_member_steps(&self, member: &GroupMember, is_leader_at_fault: bool) -> Vec<CausalExplanationStep> {
+    fn stuck_member_steps(
+        &self,
+        member: &GroupMember,
+        is_leader_at_fault: bool,
+    ) -> Vec<CausalExplanationStep> {
         let client = &member.client;
         let heartbeat_ms = member.last_request_ms.unwrap_or(self.time.at_ms);
 
         // Clients send at least three heartbeats per session timeout.
         if self.time.at_ms.saturating_sub(heartbeat_ms) > member.session_timeout_ms / 2 {
-            let silence =
-                format!("Its member {client} sent its last heartbeat: it is stuck, or cannot reach its coordinator.");
+            let silence = format!(
+                "Its member {client} sent its last heartbeat: it is stuck, or cannot reach its coordinator."
+            );
             let session = format_duration(member.session_timeout_ms);
             let timeout = format!(
                 "Without a heartbeat, other members take its partitions over (session.timeout.ms = {session})."
             );
             return vec![
                 observed_step(heartbeat_ms, TimelineEventKind::Suspended, silence),
-                expected_step(heartbeat_ms + member.session_timeout_ms, TimelineEventKind::GroupRebalances, timeout),
+                expected_step(
+                    heartbeat_ms + member.session_timeout_ms,
+                    TimelineEventKind::GroupRebalances,
+                    timeout,
+                ),
             ];
         }
 
         let text = match is_leader_at_fault {
             true => format!("Its member {client} is alive and gets no records."),
-            false => format!("Its member {client} is alive: it is stuck, slow, or waits for a transaction."),
+            false => format!(
+                "Its member {client} is alive: it is stuck, slow, or waits for a transaction."
+            ),
         };
         vec![observed_step(heartbeat_ms, TimelineEventKind::GroupStable, text)]
     }
@@ -182,7 +225,10 @@ impl Explainer<'_> {
         let open = row.open?;
         let now_ms = self.time.at_ms;
 
-        let start = format!("It began, and wrote to {}.", format_counted_noun(open.partitions, "partition"));
+        let start = format!(
+            "It began, and wrote to {}.",
+            format_counted_noun(open.partitions, "partition")
+        );
         let state = "Its producer has neither committed nor aborted it: it still works, is stuck, or is gone.";
         let timeout = format!(
             "If nothing changes, broker {} aborts it (transaction.timeout.ms = {}). Until then consumers with \
@@ -194,13 +240,20 @@ impl Explainer<'_> {
         let steps = vec![
             observed_step(now_ms.saturating_sub(open.for_ms), TimelineEventKind::Mark, start),
             observed_step(now_ms, TimelineEventKind::Mark, state),
-            expected_step(now_ms + open.timeout_ms.saturating_sub(open.for_ms), TimelineEventKind::Mark, timeout),
+            expected_step(
+                now_ms + open.timeout_ms.saturating_sub(open.for_ms),
+                TimelineEventKind::Mark,
+                timeout,
+            ),
         ];
         Some(explanation_of(format!("Why is a transaction of {id} still open?"), steps))
     }
 
     /// The consumers that read a partition from a follower, in a sentence for each follower.
-    pub(super) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<CausalExplanationStep> {
+    pub(super) fn explain_follower_reads(
+        &self,
+        partition: &ObservedPartition,
+    ) -> Vec<CausalExplanationStep> {
         let mut by_follower: BTreeMap<BrokerId, FollowerReaders> = BTreeMap::new();
         for consumer in self.clients.follower_fetch_consumers(partition) {
             let readers = by_follower.entry(consumer.broker).or_default();
@@ -213,8 +266,10 @@ impl Explainer<'_> {
             let rack = rack.map(|rack| format!(" of rack {rack}")).unwrap_or_default();
             let reads = if clients.len() == 1 { "reads" } else { "read" };
             let clients = clients.join(", ");
-            let text =
-                format!("{clients} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
+            let text = format!(
+                "{clients} {reads} {} from broker {broker}, the replica{rack} (client.rack).",
+                partition.name
+            );
             steps.push(self.present_step(TimelineEventKind::GroupStable, text));
         }
         steps

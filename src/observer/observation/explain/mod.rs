@@ -36,10 +36,12 @@ use crate::observation::rule_checks::RuleChecks;
 use crate::observation::timeline::ObservedTimeline;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_view::assessment::{Finding, FindingGroup, Problem, Remedy, without_internal_partitions};
+use kafkarium_view::assessment::{
+    Finding, FindingGroup, Problem, Remedy, without_internal_partitions,
+};
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, ExplanationSubject,
-    PartitionSeverity, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause,
+    ExplanationSubject, PartitionSeverity, TimelineEventKind,
 };
 use kafkarium_view::{ClusterTime, Measured};
 
@@ -49,18 +51,34 @@ const RECENT_MS: u64 = 120_000;
 const STEPS_MAX: usize = 12;
 
 /// A step that has happened.
-fn observed_step(at_ms: u64, kind: TimelineEventKind, text: impl Into<String>) -> CausalExplanationStep {
+fn observed_step(
+    at_ms: u64,
+    kind: TimelineEventKind,
+    text: impl Into<String>,
+) -> CausalExplanationStep {
     CausalExplanationStep { at_ms, kind, text: text.into(), expected: false }
 }
 
 /// A step that will happen if nothing changes. If its time is not known, `at_ms` is the present.
-fn expected_step(at_ms: u64, kind: TimelineEventKind, text: impl Into<String>) -> CausalExplanationStep {
+fn expected_step(
+    at_ms: u64,
+    kind: TimelineEventKind,
+    text: impl Into<String>,
+) -> CausalExplanationStep {
     CausalExplanationStep { at_ms, kind, text: text.into(), expected: true }
 }
 
 /// An explanation that has no chain of events.
-fn explanation_of(question: impl Into<String>, steps: Vec<CausalExplanationStep>) -> CausalExplanation {
-    CausalExplanation { about: ExplanationSubject::Headline, question: question.into(), steps, truncated: false }
+fn explanation_of(
+    question: impl Into<String>,
+    steps: Vec<CausalExplanationStep>,
+) -> CausalExplanation {
+    CausalExplanation {
+        about: ExplanationSubject::Headline,
+        question: question.into(),
+        steps,
+        truncated: false,
+    }
 }
 
 /// Builds explanations from events, diagnoses and settings.
@@ -145,9 +163,9 @@ impl<'a> Explainer<'a> {
             ExplanationSubject::Group(name) => self.explain_group(name)?,
             ExplanationSubject::Application(name) => self.explain_application(name)?,
             ExplanationSubject::Quorum => self.explain_quorum(),
-            ExplanationSubject::Diagnosis(cause) => {
-                self.explain_client_diagnosis(self.diagnoser.all_diagnoses().iter().find(|one| one.cause == *cause)?)
-            }
+            ExplanationSubject::Diagnosis(cause) => self.explain_client_diagnosis(
+                self.diagnoser.all_diagnoses().iter().find(|one| one.cause == *cause)?,
+            ),
             ExplanationSubject::ClientError(key) => {
                 let error = self.client_errors.series.iter().find(|error| error.key == *key)?;
                 self.explain_client_diagnosis(&self.diagnoser.diagnose_client_error(error))
@@ -158,7 +176,11 @@ impl<'a> Explainer<'a> {
     }
 
     /// A step that describes the present.
-    fn present_step(&self, kind: TimelineEventKind, text: impl Into<String>) -> CausalExplanationStep {
+    fn present_step(
+        &self,
+        kind: TimelineEventKind,
+        text: impl Into<String>,
+    ) -> CausalExplanationStep {
         observed_step(self.time.at_ms, kind, text)
     }
 
@@ -173,9 +195,9 @@ impl<'a> Explainer<'a> {
 
         let step = |same_kind: &[Finding]| {
             let kind = match same_kind[0].problem {
-                Problem::NoController { .. } | Problem::ControllerCannotCommit(_) | Problem::NoSpareVoter(_) => {
-                    TimelineEventKind::ControllerLost
-                }
+                Problem::NoController { .. }
+                | Problem::ControllerCannotCommit(_)
+                | Problem::NoSpareVoter(_) => TimelineEventKind::ControllerLost,
                 Problem::UnreadableRecords(_) => TimelineEventKind::HighWatermarkStalled,
                 Problem::CommitBeyondLogEnd(_) => TimelineEventKind::Truncated,
                 _ => TimelineEventKind::LeaderLost,
@@ -190,14 +212,18 @@ impl<'a> Explainer<'a> {
     fn kafka_difference_step(&self, about: &ExplanationSubject) -> Option<CausalExplanationStep> {
         if !matches!(
             about,
-            ExplanationSubject::Headline | ExplanationSubject::Partition(_) | ExplanationSubject::Broker(_)
+            ExplanationSubject::Headline
+                | ExplanationSubject::Partition(_)
+                | ExplanationSubject::Broker(_)
         ) {
             return None;
         }
 
         let since_ms = self.time.at_ms.saturating_sub(RECENT_MS);
-        let newest =
-            self.events.of_kind_since(TimelineEventKind::KafkaDiffers, since_ms).max_by_key(|entry| entry.id)?;
+        let newest = self
+            .events
+            .of_kind_since(TimelineEventKind::KafkaDiffers, since_ms)
+            .max_by_key(|entry| entry.id)?;
         Some(self.event_step(newest))
     }
 
@@ -214,7 +240,9 @@ impl<'a> Explainer<'a> {
         let pause = ExplanationSubject::Diagnosis(DiagnosisCause::Paused);
         let findings = self.health.findings();
         let mut others = findings.iter().filter(|finding| finding.subject() != pause);
-        others.find_map(|finding| self.explain_finding(finding)).or_else(|| self.explain_diagnoses())
+        others
+            .find_map(|finding| self.explain_finding(finding))
+            .or_else(|| self.explain_diagnoses())
     }
 
     fn explain_finding(&self, finding: &Finding) -> Option<CausalExplanation> {
@@ -228,41 +256,61 @@ impl<'a> Explainer<'a> {
             (Problem::RecordsLost(lost), _) => {
                 let question = match lost.count {
                     Measured::Current(1) => "Why is 1 acknowledged record lost?".to_owned(),
-                    Measured::Current(count) => format!("Why are {count} acknowledged records lost?"),
+                    Measured::Current(count) => {
+                        format!("Why are {count} acknowledged records lost?")
+                    }
                     _ => "Why are acknowledged records lost?".to_owned(),
                 };
-                let rule = self
-                    .present_step(TimelineEventKind::RecordsLost, format!("The rule that allows it: {}.", lost.rule));
+                let rule = self.present_step(
+                    TimelineEventKind::RecordsLost,
+                    format!("The rule that allows it: {}.", lost.rule),
+                );
                 Some(self.build_explanation(question, self.last_election(&lost.name), Some(rule)))
             }
             (Problem::UncleanElection(election), _) => {
                 let question = format!("Why does {} lead {}?", election.leader, election.name);
                 let loss = finding_step(TimelineEventKind::RecordsLost);
-                Some(self.build_explanation(question, self.last_election(&election.name), Some(loss)))
+                Some(self.build_explanation(
+                    question,
+                    self.last_election(&election.name),
+                    Some(loss),
+                ))
             }
             (Problem::DiskLoss(_), _) => self.explain_disk_loss(),
-            (Problem::CatchingUp(one), _) => {
-                Some(self.explain_partition(self.partitions.find_to_catch_up(one.broker, self.io, self.is_attached)?))
-            }
+            (Problem::CatchingUp(one), _) => Some(self.explain_partition(
+                self.partitions.find_to_catch_up(one.broker, self.io, self.is_attached)?,
+            )),
             (Problem::Throttled(throttled), _) => {
-                let event = self.events.newest_mentioning(TimelineEventKind::Throttled, &throttled.client);
+                let event =
+                    self.events.newest_mentioning(TimelineEventKind::Throttled, &throttled.client);
                 let steps = event
                     .map(|event| self.event_step(event))
                     .into_iter()
                     .chain([finding_step(TimelineEventKind::Throttled)]);
-                Some(explanation_of(format!("Why do brokers make {} wait?", throttled.client), steps.collect()))
+                Some(explanation_of(
+                    format!("Why do brokers make {} wait?", throttled.client),
+                    steps.collect(),
+                ))
             }
-            (Problem::Diagnosed(diagnosis), ExplanationSubject::Headline) => self.explain_device_fault(diagnosis),
+            (Problem::Diagnosed(diagnosis), ExplanationSubject::Headline) => {
+                self.explain_device_fault(diagnosis)
+            }
             (_, ExplanationSubject::Headline) => None,
             (_, subject) => self.explain_subject(&subject),
         }
     }
 
     /// The history of a disk or link is that of its worst effect.
-    fn explain_device_fault(&self, diagnosis: &ClusterProblemDiagnosis) -> Option<CausalExplanation> {
+    fn explain_device_fault(
+        &self,
+        diagnosis: &ClusterProblemDiagnosis,
+    ) -> Option<CausalExplanation> {
         if diagnosis.cause == DiagnosisCause::ClientLinkDown {
-            let mut explanation = explanation_of("What do clients get?", vec![self.symptom_step(diagnosis)]);
-            self.insert_diagnoses(&mut explanation, |one| one.cause == DiagnosisCause::ClientLinkDown);
+            let mut explanation =
+                explanation_of("What do clients get?", vec![self.symptom_step(diagnosis)]);
+            self.insert_diagnoses(&mut explanation, |one| {
+                one.cause == DiagnosisCause::ClientLinkDown
+            });
             return Some(explanation);
         }
 
@@ -285,7 +333,8 @@ fn adds_to_events(finding: &Finding, about: &ExplanationSubject) -> bool {
     match (&finding.problem, about) {
         (Problem::NoLeader { .. }, _) if finding.remedy == Remedy::Wait => false,
         (Problem::NoLeader { partition, .. }, ExplanationSubject::Broker(id)) => {
-            partition.candidates.eligible.contains(id) || partition.candidates.ineligible.contains(id)
+            partition.candidates.eligible.contains(id)
+                || partition.candidates.ineligible.contains(id)
         }
         (Problem::StaleLeader(_), ExplanationSubject::Headline) => true,
         (

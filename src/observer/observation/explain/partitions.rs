@@ -6,7 +6,9 @@ use kafkarium_base::format::{format_counted_noun, format_thousands};
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{CausalExplanation, CausalExplanationStep, PartitionName, PartitionSeverity, TimelineEventKind};
+use kafkarium_view::{
+    CausalExplanation, CausalExplanationStep, PartitionName, PartitionSeverity, TimelineEventKind,
+};
 
 fn election_event(partition: &ObservedPartition) -> Option<CausalEventId> {
     partition.election.map(|(mark, _)| mark.event)
@@ -22,7 +24,9 @@ impl Explainer<'_> {
         };
 
         let replicas = &partition.state.replicas;
-        self.insert_diagnoses(&mut explanation, |one| replicas.iter().any(|broker| one.involves_broker(*broker)));
+        self.insert_diagnoses(&mut explanation, |one| {
+            replicas.iter().any(|broker| one.involves_broker(*broker))
+        });
         explanation
     }
 
@@ -39,7 +43,11 @@ impl Explainer<'_> {
             // The controller does not know yet that the leader is down.
             Some(leader) => {
                 let failure = self.brokers.get(leader).and_then(|broker| broker.state_event);
-                self.build_explanation(question, failure, self.expected_fence_step(leader).or_else(no_majority))
+                self.build_explanation(
+                    question,
+                    failure,
+                    self.expected_fence_step(leader).or_else(no_majority),
+                )
             }
             None => {
                 let next = no_majority().or_else(|| self.expected_broker_return_step(partition));
@@ -52,33 +60,53 @@ impl Explainer<'_> {
         let offset = partition.high_watermark.map_or_else(|| "–".to_owned(), format_thousands);
         let question = format!("Why does {}'s high watermark stand at {offset}?", partition.name);
 
-        let stall = self.events.ongoing_for_partition(TimelineEventKind::HighWatermarkStalled, partition.id);
-        self.build_explanation(question, stall.map(|entry| entry.event), self.expected_end_of_stall_step(partition))
+        let stall = self
+            .events
+            .ongoing_for_partition(TimelineEventKind::HighWatermarkStalled, partition.id);
+        self.build_explanation(
+            question,
+            stall.map(|entry| entry.event),
+            self.expected_end_of_stall_step(partition),
+        )
     }
 
     fn explain_missing_replica(&self, partition: &ObservedPartition) -> CausalExplanation {
         let name = &partition.name;
         let isr_change = partition.isr_change.map(|mark| mark.event);
-        let Some(missing) = partition.blocking_broker(PartitionSeverity::MissingCopy, self.liveness) else {
-            return self.build_explanation(format!("Why is {name} under-replicated?"), isr_change, None);
+        let Some(missing) =
+            partition.blocking_broker(PartitionSeverity::MissingCopy, self.liveness)
+        else {
+            return self.build_explanation(
+                format!("Why is {name} under-replicated?"),
+                isr_change,
+                None,
+            );
         };
 
         let question = format!("Why is {missing} not in sync in {name}?");
         let from = isr_change.or_else(|| self.brokers.get(missing)?.state_event);
-        let mut explanation =
-            self.build_explanation(question, from, Some(self.expected_isr_rejoin_step(partition, missing)));
+        let mut explanation = self.build_explanation(
+            question,
+            from,
+            Some(self.expected_isr_rejoin_step(partition, missing)),
+        );
         self.prepend_silence_cause_step(&mut explanation, missing);
         explanation
     }
 
     fn explain_leader(&self, partition: &ObservedPartition) -> CausalExplanation {
-        let leader = partition.counted.leader.map_or_else(|| "–".to_owned(), |leader| leader.to_string());
+        let leader =
+            partition.counted.leader.map_or_else(|| "–".to_owned(), |leader| leader.to_string());
         let question = format!("Why does {leader} lead {}?", partition.name);
         let mut explanation = self.build_explanation(question, election_event(partition), None);
 
         if explanation.steps.is_empty() && !explanation.truncated {
             let text = "It has led since the partition was first seen.";
-            explanation.steps.push(observed_step(partition.leader_since_ms, TimelineEventKind::TopicChanged, text));
+            explanation.steps.push(observed_step(
+                partition.leader_since_ms,
+                TimelineEventKind::TopicChanged,
+                text,
+            ));
         }
         explanation
     }
@@ -95,35 +123,51 @@ impl Explainer<'_> {
     }
 
     /// What a replica that is out of sync waits for.
-    fn expected_isr_rejoin_step(&self, partition: &ObservedPartition, missing: BrokerId) -> CausalExplanationStep {
-        let is_cut_from = |peer: Option<BrokerId>| peer.is_some_and(|peer| self.io.is_link_silent(peer, missing));
+    fn expected_isr_rejoin_step(
+        &self,
+        partition: &ObservedPartition,
+        missing: BrokerId,
+    ) -> CausalExplanationStep {
+        let is_cut_from =
+            |peer: Option<BrokerId>| peer.is_some_and(|peer| self.io.is_link_silent(peer, missing));
 
         let text = match liveness_of(self.liveness, missing) {
             BrokerAvailability::Up { .. } if is_cut_from(partition.counted.leader) => format!(
                 "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
             ),
             BrokerAvailability::Up { .. } if is_cut_from(self.controller.active()) => {
-                format!("{missing} is fenced until its link to the controller is healed: then it joins the ISR.")
+                format!(
+                    "{missing} is fenced until its link to the controller is healed: then it joins the ISR."
+                )
             }
             BrokerAvailability::Up { .. } => {
                 let records = format_counted_noun(partition.replica_lag(missing), "record");
-                format!("{missing} fetches what it lacks, {records} now, and joins the ISR when it has caught up.")
+                format!(
+                    "{missing} fetches what it lacks, {records} now, and joins the ISR when it has caught up."
+                )
             }
             BrokerAvailability::Starting => {
                 format!("{missing} starts: it fetches what it lacks, then it joins the ISR.")
             }
             BrokerAvailability::Suspended => {
-                format!("{missing} joins the ISR when it is resumed and has fetched what it missed.")
+                format!(
+                    "{missing} joins the ISR when it is resumed and has fetched what it missed."
+                )
             }
             BrokerAvailability::Dead => {
-                format!("{missing} joins the ISR when it is started and has fetched what it missed.")
+                format!(
+                    "{missing} joins the ISR when it is started and has fetched what it missed."
+                )
             }
         };
         expected_step(self.time.at_ms, TimelineEventKind::IsrExpanded, text)
     }
 
     /// When a stalled high watermark advances again.
-    fn expected_end_of_stall_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
+    fn expected_end_of_stall_step(
+        &self,
+        partition: &ObservedPartition,
+    ) -> Option<CausalExplanationStep> {
         let slowest = partition.blocking_broker(PartitionSeverity::Stalled, self.liveness)?;
         if partition.state.leader == Some(slowest) {
             // A leader stays in the ISR, however slow it is.
@@ -146,8 +190,11 @@ impl Explainer<'_> {
         }
 
         // A follower that is only slow catches up again and again, and stays in the ISR.
-        let reaches_leader = partition.state.leader.is_some_and(|leader| !self.io.is_link_silent(leader, slowest));
-        if (self.brokers.is_up(slowest) && reaches_leader) || self.controller.commit_stall(self.is_attached).is_some() {
+        let reaches_leader =
+            partition.state.leader.is_some_and(|leader| !self.io.is_link_silent(leader, slowest));
+        if (self.brokers.is_up(slowest) && reaches_leader)
+            || self.controller.commit_stall(self.is_attached).is_some()
+        {
             return None;
         }
 
@@ -158,12 +205,22 @@ impl Explainer<'_> {
             false => " and the high watermark advances.".to_owned(),
         };
         let lag_ms = self.setup.cluster.replica_lag_time_max_ms;
-        let time = format_with_kafka_default(lag_ms, kafka_default_config().replica_lag_time_max_ms);
-        let text = format!("If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: {time}){effect}");
-        Some(expected_step(partition.stalled_since_ms? + lag_ms, TimelineEventKind::IsrShrunk, text))
+        let time =
+            format_with_kafka_default(lag_ms, kafka_default_config().replica_lag_time_max_ms);
+        let text = format!(
+            "If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: {time}){effect}"
+        );
+        Some(expected_step(
+            partition.stalled_since_ms? + lag_ms,
+            TimelineEventKind::IsrShrunk,
+            text,
+        ))
     }
 
-    fn expected_broker_return_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
+    fn expected_broker_return_step(
+        &self,
+        partition: &ObservedPartition,
+    ) -> Option<CausalExplanationStep> {
         let last = partition.last_complete_replica()?;
         let is_down = !matches!(liveness_of(self.liveness, last), BrokerAvailability::Up { .. });
 

@@ -6,8 +6,8 @@
 use super::{Explainer, explanation_of};
 use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, GroupState, Measured, PipelineApplication, PipelineBottleneck,
-    TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, GroupState, Measured, PipelineApplication,
+    PipelineBottleneck, TimelineEventKind,
 };
 
 /// A consumer that takes longer between two polls is busy with its records, in milliseconds.
@@ -21,19 +21,24 @@ impl Explainer<'_> {
     pub(crate) fn explain_application(&self, name: &str) -> Option<CausalExplanation> {
         let pipelines = self.clients.pipeline_graph(0);
         let application = pipelines.application(name)?;
-        let lag_steps: Vec<_> = application.groups.iter().flat_map(|group| self.lag_steps(group)).collect();
+        let lag_steps: Vec<_> =
+            application.groups.iter().flat_map(|group| self.lag_steps(group)).collect();
         if !lag_steps.is_empty() {
             return Some(explanation_of(format!("Why does {name} lag?"), lag_steps));
         }
 
-        let bottleneck = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == application.name);
+        let bottleneck = pipelines
+            .bottleneck
+            .as_ref()
+            .filter(|bottleneck| bottleneck.application == application.name);
         let question = match bottleneck {
             Some(bottleneck) => format!("Why do records wait in {} for {name}?", bottleneck.topic),
             None if application.throttle_ms > 0 => format!("Why do brokers make {name} wait?"),
             None => format!("Does {name} keep up?"),
         };
 
-        let mut explanation = explanation_of(question, self.throughput_steps(application, bottleneck));
+        let mut explanation =
+            explanation_of(question, self.throughput_steps(application, bottleneck));
         // An application that writes also waits for slow disks and links.
         self.insert_diagnoses(&mut explanation, |_| !application.writes.is_empty());
         Some(explanation)
@@ -50,17 +55,23 @@ impl Explainer<'_> {
         let long_pause = self.long_pause_step(application);
         // Too few members do not explain why each of them is slow.
         let is_explained = !steps.is_empty() || long_pause.is_some();
-        steps.extend(bottleneck.and_then(|bottleneck| self.member_shortage_step(application, bottleneck)));
+        steps.extend(
+            bottleneck.and_then(|bottleneck| self.member_shortage_step(application, bottleneck)),
+        );
         steps.extend(long_pause);
 
         if let Some(PipelineBottleneck { takes_per_s, offered_per_s, waits, .. }) = bottleneck {
             if !is_explained {
-                let text = "Its consumers poll regularly: processing is slower than records arrive.";
+                let text =
+                    "Its consumers poll regularly: processing is slower than records arrive.";
                 steps.push(self.present_step(TimelineEventKind::GroupStable, text));
             }
             let takes = format_number(*takes_per_s);
             let offered = format_number(*offered_per_s);
-            let text = format!("It takes {takes} records/s of {offered}, and {} wait.", format_number(*waits));
+            let text = format!(
+                "It takes {takes} records/s of {offered}, and {} wait.",
+                format_number(*waits)
+            );
             steps.push(self.present_step(TimelineEventKind::HighWatermarkStalled, text));
         } else if application.throttle_ms == 0 {
             let lag = Measured::sum(application.reads.iter().map(|edge| edge.waits));
@@ -82,7 +93,11 @@ impl Explainer<'_> {
             "Brokers read nothing from it for up to {} after a request.",
             format_duration(application.throttle_ms)
         );
-        quota.into_iter().chain([effect]).map(|text| self.present_step(TimelineEventKind::Throttled, text)).collect()
+        quota
+            .into_iter()
+            .chain([effect])
+            .map(|text| self.present_step(TimelineEventKind::Throttled, text))
+            .collect()
     }
 
     /// That one of its groups rebalances, or has no coordinator.
@@ -93,7 +108,9 @@ impl Explainer<'_> {
         let text = match status.state {
             GroupState::Stable | GroupState::Empty => return None,
             GroupState::NoCoordinator => format!("Its group {group} has no coordinator."),
-            _ => format!("Its group {group} has rebalanced for {since}: w on the Groups screen (4) says why."),
+            _ => format!(
+                "Its group {group} has rebalanced for {since}: w on the Groups screen (4) says why."
+            ),
         };
         Some(self.present_step(TimelineEventKind::GroupRebalances, text))
     }
@@ -111,13 +128,16 @@ impl Explainer<'_> {
             members => format!("{members} members read"),
         };
 
-        let text = format!("{subject} {partitions} partitions: as many as {partitions} could share the work.");
+        let text = format!(
+            "{subject} {partitions} partitions: as many as {partitions} could share the work."
+        );
         Some(self.present_step(TimelineEventKind::Mark, text))
     }
 
     fn long_pause_step(&self, application: &PipelineApplication) -> Option<CausalExplanationStep> {
         let pause = format_duration(application.pause_ms);
         let text = format!("A consumer took {pause} to process a fetch before its next poll.");
-        (application.pause_ms >= PAUSE_MS).then(|| self.present_step(TimelineEventKind::Suspended, text))
+        (application.pause_ms >= PAUSE_MS)
+            .then(|| self.present_step(TimelineEventKind::Suspended, text))
     }
 }

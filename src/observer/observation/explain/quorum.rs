@@ -7,7 +7,8 @@ use super::{Explainer, expected_step, explanation_of, observed_step};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    CandidateVotes, CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer,
+    CandidateVotes, CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind,
+    VoterAnswer,
 };
 
 /// The most candidates whose votes are listed.
@@ -21,9 +22,15 @@ impl Explainer<'_> {
         };
         let lost = self.controller.lost_event();
         let (question, from) = match (&election.cut_off, &election.split) {
-            (Some((leader, _)), _) => (format!("Why can controller {leader} decide nothing?"), None),
-            (None, _) if election.reachable < election.needed => ("Why can no controller be elected?".to_owned(), lost),
-            (None, Some(_)) => (format!("Why did no candidate win epoch {}?", election.epoch), lost),
+            (Some((leader, _)), _) => {
+                (format!("Why can controller {leader} decide nothing?"), None)
+            }
+            (None, _) if election.reachable < election.needed => {
+                ("Why can no controller be elected?".to_owned(), lost)
+            }
+            (None, Some(_)) => {
+                (format!("Why did no candidate win epoch {}?", election.epoch), lost)
+            }
             (None, None) => ("Why is there no controller?".to_owned(), lost),
         };
 
@@ -36,15 +43,18 @@ impl Explainer<'_> {
     /// The measured faults of disks and links, if the controller cannot commit. The finding adds the effect.
     fn explain_commit_stall(&self) -> Option<CausalExplanation> {
         let stall = self.controller.commit_stall(self.is_attached)?;
-        let mut explanation =
-            explanation_of(format!("Why does controller {} commit nothing?", stall.controller), Vec::new());
+        let mut explanation = explanation_of(
+            format!("Why does controller {} commit nothing?", stall.controller),
+            Vec::new(),
+        );
         self.insert_diagnoses(&mut explanation, |_| true);
         Some(explanation)
     }
 
     /// The advice for a hosted cluster whose quorum has ended with its brokers.
     pub(super) fn dedicated_controllers_step(&self) -> Option<CausalExplanationStep> {
-        let is_combined = !self.is_attached && self.brokers.iter().all(|node| !node.is_controller_only);
+        let is_combined =
+            !self.is_attached && self.brokers.iter().all(|node| !node.is_controller_only);
         self.quorum.quorum_outage().filter(|outage| is_combined && outage.up < outage.needed)?;
 
         // A data folder keeps its roles.
@@ -62,7 +72,9 @@ impl Explainer<'_> {
             self.quorum.quorum_outage().filter(|election| election.reachable < election.needed)?;
 
         let cause = match voters - up {
-            _ if up >= needed => "No majority of the quorum's voters can talk to each other".to_owned(),
+            _ if up >= needed => {
+                "No majority of the quorum's voters can talk to each other".to_owned()
+            }
             _ if voters == 1 => "The quorum's only voter is down".to_owned(),
             1 => format!("1 of the quorum's {voters} voters is down"),
             down => format!("{down} of the quorum's {voters} voters are down"),
@@ -77,19 +89,27 @@ impl Explainer<'_> {
 
         if reachable < needed {
             let subject = match up {
-                _ if up >= needed && *reachable <= 1 => format!("None of the {voters} voters reaches another one"),
-                _ if up >= needed => format!("No more than {reachable} of {voters} voters can talk to each other"),
+                _ if up >= needed && *reachable <= 1 => {
+                    format!("None of the {voters} voters reaches another one")
+                }
+                _ if up >= needed => {
+                    format!("No more than {reachable} of {voters} voters can talk to each other")
+                }
                 1 => format!("1 of {voters} voters runs"),
                 _ => format!("{up} of {voters} voters run"),
             };
-            let text =
-                format!("{subject}, and a majority is {needed}: no controller is elected, and no metadata changes.");
+            let text = format!(
+                "{subject}, and a majority is {needed}: no controller is elected, and no metadata changes."
+            );
             steps.push(self.present_step(TimelineEventKind::ControllerLost, text));
         }
         if let Some(split) = &election.split {
-            let tally: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
-            let text =
-                format!("Each voter votes once an epoch. In this one: {}; {needed} are needed.", tally.join(", "));
+            let tally: Vec<String> =
+                split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
+            let text = format!(
+                "Each voter votes once an epoch. In this one: {}; {needed} are needed.",
+                tally.join(", ")
+            );
             steps.push(self.present_step(TimelineEventKind::ControllerLost, text));
         }
 
@@ -97,18 +117,26 @@ impl Explainer<'_> {
         let open_ballots = ballots.iter().filter(|ballot| !ballot.is_won).take(CANDIDATES_MAX);
         steps.extend(open_ballots.map(|ballot| self.candidate_step(ballot, *needed)));
 
-        let expected = |at_ms, text: String| expected_step(at_ms, TimelineEventKind::CandidateStands, text);
+        let expected =
+            |at_ms, text: String| expected_step(at_ms, TimelineEventKind::CandidateStands, text);
         if let Some((leader, Some(at_ms))) = election.cut_off {
             steps.push(expected(
                 at_ms,
-                format!("If nothing changes, {leader} resigns: a majority has not fetched from it."),
+                format!(
+                    "If nothing changes, {leader} resigns: a majority has not fetched from it."
+                ),
             ));
         }
         if reachable < needed {
-            let text = "A controller is elected as soon as a majority of the voters runs and can talk.".to_owned();
+            let text =
+                "A controller is elected as soon as a majority of the voters runs and can talk."
+                    .to_owned();
             steps.push(expected(self.time.at_ms, text));
         } else if let Some((broker, at_ms)) = election.next {
-            steps.push(expected(at_ms, format!("If no candidate wins before, {broker} asks for votes next.")));
+            steps.push(expected(
+                at_ms,
+                format!("If no candidate wins before, {broker} asks for votes next."),
+            ));
         }
         steps
     }
@@ -154,7 +182,11 @@ impl Explainer<'_> {
             let voters: Vec<BrokerId> = granted.map(|(voter, _)| *voter).collect();
             let text = format!("It has the votes of {} in epoch {}.", join_ids(&voters), won.epoch);
             let at_ms = history.led_since_ms(controller).unwrap_or(self.time.at_ms);
-            explanation.steps.push(observed_step(at_ms, TimelineEventKind::ControllerElected, text));
+            explanation.steps.push(observed_step(
+                at_ms,
+                TimelineEventKind::ControllerElected,
+                text,
+            ));
         }
         explanation
     }

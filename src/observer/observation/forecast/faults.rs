@@ -14,8 +14,8 @@ use kafkarium_faults::{CLIENTS, FaultKind, Link};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::CommandEffectSeverity::{Harmless, Notice, Refused, Severe};
 use kafkarium_view::{
-    ActiveFault, BrokerState, FaultGlyphKind, PartitionName, PredictedCommandEffect, PredictedOutcome,
-    format_partition_names, partitions_with_verb,
+    ActiveFault, BrokerState, FaultGlyphKind, PartitionName, PredictedCommandEffect,
+    PredictedOutcome, format_partition_names, partitions_with_verb,
 };
 
 /// How brokers are lost.
@@ -62,7 +62,10 @@ struct AffectedPartitions {
 }
 
 /// An outcome for these subjects, unless there are none.
-fn outcome_for<T>(subjects: Vec<T>, outcome: fn(Vec<T>) -> PredictedOutcome) -> Option<PredictedOutcome> {
+fn outcome_for<T>(
+    subjects: Vec<T>,
+    outcome: fn(Vec<T>) -> PredictedOutcome,
+) -> Option<PredictedOutcome> {
     (!subjects.is_empty()).then(|| outcome(subjects))
 }
 
@@ -70,7 +73,9 @@ fn outcome_for<T>(subjects: Vec<T>, outcome: fn(Vec<T>) -> PredictedOutcome) -> 
 fn hinders_controller(fault: &ActiveFault) -> bool {
     match fault.kind {
         FaultKind::DiskSlow | FaultKind::DiskFull | FaultKind::DiskFailing => true,
-        FaultKind::DroppedRequests | FaultKind::DroppedResponses | FaultKind::FailedRequests => true,
+        FaultKind::DroppedRequests | FaultKind::DroppedResponses | FaultKind::FailedRequests => {
+            true
+        }
         _ => fault.links.iter().any(|(from, to)| *from != CLIENTS && *to != CLIENTS),
     }
 }
@@ -88,8 +93,15 @@ impl Forecaster<'_> {
     }
 
     /// The voters that one voter reaches after a change, itself included.
-    fn voters_reached_by(&self, voter: BrokerId, change: Change<'_>, separation: Separation) -> usize {
-        let runs = |id: BrokerId| change.started.contains(&id) || (!change.down.contains(&id) && self.may_run(id));
+    fn voters_reached_by(
+        &self,
+        voter: BrokerId,
+        change: Change<'_>,
+        separation: Separation,
+    ) -> usize {
+        let runs = |id: BrokerId| {
+            change.started.contains(&id) || (!change.down.contains(&id) && self.may_run(id))
+        };
         let is_cut = |link: Link| change.cut.contains(&link) || self.faults.is_cut(link);
         let is_separated = |id: BrokerId| match separation {
             Separation::OneDirection => is_cut((voter, id)) || is_cut((id, voter)),
@@ -97,7 +109,11 @@ impl Forecaster<'_> {
         };
 
         let voters = self.brokers.voters(self.image).into_iter();
-        if runs(voter) { voters.filter(|id| runs(*id) && (*id == voter || !is_separated(*id))).count() } else { 0 }
+        if runs(voter) {
+            voters.filter(|id| runs(*id) && (*id == voter || !is_separated(*id))).count()
+        } else {
+            0
+        }
     }
 
     /// The most voters that any voter reaches after a change; `None` if the voters are unknown.
@@ -113,7 +129,9 @@ impl Forecaster<'_> {
 
         if left > voters / 2 {
             None
-        } else if self.most_voters_reached(Change::default(), Separation::BothDirections)? > voters / 2 {
+        } else if self.most_voters_reached(Change::default(), Separation::BothDirections)?
+            > voters / 2
+        {
             Some(PredictedOutcome::QuorumLost { left, voters })
         } else {
             Some(PredictedOutcome::QuorumMissing)
@@ -123,7 +141,8 @@ impl Forecaster<'_> {
     /// Whether there is a controller, and nothing is known that keeps it or a successor from repairing a fault.
     pub(super) fn is_controller_unhindered(&self) -> bool {
         let is_settled = |node: &ObservedBroker| {
-            node.state.is_dead() || matches!(node.state, BrokerState::Running | BrokerState::Suspended)
+            node.state.is_dead()
+                || matches!(node.state, BrokerState::Running | BrokerState::Suspended)
         };
         self.controller.active().is_some()
             && self.controller.commit_stall(self.is_attached).is_none()
@@ -133,11 +152,13 @@ impl Forecaster<'_> {
     }
 
     /// The partitions that have a leader now and fulfil a condition.
-    fn led_partitions(&self, is_wanted: impl Fn(&ObservedPartition, BrokerId) -> bool) -> Vec<PartitionName> {
-        let wanted = self
-            .partitions
-            .iter()
-            .filter(|one| one.reachable_leader(self.liveness).is_some_and(|leader| is_wanted(one, leader)));
+    fn led_partitions(
+        &self,
+        is_wanted: impl Fn(&ObservedPartition, BrokerId) -> bool,
+    ) -> Vec<PartitionName> {
+        let wanted = self.partitions.iter().filter(|one| {
+            one.reachable_leader(self.liveness).is_some_and(|leader| is_wanted(one, leader))
+        });
         wanted.map(|partition| partition.name.clone()).collect()
     }
 
@@ -152,7 +173,9 @@ impl Forecaster<'_> {
             let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
 
             // While a controller can complete a reassignment, the replicas and the minimum ISR may still change.
-            if !state.isr.iter().any(|id| down.contains(id)) || (has_quorum && state.is_reassigning()) {
+            if !state.isr.iter().any(|id| down.contains(id))
+                || (has_quorum && state.is_reassigning())
+            {
                 continue;
             }
 
@@ -161,8 +184,8 @@ impl Forecaster<'_> {
                 if has_quorum && state.isr.iter().chain(&state.elr).any(|id| stays(&id)) {
                     affected.new_leaders.push(name.clone());
                 } else {
-                    let may_elect_unclean =
-                        has_quorum && allows_unclean_election(self.image, &self.setup.cluster, &name.topic);
+                    let may_elect_unclean = has_quorum
+                        && allows_unclean_election(self.image, &self.setup.cluster, &name.topic);
                     if !may_elect_unclean || !state.replicas.iter().any(|id| stays(&id)) {
                         affected.no_leader.push(name);
                     }
@@ -173,7 +196,9 @@ impl Forecaster<'_> {
             // Without a controller the ISR keeps the lost broker, and waits for it. With one, any replica that runs can join it.
             let min_isr = partition.min_isr as usize;
             let accepts_writes = state.isr.iter().filter(|id| self.is_up(**id)).count() >= min_isr;
-            if accepts_writes && (!has_quorum || state.replicas.iter().filter(stays).count() < min_isr) {
+            if accepts_writes
+                && (!has_quorum || state.replicas.iter().filter(stays).count() < min_isr)
+            {
                 affected.writes_stop.push(name);
             } else {
                 affected.under_replicated.push(name);
@@ -185,7 +210,9 @@ impl Forecaster<'_> {
     /// What the loss of brokers leads to, the worst first.
     fn outage_outcomes(&self, down: &[BrokerId], outage: Outage) -> Vec<PredictedOutcome> {
         let quorum_loss = self.predict_quorum_loss(Change { down, ..Change::default() });
-        if outage == Outage::ControlledShutdown && matches!(quorum_loss, Some(PredictedOutcome::QuorumLost { .. })) {
+        if outage == Outage::ControlledShutdown
+            && matches!(quorum_loss, Some(PredictedOutcome::QuorumLost { .. }))
+        {
             // The quorum lasts until the handover has ended.
             return Vec::from_iter(quorum_loss);
         }
@@ -201,40 +228,62 @@ impl Forecaster<'_> {
 
         outcomes.extend(outcome_for(affected.writes_stop, PredictedOutcome::BelowMinIsr));
         outcomes.extend(outcome_for(affected.new_leaders, PredictedOutcome::NewLeaders));
-        outcomes.extend(self.controller.active().filter(|id| down.contains(id)).map(PredictedOutcome::ControllerMoves));
+        outcomes.extend(
+            self.controller
+                .active()
+                .filter(|id| down.contains(id))
+                .map(PredictedOutcome::ControllerMoves),
+        );
         if outcomes.is_empty() {
-            outcomes.extend(outcome_for(affected.under_replicated, PredictedOutcome::UnderReplicated));
+            outcomes
+                .extend(outcome_for(affected.under_replicated, PredictedOutcome::UnderReplicated));
         }
         outcomes
     }
 
-    pub(super) fn predict_outage(&self, down: &[BrokerId], outage: Outage) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_outage(
+        &self,
+        down: &[BrokerId],
+        outage: Outage,
+    ) -> Option<PredictedCommandEffect> {
         for broker in down.iter().filter_map(|id| self.brokers.get(*id)) {
             if broker.state.is_dead() {
                 return predicted_effect(Refused, format!("Broker {} is dead already.", broker.id));
             }
             if outage == Outage::Suspension && broker.state == BrokerState::Suspended {
-                return predicted_effect(Refused, format!("Broker {} is suspended already.", broker.id));
+                return predicted_effect(
+                    Refused,
+                    format!("Broker {} is suspended already.", broker.id),
+                );
             }
         }
 
         PredictedCommandEffect::of_outcomes(self.outage_outcomes(down, outage)).or_else(|| {
             match &self.led_partitions(|_, leader| down.contains(&leader))[..] {
                 [] => predicted_effect(Harmless, "It leads no partition."),
-                led => predicted_effect(Notice, format!("It leads {}.", format_partition_names(led))),
+                led => {
+                    predicted_effect(Notice, format!("It leads {}.", format_partition_names(led)))
+                }
             }
         })
     }
 
     /// A broker ends when a write to its disk fails.
-    pub(super) fn predict_disk_failure(&self, brokers: &[BrokerId]) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_disk_failure(
+        &self,
+        brokers: &[BrokerId],
+    ) -> Option<PredictedCommandEffect> {
         let effect = self.predict_outage(brokers, Outage::Exit)?;
         if effect.severity == Refused {
             return Some(effect);
         }
 
-        let worst = PredictedCommandEffect::of_outcomes(effect.outcomes.into_iter().take(1).collect());
-        let text = format!("It ends at its next write. {}", worst.map(|worst| worst.text).unwrap_or_default());
+        let worst =
+            PredictedCommandEffect::of_outcomes(effect.outcomes.into_iter().take(1).collect());
+        let text = format!(
+            "It ends at its next write. {}",
+            worst.map(|worst| worst.text).unwrap_or_default()
+        );
         predicted_effect(effect.severity.max(Notice), text.trim_end())
     }
 
@@ -245,7 +294,8 @@ impl Forecaster<'_> {
         }
 
         let running = brokers.iter().filter(|id| self.is_up(**id));
-        let mut outcomes = running.flat_map(|id| self.outage_outcomes(&[*id], Outage::ControlledShutdown));
+        let mut outcomes =
+            running.flat_map(|id| self.outage_outcomes(&[*id], Outage::ControlledShutdown));
         let worst = outcomes.find(|outcome| outcome.severity() == Severe)?;
         let effect = PredictedCommandEffect::of_outcomes(vec![worst])?;
         predicted_effect(Severe, format!("{} That lasts until it is back.", effect.text))
@@ -255,8 +305,9 @@ impl Forecaster<'_> {
         if brokers.is_empty() {
             return rejection_effect("no broker is down");
         }
-        if let Some(up) =
-            brokers.iter().find(|id| self.brokers.get(**id).is_some_and(|node| !node.host_state.is_dead()))
+        if let Some(up) = brokers
+            .iter()
+            .find(|id| self.brokers.get(**id).is_some_and(|node| !node.host_state.is_dead()))
         {
             return predicted_effect(Refused, format!("Broker {up} is up already."));
         }
@@ -266,18 +317,25 @@ impl Forecaster<'_> {
         }
 
         let of_users = self.partitions.iter().filter(|partition| !partition.name.is_internal());
-        let lag: u64 = of_users.flat_map(|partition| brokers.iter().map(|id| partition.replica_lag(*id))).sum();
+        let lag: u64 = of_users
+            .flat_map(|partition| brokers.iter().map(|id| partition.replica_lag(*id)))
+            .sum();
         match lag {
             0 => None,
             1 => predicted_effect(Harmless, "Its lag is 1 record."),
-            _ => predicted_effect(Harmless, format!("Its lag is {} records.", format_thousands(lag.cast_signed()))),
+            _ => predicted_effect(
+                Harmless,
+                format!("Its lag is {} records.", format_thousands(lag.cast_signed())),
+            ),
         }
     }
 
     /// Why new processes of these nodes would not serve clients.
     fn start_warning(&self, started: &[BrokerId]) -> Option<PredictedCommandEffect> {
         let nodes = started.iter().filter_map(|id| self.brokers.get(*id));
-        let has_failed_disk = |node: &&ObservedBroker| node.chips.iter().any(|chip| chip.kind == FaultGlyphKind::Disk);
+        let has_failed_disk = |node: &&ObservedBroker| {
+            node.chips.iter().any(|chip| chip.kind == FaultGlyphKind::Disk)
+        };
         if let Some(node) = nodes.clone().find(has_failed_disk) {
             return predicted_effect(
                 Notice,
@@ -287,7 +345,10 @@ impl Forecaster<'_> {
 
         self.predict_quorum_loss(Change { started, ..Change::default() })?;
         let brokers = nodes.filter(|node| !node.is_controller_only).map(|node| node.id).collect();
-        PredictedCommandEffect::of_outcomes(Vec::from_iter(outcome_for(brokers, PredictedOutcome::NotServing)))
+        PredictedCommandEffect::of_outcomes(Vec::from_iter(outcome_for(
+            brokers,
+            PredictedOutcome::NotServing,
+        )))
     }
 
     pub(super) fn predict_wipe(&self, wiped: &[BrokerId]) -> Option<PredictedCommandEffect> {
@@ -306,7 +367,10 @@ impl Forecaster<'_> {
             let mut eligible = partition.state.isr.iter().chain(&partition.state.elr).peekable();
             eligible.peek().is_some() && eligible.all(|id| wiped.contains(id))
         };
-        match &Vec::from_iter(self.partitions.iter().filter(is_last).map(|partition| partition.name.clone()))[..] {
+        match &Vec::from_iter(
+            self.partitions.iter().filter(is_last).map(|partition| partition.name.clone()),
+        )[..]
+        {
             [] => None,
             names => predicted_effect(
                 Severe,
@@ -323,13 +387,18 @@ impl Forecaster<'_> {
 
         let cut = link.directed_links();
         let change = Change { cut: &cut, ..Change::default() };
-        let replicated =
-            self.led_partitions(|one, leader| one.state.isr.iter().any(|id| change.separates(leader, *id)));
+        let replicated = self.led_partitions(|one, leader| {
+            one.state.isr.iter().any(|id| change.separates(leader, *id))
+        });
         let outcomes = match self.predict_quorum_loss(change) {
-            Some(loss) => [Some(loss), outcome_for(replicated.clone(), PredictedOutcome::WritesStop)],
+            Some(loss) => {
+                [Some(loss), outcome_for(replicated.clone(), PredictedOutcome::WritesStop)]
+            }
             None => [self.predict_controller_isolation(change), None],
         };
-        if let Some(effect) = PredictedCommandEffect::of_outcomes(outcomes.into_iter().flatten().collect()) {
+        if let Some(effect) =
+            PredictedCommandEffect::of_outcomes(outcomes.into_iter().flatten().collect())
+        {
             return Some(effect);
         }
 
@@ -340,9 +409,10 @@ impl Forecaster<'_> {
                 Notice,
                 format!("Clients cannot reach the leader of {}.", format_partition_names(names)),
             ),
-            (names, _) => {
-                predicted_effect(Notice, format!("{} over it.", partitions_with_verb(names, "replicates", "replicate")))
-            }
+            (names, _) => predicted_effect(
+                Notice,
+                format!("{} over it.", partitions_with_verb(names, "replicates", "replicate")),
+            ),
         }
     }
 
@@ -360,15 +430,22 @@ impl Forecaster<'_> {
         }
 
         // A broker stays unfenced as long as its heartbeats arrive.
-        let brokers = self.brokers.iter().filter(|node| !node.is_controller_only && self.is_up(node.id));
-        let silent = brokers.map(|node| node.id).filter(|id| change.cut.contains(&(*id, controller)));
+        let brokers =
+            self.brokers.iter().filter(|node| !node.is_controller_only && self.is_up(node.id));
+        let silent =
+            brokers.map(|node| node.id).filter(|id| change.cut.contains(&(*id, controller)));
         outcome_for(silent.collect(), PredictedOutcome::Fenced)
     }
 
     pub(super) fn predict_slow_disk(&self, slow: &[BrokerId]) -> Option<PredictedCommandEffect> {
-        match &self.led_partitions(|partition, _| partition.state.isr.iter().any(|id| slow.contains(id)))[..] {
+        match &self
+            .led_partitions(|partition, _| partition.state.isr.iter().any(|id| slow.contains(id)))[..]
+        {
             [] => None,
-            names => predicted_effect(Notice, format!("It is in the ISR of {}.", format_partition_names(names))),
+            names => predicted_effect(
+                Notice,
+                format!("It is in the ISR of {}.", format_partition_names(names)),
+            ),
         }
     }
 }

@@ -25,8 +25,9 @@ use kafkarium_base::format::format_bytes;
 use kafkarium_command::resolve_selector;
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{
-    AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand, ElectCommand, GroupCommand,
-    LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
+    AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand,
+    ElectCommand, GroupCommand, LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand,
+    TransactionCommand, UserLoginFaultCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::BrokerId;
@@ -35,7 +36,10 @@ use kafkarium_view::{BrokerState, CommandEffectSeverity, PredictedCommandEffect}
 /// With more partitions, no plan is made while the user types.
 const PLANNED_MAX: usize = 5_000;
 
-fn predicted_effect(severity: CommandEffectSeverity, text: impl Into<String>) -> Option<PredictedCommandEffect> {
+fn predicted_effect(
+    severity: CommandEffectSeverity,
+    text: impl Into<String>,
+) -> Option<PredictedCommandEffect> {
     Some(PredictedCommandEffect::new(severity, text))
 }
 
@@ -63,7 +67,8 @@ fn format_replica_count(count: usize) -> String {
 fn known_log_bytes(partition: &ObservedPartition) -> Option<u64> {
     let log_size = partition.replica_reports.iter().map(|replica| replica.size_bytes).max();
     log_size.filter(|log_size| {
-        *log_size > 0 || partition.replica_reports.iter().all(|replica| replica.log_end == replica.log_start)
+        *log_size > 0
+            || partition.replica_reports.iter().all(|replica| replica.log_end == replica.log_start)
     })
 }
 
@@ -103,17 +108,24 @@ impl<'a> Forecaster<'a> {
             Command::Kill { who } | Command::Powerloss { who, .. } => {
                 self.for_brokers(who, |down| self.predict_outage(down, Outage::Exit))
             }
-            Command::Suspend { who } => self.for_brokers(who, |down| self.predict_outage(down, Outage::Suspension)),
+            Command::Suspend { who } => {
+                self.for_brokers(who, |down| self.predict_outage(down, Outage::Suspension))
+            }
             Command::Stop { who } => {
                 self.for_brokers(who, |down| self.predict_outage(down, Outage::ControlledShutdown))
             }
-            Command::Restart { who } => self.for_brokers(who, |brokers| self.predict_restart(brokers)),
+            Command::Restart { who } => {
+                self.for_brokers(who, |brokers| self.predict_restart(brokers))
+            }
             Command::Wipe { who } => self.for_brokers(who, |brokers| self.predict_wipe(brokers)),
             Command::Start { who } => self.for_brokers(who, |brokers| self.predict_start(brokers)),
             Command::Resume { who: selector } => self.predict_resume(&selector.for_resume()),
-            Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_broker_removal(selector),
+            Command::Broker(BrokerCommand::Remove { who: selector }) => {
+                self.predict_broker_removal(selector)
+            }
             Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Hold { .. }) => {
-                match resolve_selector(command.clone(), |rack| self.resolver.resolve_brokers(rack)) {
+                match resolve_selector(command.clone(), |rack| self.resolver.resolve_brokers(rack))
+                {
                     Ok(Command::Link(resolved)) => self.predict_link_cut(resolved.link_selector()),
                     other => rejection_effect(&other.err()?),
                 }
@@ -124,49 +136,63 @@ impl<'a> Forecaster<'a> {
             Command::Disk(DiskFaultCommand::Full { who } | DiskFaultCommand::Fail { who }) => {
                 self.for_brokers(who, |brokers| self.predict_disk_failure(brokers))
             }
-            Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. })) => predicted_effect(
-                CommandEffectSeverity::Severe,
-                "The user cannot log in any more. Open connections stay.",
-            ),
+            Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. })) => {
+                predicted_effect(
+                    CommandEffectSeverity::Severe,
+                    "The user cannot log in any more. Open connections stay.",
+                )
+            }
             Command::User(UserLoginFaultCommand::Scram(_)) => None,
             Command::Cert(_) | Command::User(_) => self.predict_security_command(command),
             Command::Heal => self.predict_heal(),
             expiring if expiring.may_expire_records() => self.predict_retention_change(expiring),
             Command::Topic(TopicCommand::Replicate { .. }) => self.predict_replica_moves(command),
             Command::Topic(topic) => self.predict_topic_command(topic),
-            Command::Elect(ElectCommand::Unclean { partitions }) => self.predict_unclean_election(partitions),
-            Command::Elect(ElectCommand::Preferred { partitions }) => self.predict_preferred_election(partitions),
+            Command::Elect(ElectCommand::Unclean { partitions }) => {
+                self.predict_unclean_election(partitions)
+            }
+            Command::Elect(ElectCommand::Preferred { partitions }) => {
+                self.predict_preferred_election(partitions)
+            }
             Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
                 let resolve = |one: &BrokerSelector| {
-                    one.ids().map_or_else(|| self.resolver.resolve_brokers(one), |ids| Ok(ids.to_vec()))
+                    one.ids()
+                        .map_or_else(|| self.resolver.resolve_brokers(one), |ids| Ok(ids.to_vec()))
                 };
                 match to.iter().map(resolve).collect::<Result<Vec<_>, _>>() {
                     Ok(ids) => self.predict_reassignment(partitions, &ids.concat()),
                     Err(reason) => rejection_effect(&reason),
                 }
             }
-            Command::Reassign(ReassignCommand::Cancel { .. }) => match self.partitions.health_counts().moving {
-                0 => predicted_effect(CommandEffectSeverity::Harmless, "No reassignment is in progress."),
-                moving => predicted_effect(
-                    CommandEffectSeverity::Harmless,
-                    format!("{} under way.", format_move_count_phrase(moving as usize)),
-                ),
-            },
+            Command::Reassign(ReassignCommand::Cancel { .. }) => {
+                match self.partitions.health_counts().moving {
+                    0 => predicted_effect(
+                        CommandEffectSeverity::Harmless,
+                        "No reassignment is in progress.",
+                    ),
+                    moving => predicted_effect(
+                        CommandEffectSeverity::Harmless,
+                        format!("{} under way.", format_move_count_phrase(moving as usize)),
+                    ),
+                }
+            }
             moving if moving.reassign_options().is_some() => self.predict_replica_moves(moving),
             Command::Group(group) => self.predict_group_command(group),
             Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => {
                 self.predict_transaction_abort(id)
             }
-            Command::Acl(AclCommand::Add(change)) if change.deny => {
-                predicted_effect(CommandEffectSeverity::Notice, "Clients that do this are refused from then on.")
-            }
+            Command::Acl(AclCommand::Add(change)) if change.deny => predicted_effect(
+                CommandEffectSeverity::Notice,
+                "Clients that do this are refused from then on.",
+            ),
             Command::Acl(AclCommand::Remove(change)) if change.deny => predicted_effect(
                 CommandEffectSeverity::Notice,
                 "What this ACL denied is allowed again where another one allows it.",
             ),
-            Command::Acl(AclCommand::Remove(_)) => {
-                predicted_effect(CommandEffectSeverity::Severe, "Clients that need this ACL are refused from then on.")
-            }
+            Command::Acl(AclCommand::Remove(_)) => predicted_effect(
+                CommandEffectSeverity::Severe,
+                "Clients that need this ACL are refused from then on.",
+            ),
             _ => None,
         }
     }
@@ -191,19 +217,22 @@ impl<'a> Forecaster<'a> {
             );
         }
         match command {
-            Command::Cert(CertCommand::Expire { who: selector }) => match self.resolver.resolve_brokers(selector) {
+            Command::Cert(CertCommand::Expire { who: selector }) => match self
+                .resolver
+                .resolve_brokers(selector)
+            {
                 Ok(ids) => predicted_effect(
                     CommandEffectSeverity::Notice,
                     format!("New TLS connections to {} fail. Open ones continue.", join_ids(&ids)),
                 ),
                 Err(reason) => rejection_effect(&reason),
             },
-            Command::User(UserLoginFaultCommand::Lock { name } | UserLoginFaultCommand::Password { name }) => {
-                predicted_effect(
-                    CommandEffectSeverity::Notice,
-                    format!("New logins of {name} fail. Open connections continue."),
-                )
-            }
+            Command::User(
+                UserLoginFaultCommand::Lock { name } | UserLoginFaultCommand::Password { name },
+            ) => predicted_effect(
+                CommandEffectSeverity::Notice,
+                format!("New logins of {name} fail. Open connections continue."),
+            ),
             _ => None,
         }
     }
@@ -215,7 +244,10 @@ impl<'a> Forecaster<'a> {
             GroupCommand::List | GroupCommand::Describe { .. } => return None,
         };
         if !command.is_mutating() {
-            return predicted_effect(CommandEffectSeverity::Harmless, "Shows what would change; --execute does it.");
+            return predicted_effect(
+                CommandEffectSeverity::Harmless,
+                "Shows what would change; --execute does it.",
+            );
         }
 
         // A coordinator changes the offsets of a group only while it has no members.
@@ -223,39 +255,56 @@ impl<'a> Forecaster<'a> {
         if let Some(group) = known.filter(|group| group.members > 0) {
             return predicted_effect(
                 CommandEffectSeverity::Refused,
-                format!("{name} has {}: stop its consumers first.", format_member_count(group.members)),
+                format!(
+                    "{name} has {}: stop its consumers first.",
+                    format_member_count(group.members)
+                ),
             );
         }
 
-        if let Some(partition) = command.partition_to_reset(|topic| self.image.topic_by_name(topic).is_some()) {
+        if let Some(partition) =
+            command.partition_to_reset(|topic| self.image.topic_by_name(topic).is_some())
+        {
             let topic = self.image.topic_by_name(&partition.topic);
-            return match topic.is_some_and(|topic| topic.partitions.contains_key(&partition.partition)) {
+            return match topic
+                .is_some_and(|topic| topic.partitions.contains_key(&partition.partition))
+            {
                 true => predicted_effect(
                     CommandEffectSeverity::Severe,
                     format!("This sets the committed offset of {name} in {partition}."),
                 ),
-                false => {
-                    predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {partition}."))
-                }
+                false => predicted_effect(
+                    CommandEffectSeverity::Refused,
+                    format!("There is no partition {partition}."),
+                ),
             };
         }
 
-        let committed = |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);
+        let committed =
+            |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);
         match (topic, known) {
-            (None, None) => predicted_effect(CommandEffectSeverity::Refused, format!("There is no group {name}.")),
+            (None, None) => predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("There is no group {name}."),
+            ),
             (None, Some(group)) => match group.committed.values().sum() {
                 // Offsets of topics without the right to describe them are not returned.
-                0 if self.is_attached => {
-                    predicted_effect(CommandEffectSeverity::Severe, format!("This removes the group {name}."))
-                }
+                0 if self.is_attached => predicted_effect(
+                    CommandEffectSeverity::Severe,
+                    format!("This removes the group {name}."),
+                ),
                 all => predicted_effect(
                     CommandEffectSeverity::Severe,
-                    format!("This removes what {name} has committed for {}.", format_partition_count(all)),
+                    format!(
+                        "This removes what {name} has committed for {}.",
+                        format_partition_count(all)
+                    ),
                 ),
             },
-            (Some(topic), _) if self.image.topic_by_name(topic).is_none() => {
-                predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {topic}."))
-            }
+            (Some(topic), _) if self.image.topic_by_name(topic).is_none() => predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("There is no topic {topic}."),
+            ),
             (Some(topic), _) if committed(topic) == 0 => predicted_effect(
                 CommandEffectSeverity::Harmless,
                 format!("{name} has committed nothing for {topic} yet."),
@@ -274,10 +323,14 @@ impl<'a> Forecaster<'a> {
         match self.coordinated.transaction(self.liveness, id) {
             // An attached cluster is asked for transactions only while they are in view.
             None if self.is_attached => None,
-            None => predicted_effect(CommandEffectSeverity::Refused, format!("There is no transactional id {id}.")),
-            Some(known) if !known.is_open => {
-                predicted_effect(CommandEffectSeverity::Refused, format!("No transaction of {id} is open."))
-            }
+            None => predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("There is no transactional id {id}."),
+            ),
+            Some(known) if !known.is_open => predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("No transaction of {id} is open."),
+            ),
             Some(known) => {
                 let all = format_partition_count(known.partitions);
                 predicted_effect(
@@ -297,12 +350,14 @@ impl<'a> Forecaster<'a> {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
         };
-        let is_running =
-            |id: &&BrokerId| self.brokers.get(**id).is_some_and(|b| b.host_state != BrokerState::Suspended);
+        let is_running = |id: &&BrokerId| {
+            self.brokers.get(**id).is_some_and(|b| b.host_state != BrokerState::Suspended)
+        };
         match brokers.iter().find(is_running) {
-            Some(running) => {
-                predicted_effect(CommandEffectSeverity::Refused, format!("Broker {running} is not suspended."))
-            }
+            Some(running) => predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("Broker {running} is not suspended."),
+            ),
             None => None,
         }
     }
@@ -312,14 +367,23 @@ impl<'a> Forecaster<'a> {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
         };
-        if let Some(voter) = self.brokers.voters(self.image).into_iter().find(|voter| down.contains(voter)) {
+        if let Some(voter) =
+            self.brokers.voters(self.image).into_iter().find(|voter| down.contains(voter))
+        {
             return predicted_effect(
                 CommandEffectSeverity::Refused,
                 format!("Broker {voter} votes in the metadata quorum."),
             );
         }
-        match down.iter().map(|broker| self.partitions.broker_partition_counts(*broker).replicas as usize).sum() {
-            0 => predicted_effect(CommandEffectSeverity::Notice, "It holds nothing; its id is free again."),
+        match down
+            .iter()
+            .map(|broker| self.partitions.broker_partition_counts(*broker).replicas as usize)
+            .sum()
+        {
+            0 => predicted_effect(
+                CommandEffectSeverity::Notice,
+                "It holds nothing; its id is free again.",
+            ),
             copies => predicted_effect(
                 CommandEffectSeverity::Refused,
                 format!("It holds {}: `reassign start` moves them.", format_replica_count(copies)),

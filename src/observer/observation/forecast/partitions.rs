@@ -3,8 +3,8 @@
 use super::super::partition::ObservedPartition;
 use super::Forecaster;
 use super::{
-    PLANNED_MAX, format_bytes, format_partition_count, format_replica_count, known_log_bytes, predicted_effect,
-    rejection_effect,
+    PLANNED_MAX, format_bytes, format_partition_count, format_replica_count, known_log_bytes,
+    predicted_effect, rejection_effect,
 };
 use kafkarium_command::placement::{
     ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
@@ -15,15 +15,20 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome};
 
 impl Forecaster<'_> {
-    pub(super) fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_topic_command(
+        &self,
+        command: &TopicCommand,
+    ) -> Option<PredictedCommandEffect> {
         let find = |name: &str| self.image.topic_by_name(name);
-        let missing =
-            |name: &str| predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {name}."));
+        let missing = |name: &str| {
+            predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {name}."))
+        };
 
         match command {
-            TopicCommand::Create { name, .. } if find(name).is_some() => {
-                predicted_effect(CommandEffectSeverity::Refused, format!("There is a topic {name} already."))
-            }
+            TopicCommand::Create { name, .. } if find(name).is_some() => predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("There is a topic {name} already."),
+            ),
             TopicCommand::Create { replicas: Some(replicas), .. } => {
                 // Brokers that are down count: they create their replicas when they are back.
                 let known = self.brokers.iter().filter(|node| !node.is_controller_only).count();
@@ -31,19 +36,26 @@ impl Forecaster<'_> {
                 (requested > known).then(|| {
                     predicted_effect(
                         CommandEffectSeverity::Refused,
-                        format!("{requested} replicas need {requested} brokers and there are {known}."),
+                        format!(
+                            "{requested} replicas need {requested} brokers and there are {known}."
+                        ),
                     )
                 })?
             }
             TopicCommand::Delete { name } => {
                 let Some(topic) = find(name) else { return missing(name) };
-                let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
+                let known =
+                    self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
                 let size = known.map(known_log_bytes).sum::<Option<u64>>();
-                let records =
-                    size.map_or("all their records".to_owned(), |size| format!("{} of records", format_bytes(size)));
+                let records = size.map_or("all their records".to_owned(), |size| {
+                    format!("{} of records", format_bytes(size))
+                });
                 predicted_effect(
                     CommandEffectSeverity::Severe,
-                    format!("This removes {} and {records}.", format_partition_count(topic.partitions.len())),
+                    format!(
+                        "This removes {} and {records}.",
+                        format_partition_count(topic.partitions.len())
+                    ),
                 )
             }
             TopicCommand::Alter { name, partitions: Some(requested), .. } => {
@@ -81,15 +93,24 @@ impl Forecaster<'_> {
         }
     }
 
-    pub(super) fn predict_unclean_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_unclean_election(
+        &self,
+        named: &[PartitionArg],
+    ) -> Option<PredictedCommandEffect> {
         if let Some(effect) = self.missing_controller_effect() {
-            return Some(PredictedCommandEffect { severity: CommandEffectSeverity::Severe, ..effect });
+            return Some(PredictedCommandEffect {
+                severity: CommandEffectSeverity::Severe,
+                ..effect
+            });
         }
 
         let mut lost = Vec::new();
         for name in named {
             let Some(partition) = self.partitions.find(name) else {
-                return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
+                return predicted_effect(
+                    CommandEffectSeverity::Refused,
+                    format!("There is no partition {name}."),
+                );
             };
             if partition.reachable_leader(self.liveness).is_some() {
                 continue;
@@ -98,8 +119,12 @@ impl Forecaster<'_> {
             // The replica that the controller elects, which may not have the most records: the last leader, else the first replica that is up.
             let state = &partition.state;
             let has_running_replica = state.replicas.iter().any(|broker| self.is_up(*broker));
-            let last_known = state.last_known_elr.first().filter(|_| state.isr.is_empty() && state.elr.is_empty());
-            let mut candidates = last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
+            let last_known = state
+                .last_known_elr
+                .first()
+                .filter(|_| state.isr.is_empty() && state.elr.is_empty());
+            let mut candidates =
+                last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
             let winner = candidates.find_map(|broker| partition.replica_report(*broker));
             let (Some(winner), Some(watermark)) = (winner, partition.high_watermark) else {
                 return match has_running_replica {
@@ -107,7 +132,10 @@ impl Forecaster<'_> {
                         CommandEffectSeverity::Severe,
                         format!("How many records of {name} are lost is not known."),
                     ),
-                    false => predicted_effect(CommandEffectSeverity::Refused, format!("No replica of {name} is up.")),
+                    false => predicted_effect(
+                        CommandEffectSeverity::Refused,
+                        format!("No replica of {name} is up."),
+                    ),
                 };
             };
 
@@ -116,7 +144,10 @@ impl Forecaster<'_> {
         }
 
         match lost.as_slice() {
-            [] => predicted_effect(CommandEffectSeverity::Harmless, "They have leaders: nothing happens."),
+            [] => predicted_effect(
+                CommandEffectSeverity::Harmless,
+                "They have leaders: nothing happens.",
+            ),
             [(name, broker, 0)] => predicted_effect(
                 CommandEffectSeverity::Notice,
                 format!("{broker} leads {name} and has every committed record."),
@@ -136,17 +167,25 @@ impl Forecaster<'_> {
         }
     }
 
-    pub(super) fn predict_preferred_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_preferred_election(
+        &self,
+        named: &[PartitionArg],
+    ) -> Option<PredictedCommandEffect> {
         let is_named = |partition: &ObservedPartition| {
-            named.is_empty() || named.iter().any(|name| partition.name.to_string() == name.to_string())
+            named.is_empty()
+                || named.iter().any(|name| partition.name.to_string() == name.to_string())
         };
         let moves = |partition: &&ObservedPartition| {
             let preferred = partition.state.preferred_leader();
             is_named(partition)
                 && partition.state.leader != preferred
-                && preferred.is_some_and(|broker| self.is_up(broker) && partition.state.isr.contains(&broker))
+                && preferred.is_some_and(|broker| {
+                    self.is_up(broker) && partition.state.isr.contains(&broker)
+                })
         };
-        let names = Vec::from_iter(self.partitions.iter().filter(moves).map(|partition| partition.name.clone()));
+        let names = Vec::from_iter(
+            self.partitions.iter().filter(moves).map(|partition| partition.name.clone()),
+        );
         if names.is_empty() {
             return predicted_effect(
                 CommandEffectSeverity::Harmless,
@@ -157,7 +196,8 @@ impl Forecaster<'_> {
             return self.missing_controller_effect();
         }
 
-        let effect = PredictedCommandEffect::of_outcomes(vec![PredictedOutcome::NewLeaders(names)])?;
+        let effect =
+            PredictedCommandEffect::of_outcomes(vec![PredictedOutcome::NewLeaders(names)])?;
         Some(PredictedCommandEffect { severity: CommandEffectSeverity::Harmless, ..effect })
     }
 
@@ -184,11 +224,14 @@ impl Forecaster<'_> {
                 leader,
                 // A size of 0 for a log with records means that the size is not known.
                 size_bytes: size
-                    .filter(|replica| replica.size_bytes > 0 || replica.log_end == replica.log_start)
+                    .filter(|replica| {
+                        replica.size_bytes > 0 || replica.log_end == replica.log_start
+                    })
                     .map(|replica| replica.size_bytes),
             }
         };
-        let mut partitions: Vec<CurrentPartitionPlacement> = self.partitions.iter().map(placed).collect();
+        let mut partitions: Vec<CurrentPartitionPlacement> =
+            self.partitions.iter().map(placed).collect();
         partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
         ClusterReplicaPlacement {
@@ -198,11 +241,19 @@ impl Forecaster<'_> {
     }
 
     /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
-    pub(super) fn predict_replica_moves(&self, command: &Command) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_replica_moves(
+        &self,
+        command: &Command,
+    ) -> Option<PredictedCommandEffect> {
         if self.partitions.len() > PLANNED_MAX {
-            return predicted_effect(CommandEffectSeverity::Notice, "With --dry-run it shows what would move.");
+            return predicted_effect(
+                CommandEffectSeverity::Notice,
+                "With --dry-run it shows what would move.",
+            );
         }
-        let command = match resolve_selector(command.clone(), |selector| self.resolver.resolve_brokers(selector)) {
+        let command = match resolve_selector(command.clone(), |selector| {
+            self.resolver.resolve_brokers(selector)
+        }) {
             Ok(command) => command,
             Err(reason) => return rejection_effect(&reason),
         };
@@ -212,8 +263,11 @@ impl Forecaster<'_> {
             Ok(moves) => ReassignmentPlan::new(moves, moving).with_detected_obstacles(&placement),
             Err(reason) => return rejection_effect(&reason),
         };
-        let severity =
-            if plan.new_replica_count() == 0 { CommandEffectSeverity::Harmless } else { CommandEffectSeverity::Notice };
+        let severity = if plan.new_replica_count() == 0 {
+            CommandEffectSeverity::Harmless
+        } else {
+            CommandEffectSeverity::Notice
+        };
         predicted_effect(severity, plan.summary().join(" "))
     }
 
@@ -222,15 +276,23 @@ impl Forecaster<'_> {
         named: &[PartitionArg],
         to: &[BrokerId],
     ) -> Option<PredictedCommandEffect> {
-        if let Some(unknown) = to.iter().find(|id| self.brokers.get(**id).is_none_or(|node| node.is_controller_only)) {
-            return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
+        if let Some(unknown) =
+            to.iter().find(|id| self.brokers.get(**id).is_none_or(|node| node.is_controller_only))
+        {
+            return predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("There is no broker {unknown}."),
+            );
         }
 
         let mut copied_bytes = 0;
         let mut unreported = 0;
         for name in named {
             let Some(partition) = self.partitions.find(name) else {
-                return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
+                return predicted_effect(
+                    CommandEffectSeverity::Refused,
+                    format!("There is no partition {name}."),
+                );
             };
             let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
             match known_log_bytes(partition) {

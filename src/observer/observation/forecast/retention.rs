@@ -13,12 +13,22 @@ use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};
 use std::collections::BTreeMap;
 
 impl Forecaster<'_> {
-    pub(super) fn predict_retention_change(&self, command: &Command) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_retention_change(
+        &self,
+        command: &Command,
+    ) -> Option<PredictedCommandEffect> {
         // The same command can add partitions.
-        let other = if let Command::Topic(topic) = command { self.predict_topic_command(topic) } else { None };
-        let is_refused = other.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
+        let other = if let Command::Topic(topic) = command {
+            self.predict_topic_command(topic)
+        } else {
+            None
+        };
+        let is_refused =
+            other.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         if is_refused || self.keeps_records(command) {
-            return other.or_else(|| predicted_effect(CommandEffectSeverity::Harmless, Retention::KEEPS_RECORDS));
+            return other.or_else(|| {
+                predicted_effect(CommandEffectSeverity::Harmless, Retention::KEEPS_RECORDS)
+            });
         }
         predicted_effect(CommandEffectSeverity::Severe, Retention::DELETES_RECORDS)
     }
@@ -27,11 +37,15 @@ impl Forecaster<'_> {
     fn keeps_records(&self, command: &Command) -> bool {
         let Some((entity, set, delete)) = command.config_changes() else { return false };
         let resource = match entity {
-            ConfigResourceArg::Topic(name) if self.image.topic_ids.contains_key(&name) => ConfigResource::Topic(name),
-            ConfigResourceArg::Broker(selector) => match self.resolver.resolve_brokers(&selector).as_deref() {
-                Ok([id]) => ConfigResource::Broker(*id),
-                _ => return false,
-            },
+            ConfigResourceArg::Topic(name) if self.image.topic_ids.contains_key(&name) => {
+                ConfigResource::Topic(name)
+            }
+            ConfigResourceArg::Broker(selector) => {
+                match self.resolver.resolve_brokers(&selector).as_deref() {
+                    Ok([id]) => ConfigResource::Broker(*id),
+                    _ => return false,
+                }
+            }
             ConfigResourceArg::Brokers => ConfigResource::Cluster,
             _ => return false,
         };
@@ -43,8 +57,13 @@ impl Forecaster<'_> {
 
         // A default reaches topics that inherit their policy, and topics that have chosen to delete.
         let overrides = |image: &MetadataImage| match resource {
-            ConfigResource::Topic(_) => vec![image.configs.get(&resource).cloned().unwrap_or_default()],
-            _ => vec![BTreeMap::new(), BTreeMap::from([("cleanup.policy".to_owned(), "delete".to_owned())])],
+            ConfigResource::Topic(_) => {
+                vec![image.configs.get(&resource).cloned().unwrap_or_default()]
+            }
+            _ => vec![
+                BTreeMap::new(),
+                BTreeMap::from([("cleanup.policy".to_owned(), "delete".to_owned())]),
+            ],
         };
         overrides(self.image).iter().zip(&overrides(&changed)).all(|(old, new)| {
             self.brokers.ids().all(|broker| {
@@ -64,7 +83,11 @@ impl Forecaster<'_> {
     ) -> Option<Retention> {
         let entries = topic_entries(image, &self.setup.cluster, Some(broker), overrides);
         Retention::from_settings(|name| {
-            entries.iter().find(|entry| entry.def.is_some_and(|def| def.name == name))?.value.as_deref()
+            entries
+                .iter()
+                .find(|entry| entry.def.is_some_and(|def| def.name == name))?
+                .value
+                .as_deref()
         })
     }
 }

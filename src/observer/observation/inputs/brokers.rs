@@ -48,8 +48,10 @@ impl Observer {
         let at_ms = self.timeline.now_ms();
         let events = self.timeline.events_mut();
         let event = events.allocate_host_event_id();
-        let Some(broker) =
-            self.brokers.get(id).filter(|broker| broker.host_state != state || broker.state_event.is_none())
+        let Some(broker) = self
+            .brokers
+            .get(id)
+            .filter(|broker| broker.host_state != state || broker.state_event.is_none())
         else {
             // It is not new, or the broker is not known. Other events can still name this one as their cause.
             events.link_cause(event, cause);
@@ -84,7 +86,8 @@ impl Observer {
                 if let Some(previous_event) = previous_event {
                     events.end_for_event(previous_event, at_ms);
                 }
-                let is_ongoing = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Starting);
+                let is_ongoing = state.is_dead()
+                    || matches!(state, BrokerState::Suspended | BrokerState::Starting);
                 let entry = events.add_or_merge(NewClusterEvent {
                     event,
                     cause,
@@ -122,7 +125,12 @@ impl Observer {
         self.apply_liveness_to_partitions();
 
         let leader = self.brokers.quorum_leader();
-        self.controller.set_active(leader, self.host.is_attached(), &mut self.timeline, &mut self.changes);
+        self.controller.set_active(
+            leader,
+            self.host.is_attached(),
+            &mut self.timeline,
+            &mut self.changes,
+        );
         self.revert_uncommitted_elections();
     }
 }

@@ -26,7 +26,8 @@ impl Observer {
         let before = self.metadata.image();
         let delta = MetadataImage::diff(before, newest);
         if !self.host.is_attached() {
-            let result = rules::check_metadata_change(&self.host.setup().cluster, before, newest, &delta);
+            let result =
+                rules::check_metadata_change(&self.host.setup().cluster, before, newest, &delta);
             self.rules.record_result(result, &mut self.timeline);
         }
         self.metadata.set_image(Arc::clone(newest));
@@ -51,7 +52,8 @@ impl Observer {
                 _ => configs::min_insync_replicas(newest, &self.host.setup().cluster, &topic.name),
             };
             last_min_isr = Some((&topic.name, configured));
-            let min_isr = effective_min_isr(state, configured, self.partitions.has_unlimited_min_isr);
+            let min_isr =
+                effective_min_isr(state, configured, self.partitions.has_unlimited_min_isr);
             self.apply_partition_state(*id, &topic.name, state.clone(), min_isr);
         }
 
@@ -79,7 +81,13 @@ impl Observer {
         self.metadata.record_deleted_topic(topic.name.clone());
     }
 
-    fn apply_partition_state(&mut self, id: PartitionId, topic: &str, state: PartitionState, min_isr: u32) {
+    fn apply_partition_state(
+        &mut self,
+        id: PartitionId,
+        topic: &str,
+        state: PartitionState,
+        min_isr: u32,
+    ) {
         let at_ms = self.timeline.now_ms();
         if self.partitions.get(id).is_none() {
             let name = PartitionName::new(topic, id.partition);
@@ -99,9 +107,11 @@ impl Observer {
     /// Updates all partitions after a change of settings, because a default of the cluster applies to every topic.
     pub(in crate::observation) fn refresh_min_isr(&mut self, image: &MetadataImage) {
         for topic in image.topics.values() {
-            let configured = configs::min_insync_replicas(image, &self.host.setup().cluster, &topic.name);
+            let configured =
+                configs::min_insync_replicas(image, &self.host.setup().cluster, &topic.name);
             for (number, state) in &topic.partitions {
-                let min_isr = effective_min_isr(state, configured, self.partitions.has_unlimited_min_isr);
+                let min_isr =
+                    effective_min_isr(state, configured, self.partitions.has_unlimited_min_isr);
                 self.update_partition(PartitionId::new(topic.id, *number), |partition| {
                     let has_changed = partition.min_isr != min_isr;
                     partition.min_isr = min_isr;

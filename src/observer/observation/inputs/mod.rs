@@ -30,7 +30,8 @@ impl Observer {
 
         let is_attached = self.host.is_attached();
         let totals = self.partitions.health_counts();
-        let input_rate = if is_attached { totals.records_in_per_s } else { self.brokers.bytes_in_per_s() };
+        let input_rate =
+            if is_attached { totals.records_in_per_s } else { self.brokers.bytes_in_per_s() };
         self.timeline.advance(moment, totals.no_leader + totals.stalled, input_rate);
 
         self.brokers.sample_rates(moment.at_ms, &self.partitions, is_attached);
@@ -133,7 +134,11 @@ impl Observer {
     /// Replaces the errors of clients by the host's newest.
     pub fn set_client_errors(&mut self, errors: ClientErrorLog) {
         // The ages of listed errors change too.
-        if errors.series.last().is_some_and(|last| self.timeline.now_ms() < last.last_ms + 2 * SERIES_GAP_MS) {
+        if errors
+            .series
+            .last()
+            .is_some_and(|last| self.timeline.now_ms() < last.last_ms + 2 * SERIES_GAP_MS)
+        {
             self.changes.record_number_change();
         }
         self.clients.set_errors(errors);
@@ -143,7 +148,8 @@ impl Observer {
     pub fn set_ledger_report(&mut self, mut report: Option<LedgerReport>) {
         if let Some(report) = &mut report {
             // A recording needs only the sum.
-            report.counts.unavailable = self.partitions.count_unavailable(&std::mem::take(&mut report.readable_in));
+            report.counts.unavailable =
+                self.partitions.count_unavailable(&std::mem::take(&mut report.readable_in));
         }
 
         if report.as_ref() != self.ledger.report() {

@@ -20,8 +20,9 @@ impl Observer {
         for log in logs {
             // This is called repeatedly while it is down. Known values change nothing, so that recorded states continue to share the partition.
             let Some(partition) = self.partitions.get(log.partition) else { continue };
-            let is_known =
-                |report: &ObservedReplica| (report.log_start, report.log_end) == (log.start_offset, log.end_offset);
+            let is_known = |report: &ObservedReplica| {
+                (report.log_start, report.log_end) == (log.start_offset, log.end_offset)
+            };
             if partition.replica_report(broker).is_some_and(is_known) {
                 continue;
             }
@@ -34,8 +35,9 @@ impl Observer {
 
         // A new log is gone after a power loss.
         let stored: BTreeSet<PartitionId> = logs.iter().map(|log| log.partition).collect();
-        let has_records =
-            |partition: &&ObservedPartition| partition.replica_report(broker).is_some_and(|report| report.log_end > 0);
+        let has_records = |partition: &&ObservedPartition| {
+            partition.replica_report(broker).is_some_and(|report| report.log_end > 0)
+        };
         let reported = self.partitions.iter().filter(has_records).map(|partition| partition.id);
         for id in reported.filter(|id| !stored.contains(id)).collect::<Vec<_>>() {
             self.update_partition(id, |partition| partition.clear_replica(broker));
@@ -51,7 +53,8 @@ impl Observer {
 
     /// Forgets the roles of the replicas of a broker that starts again.
     pub(super) fn reset_replica_roles(&mut self, broker: BrokerId) {
-        let hosted = self.partitions.iter().filter(|partition| partition.replica_report(broker).is_some());
+        let hosted =
+            self.partitions.iter().filter(|partition| partition.replica_report(broker).is_some());
         for id in hosted.map(|partition| partition.id).collect::<Vec<_>>() {
             self.update_partition(id, |partition| partition.reset_role(broker));
         }
@@ -79,21 +82,29 @@ impl Observer {
         if transition.from == PartitionSeverity::Stalled {
             events.end_for_partition(TimelineEventKind::HighWatermarkStalled, id, now_ms);
         }
-        let Some(partition) = self.partitions.get(id).filter(|_| transition.to == PartitionSeverity::Stalled) else {
+        let Some(partition) =
+            self.partitions.get(id).filter(|_| transition.to == PartitionSeverity::Stalled)
+        else {
             return;
         };
 
         let waits_for = partition.blocking_broker(transition.to, self.brokers.liveness());
         let text = match waits_for {
             Some(broker) if partition.state.leader == Some(broker) => {
-                format!("{}'s high watermark waits for the disk of its leader {broker}", partition.name)
+                format!(
+                    "{}'s high watermark waits for the disk of its leader {broker}",
+                    partition.name
+                )
             }
-            Some(broker) => format!("{}'s high watermark waits for broker {broker}", partition.name),
+            Some(broker) => {
+                format!("{}'s high watermark waits for broker {broker}", partition.name)
+            }
             None => format!("{}'s high watermark does not advance", partition.name),
         };
 
         // The cause is the outage of that broker, or else the last change of the ISR.
-        let outage = waits_for.and_then(|broker| events.ongoing_outage_of(broker)).map(|entry| entry.event);
+        let outage =
+            waits_for.and_then(|broker| events.ongoing_outage_of(broker)).map(|entry| entry.event);
         let stall = NewClusterEvent {
             event: events.allocate_host_event_id(),
             cause: outage.or(partition.isr_change.map(|change| change.event)),
@@ -126,19 +137,30 @@ impl Observer {
         let now_ms = self.timeline.now_ms();
         for (id, since_ms) in self.elections.uncommitted().clone() {
             let is_overdue = now_ms >= since_ms + UNCOMMITTED_MAX_MS;
-            let committed =
-                self.metadata.image().topics.get(&id.topic).and_then(|topic| topic.partitions.get(&id.partition));
-            let reported_epoch = self.partitions.get(id).map(|partition| partition.state.leader_epoch);
+            let committed = self
+                .metadata
+                .image()
+                .topics
+                .get(&id.topic)
+                .and_then(|topic| topic.partitions.get(&id.partition));
+            let reported_epoch =
+                self.partitions.get(id).map(|partition| partition.state.leader_epoch);
 
             match (committed.cloned(), reported_epoch) {
                 // Nodes that have ended since their last report may know a new topic.
                 (None, _) if self.controller.active().is_none() || !is_overdue => continue,
-                (Some(committed), Some(reported_epoch)) if reported_epoch > committed.leader_epoch => {
+                (Some(committed), Some(reported_epoch))
+                    if reported_epoch > committed.leader_epoch =>
+                {
                     if !is_overdue {
                         continue;
                     }
                     if committed.leader.is_some() {
-                        self.timeline.events_mut().end_for_partition(TimelineEventKind::LeaderLost, id, now_ms);
+                        self.timeline.events_mut().end_for_partition(
+                            TimelineEventKind::LeaderLost,
+                            id,
+                            now_ms,
+                        );
                     }
                     self.update_partition(id, |partition| {
                         partition.revert_to_committed(committed);
@@ -159,8 +181,9 @@ impl Observer {
             return;
         }
 
-        let is_affected =
-            |partition: &&ObservedPartition| partition.state.replicas.iter().any(|broker| changed.contains(broker));
+        let is_affected = |partition: &&ObservedPartition| {
+            partition.state.replicas.iter().any(|broker| changed.contains(broker))
+        };
         let affected: Vec<PartitionId> =
             self.partitions.iter().filter(is_affected).map(|partition| partition.id).collect();
         for id in affected {

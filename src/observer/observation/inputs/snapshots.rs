@@ -15,8 +15,11 @@ impl Observer {
     /// attention, and some of the others in turn.
     pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> BrokerSnapshotScope {
         let log_range = self.refresh_detail_range();
-        let lookups =
-            self.coordinators.group_lookups(&self.partitions, self.brokers.liveness(), self.timeline.now_ms());
+        let lookups = self.coordinators.group_lookups(
+            &self.partitions,
+            self.brokers.liveness(),
+            self.timeline.now_ms(),
+        );
         BrokerSnapshotScope {
             groups: self.planner.next_groups(broker, &self.coordinators, &lookups),
             partitions: self.planner.next_partitions(broker, &self.partitions),
@@ -98,13 +101,20 @@ impl Observer {
         // The host of an attached cluster sets the metadata itself, and has no measurements.
         if !self.host.is_attached() {
             self.rules.check_snapshot(snapshot, &mut self.timeline);
-            if self.metadata.should_adopt(snapshot, &self.brokers, self.controller.active(), self.timeline.now_ms()) {
+            if self.metadata.should_adopt(
+                snapshot,
+                &self.brokers,
+                self.controller.active(),
+                self.timeline.now_ms(),
+            ) {
                 self.metadata.set_source(snapshot.broker);
                 self.replace_image(&snapshot.image);
             }
             if is_running {
                 let timeout_ms = self.host.setup().cluster.peer_request_timeout_ms;
-                self.brokers.io_mut().apply_snapshot(snapshot, timeout_ms, |link| self.faults.is_throttled(link));
+                self.brokers
+                    .io_mut()
+                    .apply_snapshot(snapshot, timeout_ms, |link| self.faults.is_throttled(link));
             }
         }
 
@@ -117,7 +127,9 @@ impl Observer {
         let at_ms = snapshot.at.as_millis();
         for replica in &snapshot.replicas {
             self.elections.measure_unclean(snapshot.broker, replica);
-            if let Some(update) = self.partitions.compute_replica_update(at_ms, snapshot.broker, replica) {
+            if let Some(update) =
+                self.partitions.compute_replica_update(at_ms, snapshot.broker, replica)
+            {
                 self.update_partition(replica.partition, |partition| {
                     partition.apply_replica_update(update);
                     Some(())

@@ -71,7 +71,9 @@ impl PartitionDetailTracker {
 
     /// Applies the details that a broker reports.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
-        if let Some(detail) = snapshot.log_detail.as_ref().filter(|detail| Some(detail.partition) == self.selected) {
+        if let Some(detail) =
+            snapshot.log_detail.as_ref().filter(|detail| Some(detail.partition) == self.selected)
+        {
             self.read.remove(&snapshot.broker);
             self.store_report(snapshot.broker, detail);
         } else if self.selected.is_none() {
@@ -94,8 +96,10 @@ impl PartitionDetailTracker {
         if !self.reports.get(&broker).is_some_and(is_same) {
             let batches = detail.batches.as_slice().into();
             let epochs = detail.epochs.as_slice().into();
-            let detail = ReplicaLogOutline { batches: Vec::new(), epochs: Vec::new(), ..detail.clone() };
-            self.reports.insert(broker, Arc::new(ReportedReplicaLogDetail { batches, epochs, detail }));
+            let detail =
+                ReplicaLogOutline { batches: Vec::new(), epochs: Vec::new(), ..detail.clone() };
+            self.reports
+                .insert(broker, Arc::new(ReportedReplicaLogDetail { batches, epochs, detail }));
         }
     }
 
@@ -111,7 +115,8 @@ impl PartitionDetailTracker {
                 + size_of_val(&*report.epochs)
                 + producers
         };
-        let own: usize = self.reports.iter().filter(is_own).map(|(_, report)| bytes_of(report)).sum();
+        let own: usize =
+            self.reports.iter().filter(is_own).map(|(_, report)| bytes_of(report)).sum();
         own + self.truncations.len() * (size_of::<PastTruncation>() + 32)
     }
 
@@ -124,12 +129,14 @@ impl PartitionDetailTracker {
         to: i64,
         at_ms: u64,
     ) {
-        let report = self.reports.get(&broker).filter(|report| report.detail.partition == partition);
+        let report =
+            self.reports.get(&broker).filter(|report| report.detail.partition == partition);
         let epoch = report.and_then(|report| epoch_at(&report.epochs, from - 1));
 
         if self.truncations.len() >= TRUNCATIONS_MAX
             && !self.truncations.contains_key(&partition)
-            && let Some(oldest) = self.truncations.iter().min_by_key(|(_, cut)| cut.at_ms).map(|(id, _)| *id)
+            && let Some(oldest) =
+                self.truncations.iter().min_by_key(|(_, cut)| cut.at_ms).map(|(id, _)| *id)
         {
             self.truncations.remove(&oldest);
         }
@@ -151,11 +158,20 @@ impl PartitionDetailTracker {
     }
 
     /// Reads a range of a log from the store of a broker that does not answer. Each range is read once.
-    pub(crate) fn read_from_store(&mut self, broker: BrokerId, range: PartitionOffsetRange, store: &dyn LogReader) {
+    pub(crate) fn read_from_store(
+        &mut self,
+        broker: BrokerId,
+        range: PartitionOffsetRange,
+        store: &dyn LogReader,
+    ) {
         if self.read.insert(broker, range) == Some(range) {
             return;
         }
-        let Some(log) = current_logs(store).into_iter().find(|log| log.partition == range.partition) else { return };
+        let Some(log) =
+            current_logs(store).into_iter().find(|log| log.partition == range.partition)
+        else {
+            return;
+        };
 
         // The epochs come from the whole log, the batches only from the range.
         let mut batches = Vec::new();

@@ -13,8 +13,9 @@ use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    ClusterTime, PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView, ReplicaLogView,
-    ReplicaView, SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage, TruncationView,
+    ClusterTime, PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView,
+    ReplicaLogView, ReplicaView, SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage,
+    TruncationView,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,18 +50,29 @@ impl<'a> PartitionDetailReader<'a> {
     }
 
     /// The details of a partition; `None` if it does not exist.
-    pub(crate) fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
-        let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
+    pub(crate) fn partition_detail_view(
+        &self,
+        request: &PartitionDetailRequest,
+    ) -> Option<Box<PartitionDetailView>> {
+        let partition =
+            self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
         let row = partition.row(self.liveness);
-        let replicas: Vec<_> = row.replicas.iter().map(|replica| self.replica_log_view(partition, replica)).collect();
+        let replicas: Vec<_> =
+            row.replicas.iter().map(|replica| self.replica_log_view(partition, replica)).collect();
 
         // Producers and transactions are shown as the leader knows them.
-        let of_leader =
-            partition.state.leader.and_then(|leader| self.log_report(partition, leader)).map(|report| &report.detail);
-        let producers = of_leader.iter().flat_map(|detail| &detail.producers).map(|known| ProducerDetailView {
-            state: *known,
-            transactional_id: self.coordinated.transactional_id_of_producer(self.liveness, known.summary.producer_id),
-        });
+        let of_leader = partition
+            .state
+            .leader
+            .and_then(|leader| self.log_report(partition, leader))
+            .map(|report| &report.detail);
+        let producers =
+            of_leader.iter().flat_map(|detail| &detail.producers).map(|known| ProducerDetailView {
+                state: *known,
+                transactional_id: self
+                    .coordinated
+                    .transactional_id_of_producer(self.liveness, known.summary.producer_id),
+            });
 
         let (previous, next) = self.partitions.neighbours(&row.name);
         Some(Box::new(PartitionDetailView {
@@ -76,7 +88,9 @@ impl<'a> PartitionDetailReader<'a> {
             records_per_s: row.records_per_s,
             stalled_since_ms: row.stalled_since_ms,
             writes: partition.write_state(self.brokers),
-            last_stable_offset: of_leader.map(|detail| detail.last_stable_offset).filter(|at| *at != UNKNOWN_OFFSET),
+            last_stable_offset: of_leader
+                .map(|detail| detail.last_stable_offset)
+                .filter(|at| *at != UNKNOWN_OFFSET),
             reason: row.reason,
             producers: producers.collect(),
             producer_count: of_leader.map(|detail| detail.producer_count),
@@ -88,17 +102,28 @@ impl<'a> PartitionDetailReader<'a> {
     }
 
     /// The details that a broker has reported of its log, if they are of this partition.
-    fn log_report(&self, partition: &ObservedPartition, broker: BrokerId) -> Option<&ReportedReplicaLogDetail> {
+    fn log_report(
+        &self,
+        partition: &ObservedPartition,
+        broker: BrokerId,
+    ) -> Option<&ReportedReplicaLogDetail> {
         self.log_details.report(broker).filter(|report| report.detail.partition == partition.id)
     }
 
-    fn replica_log_view(&self, partition: &ObservedPartition, replica: &ReplicaView) -> ReplicaLogView {
+    fn replica_log_view(
+        &self,
+        partition: &ObservedPartition,
+        replica: &ReplicaView,
+    ) -> ReplicaLogView {
         let log = self.log_report(partition, replica.broker);
-        let reported_epochs = || Some(partition.replica_report(replica.broker)?.epochs.as_ref()?.as_slice().into());
+        let reported_epochs =
+            || Some(partition.replica_report(replica.broker)?.epochs.as_ref()?.as_slice().into());
         ReplicaLogView {
             broker: replica.broker,
             role: replica.role,
-            leader_epoch: partition.replica_report(replica.broker).map(|report| report.leader_epoch),
+            leader_epoch: partition
+                .replica_report(replica.broker)
+                .map(|report| report.leader_epoch),
             log_start: replica.log_start,
             log_end: replica.log_end,
             in_isr: replica.in_isr,
@@ -107,7 +132,10 @@ impl<'a> PartitionDetailReader<'a> {
             batches_from: log.map_or(0, |log| log.detail.from),
             // An attached cluster does not report batches.
             batches: log.filter(|_| !self.is_attached).map(|log| Arc::clone(&log.batches)),
-            epochs: log.map(|log| Arc::clone(&log.epochs)).or_else(reported_epochs).unwrap_or_default(),
+            epochs: log
+                .map(|log| Arc::clone(&log.epochs))
+                .or_else(reported_epochs)
+                .unwrap_or_default(),
         }
     }
 
@@ -116,26 +144,49 @@ impl<'a> PartitionDetailReader<'a> {
         let id = self.partitions.by_name(&name.topic, name.partition)?.id.topic;
         let first = name.partition - name.partition % SCENE_PARTITIONS_MAX;
         let partitions = (first..first + SCENE_PARTITIONS_MAX).filter_map(|number| {
-            let changed_ms = self.partitions.by_name(&name.topic, number)?.row(self.liveness).leader_changed_ms;
+            let changed_ms =
+                self.partitions.by_name(&name.topic, number)?.row(self.liveness).leader_changed_ms;
             let partition = PartitionName { partition: number, ..name.clone() };
-            Some((*self.partition_detail_view(&PartitionDetailRequest { partition, from: 0, to: 0 })?, changed_ms))
+            Some((
+                *self.partition_detail_view(&PartitionDetailRequest {
+                    partition,
+                    from: 0,
+                    to: 0,
+                })?,
+                changed_ms,
+            ))
         });
 
         let partition_count = self.partitions.names_in_topic(&name.topic).count();
-        Some(SceneTopicView { id, partition_count, partitions: partitions.collect(), values: BTreeMap::new() })
+        Some(SceneTopicView {
+            id,
+            partition_count,
+            partitions: partitions.collect(),
+            values: BTreeMap::new(),
+        })
     }
 
     /// The truncation that a diverged replica still has to make, or else the partition's last one.
-    fn truncation_view(&self, partition: &ObservedPartition, replicas: &[ReplicaLogView]) -> Option<TruncationView> {
+    fn truncation_view(
+        &self,
+        partition: &ObservedPartition,
+        replicas: &[ReplicaLogView],
+    ) -> Option<TruncationView> {
         let leader = partition.state.leader;
         let leader_epoch = partition.state.leader_epoch;
 
-        let coming = replicas.iter().find_map(|replica| Some((replica, replica.diverges_at?, replica.log_end?)));
+        let coming = replicas
+            .iter()
+            .find_map(|replica| Some((replica, replica.diverges_at?, replica.log_end?)));
         if let Some((replica, to, from)) = coming {
-            let is_up = matches!(liveness_of(self.liveness, replica.broker), BrokerAvailability::Up { .. });
+            let is_up =
+                matches!(liveness_of(self.liveness, replica.broker), BrokerAvailability::Up { .. });
             let knows_new_leader = replica.leader_epoch.is_some_and(|epoch| epoch >= leader_epoch);
-            let stage =
-                if is_up && knows_new_leader { TruncationStage::FindingDivergence } else { TruncationStage::Diverged };
+            let stage = if is_up && knows_new_leader {
+                TruncationStage::FindingDivergence
+            } else {
+                TruncationStage::Diverged
+            };
             let epoch = replica.epoch_at(from - 1);
             let broker = replica.broker;
             return Some(TruncationView {
@@ -151,7 +202,8 @@ impl<'a> PartitionDetailReader<'a> {
             });
         }
 
-        let PastTruncation { broker, from, to, epoch, at_ms } = *self.log_details.last_truncation(partition.id)?;
+        let PastTruncation { broker, from, to, epoch, at_ms } =
+            *self.log_details.last_truncation(partition.id)?;
         let replica = replicas.iter().find(|replica| replica.broker == broker)?;
         let is_fresh = self.time.at_ms.saturating_sub(at_ms) < TRUNCATION_SHOWN_MS;
         let stage = if is_fresh || (replica.log_end? <= to && !replica.in_isr) {
@@ -160,6 +212,16 @@ impl<'a> PartitionDetailReader<'a> {
             TruncationStage::Rejoining
         };
         let is_over = stage == TruncationStage::Rejoining && replica.in_isr;
-        Some(TruncationView { broker, leader, from, to, epoch, leader_epoch, stage, at_ms: Some(at_ms), is_over })
+        Some(TruncationView {
+            broker,
+            leader,
+            from,
+            to,
+            epoch,
+            leader_epoch,
+            stage,
+            at_ms: Some(at_ms),
+            is_over,
+        })
     }
 }

@@ -42,13 +42,19 @@ pub(crate) struct ObservedElections {
 
 impl ObservedElections {
     /// From the fields of a recording.
-    pub(crate) fn restore(unclean: BTreeMap<PartitionId, ObservedUncleanElection>) -> ObservedElections {
+    pub(crate) fn restore(
+        unclean: BTreeMap<PartitionId, ObservedUncleanElection>,
+    ) -> ObservedElections {
         ObservedElections { unclean, ..ObservedElections::default() }
     }
 
     /// A copy without the uncommitted elections, which only later metadata can confirm.
     pub(crate) fn clone_for_recording(&self) -> ObservedElections {
-        ObservedElections { uncommitted: BTreeMap::new(), unclean: self.unclean.clone(), counts: self.counts }
+        ObservedElections {
+            uncommitted: BTreeMap::new(),
+            unclean: self.unclean.clone(),
+            counts: self.counts,
+        }
     }
 
     /// The partitions with an event that is newer than the metadata, each with the time of its arrival.
@@ -68,7 +74,12 @@ impl ObservedElections {
         count_election(&mut self.counts, reason);
     }
 
-    pub(crate) fn count_isr_change(&mut self, before: Option<&[BrokerId]>, after: &[BrokerId], shrunk: bool) {
+    pub(crate) fn count_isr_change(
+        &mut self,
+        before: Option<&[BrokerId]>,
+        after: &[BrokerId],
+        shrunk: bool,
+    ) {
         count_isr_change(&mut self.counts, before, after, shrunk);
     }
 
@@ -100,8 +111,10 @@ impl ObservedElections {
         let is_last_leader = reason == PartitionElectionReason::LastKnownLeader;
         let is_harmless = is_last_leader && committed <= 0;
         if self.unclean.len() < UNCLEAN_ELECTIONS_MAX && !is_harmless {
-            self.unclean
-                .insert(id, ObservedUncleanElection { at_ms, leader, is_last_leader, committed, log_end: None });
+            self.unclean.insert(
+                id,
+                ObservedUncleanElection { at_ms, leader, is_last_leader, committed, log_end: None },
+            );
         }
     }
 
@@ -112,23 +125,32 @@ impl ObservedElections {
             && replica.role == ReplicaRole::Leader
         {
             // The first report of an attached cluster can have the offsets of the former leader.
-            election.log_end = Some(election.log_end.map_or(replica.log_end, |end| end.min(replica.log_end)));
+            election.log_end =
+                Some(election.log_end.map_or(replica.log_end, |end| end.min(replica.log_end)));
         }
     }
 
     /// The recent unclean election that matters most: one with a loss first, then one in a user's topic, then the newest.
-    pub(crate) fn worst_unclean(&self, partitions: &ObservedPartitions, now_ms: u64) -> Option<UncleanElection> {
+    pub(crate) fn worst_unclean(
+        &self,
+        partitions: &ObservedPartitions,
+        now_ms: u64,
+    ) -> Option<UncleanElection> {
         let recent = self.unclean.iter().filter_map(|(id, known)| {
-            let lost_offsets = known.log_end.map_or(0, |end| (known.committed - end).max(0).unsigned_abs());
+            let lost_offsets =
+                known.log_end.map_or(0, |end| (known.committed - end).max(0).unsigned_abs());
             let shown_ms = match lost_offsets {
                 0 if known.is_last_leader => 0,
                 0 => UNCLEAN_WITHOUT_LOSS_MS,
                 _ => UNCLEAN_LOSS_MS,
             };
-            let name = partitions.get(*id).filter(|_| now_ms < known.at_ms + shown_ms)?.name.clone();
+            let name =
+                partitions.get(*id).filter(|_| now_ms < known.at_ms + shown_ms)?.name.clone();
             Some(UncleanElection { name, leader: known.leader, at_ms: known.at_ms, lost_offsets })
         });
 
-        recent.max_by_key(|election| (election.lost_offsets > 0, !election.name.is_internal(), election.at_ms))
+        recent.max_by_key(|election| {
+            (election.lost_offsets > 0, !election.name.is_internal(), election.at_ms)
+        })
     }
 }

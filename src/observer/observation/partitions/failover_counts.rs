@@ -13,7 +13,8 @@ pub(crate) fn count_isr_change(
     shrunk: bool,
 ) {
     let has_lost = before.is_some_and(|before| before.iter().any(|broker| !after.contains(broker)));
-    let has_gained = before.map_or(!shrunk, |before| after.iter().any(|broker| !before.contains(broker)));
+    let has_gained =
+        before.map_or(!shrunk, |before| after.iter().any(|broker| !before.contains(broker)));
     counts.isr_shrinks += u64::from(shrunk || has_lost);
     counts.isr_expansions += u64::from(has_gained);
 }
@@ -22,7 +23,9 @@ pub(crate) fn count_isr_change(
 pub(crate) fn count_election(counts: &mut FailoverCounts, reason: PartitionElectionReason) {
     match reason {
         PartitionElectionReason::Created | PartitionElectionReason::NoneEligible => {}
-        PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader => counts.unclean_elections += 1,
+        PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader => {
+            counts.unclean_elections += 1
+        }
         PartitionElectionReason::InSync
         | PartitionElectionReason::EligibleLeaderReplica
         | PartitionElectionReason::Preferred

@@ -49,7 +49,9 @@ impl Handovers {
     /// Notes the offset at which the winner of an election has taken over.
     pub(crate) fn record_start(&mut self, leader_epoch: i32, start: i64) {
         let known = self.0.as_mut().into_iter().flat_map(|known| Arc::make_mut(known).iter_mut());
-        if let Some(handover) = known.filter(|handover| handover.leader_epoch <= leader_epoch).last() {
+        if let Some(handover) =
+            known.filter(|handover| handover.leader_epoch <= leader_epoch).last()
+        {
             handover.start.get_or_insert(start);
         }
     }
@@ -57,15 +59,21 @@ impl Handovers {
     /// The cause of the change that has lost the record at an offset: the first of those that have begun nearest below it.
     pub(crate) fn cause_of_loss(&self, offset: i64) -> Option<HandoverCause> {
         let known = self.0.as_deref()?.iter();
-        let below =
-            known.filter_map(|handover| Some((handover.start.filter(|start| *start <= offset)?, handover.cause)));
+        let below = known.filter_map(|handover| {
+            Some((handover.start.filter(|start| *start <= offset)?, handover.cause))
+        });
         below.min_by_key(|(start, _)| offset - start).map(|(_, cause)| cause)
     }
 
     /// The same for a record of a known leader epoch. Unless an unclean election has dropped it, what counts is how its own leader has ended.
-    pub(crate) fn cause_of_loss_in_epoch(&self, offset: i64, leader_epoch: i32) -> Option<HandoverCause> {
+    pub(crate) fn cause_of_loss_in_epoch(
+        &self,
+        offset: i64,
+        leader_epoch: i32,
+    ) -> Option<HandoverCause> {
         let is_clean = |cause| matches!(cause, HandoverCause::Replaced | HandoverCause::LeaderDied);
-        let mut later = self.0.as_deref()?.iter().filter(|handover| handover.leader_epoch > leader_epoch);
+        let mut later =
+            self.0.as_deref()?.iter().filter(|handover| handover.leader_epoch > leader_epoch);
         let next = later.clone().next()?.cause;
         let dropped_by = later
             .find(|handover| handover.start.is_some_and(|start| start <= offset))
@@ -81,7 +89,9 @@ mod tests {
     #[test]
     fn the_records_of_a_zombie_are_not_lost_by_the_death_of_its_successor() {
         let mut handovers = Handovers::default();
-        for (epoch, cause, start) in [(1, HandoverCause::Replaced, 43), (2, HandoverCause::LeaderDied, 69)] {
+        for (epoch, cause, start) in
+            [(1, HandoverCause::Replaced, 43), (2, HandoverCause::LeaderDied, 69)]
+        {
             handovers.record_election(epoch, cause);
             handovers.record_start(epoch, start);
         }

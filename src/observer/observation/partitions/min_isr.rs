@@ -70,7 +70,11 @@ impl ObservedPartitions {
         // Partitions without a leader come first in that order, and are not counted.
         let from = (PartitionSeverity::Stalled, false, PartitionName::new("", i32::MIN));
         let wants_internal = count.user == 0;
-        let names = self.tally.attention.range(from..).filter(|(_, is_internal, _)| *is_internal == wants_internal);
+        let names = self
+            .tally
+            .attention
+            .range(from..)
+            .filter(|(_, is_internal, _)| *is_internal == wants_internal);
         let unhealthy = names.filter_map(|(.., name)| self.by_name(&name.topic, name.partition));
 
         // Before Kafka 3.7, a partition can refuse writes although all its replicas are in sync.

@@ -27,8 +27,9 @@ use kafkarium_engine::observe::ReplicaStateReport;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_view::ledger::RecordsByPartition;
 use kafkarium_view::{
-    CollapsedPartitions, InternalTopicCounts, PartitionHealthCounts, PartitionName, PartitionRow, PartitionRowOrder,
-    PartitionSeverity, PipelineTopic, UnhealthyPartition, ViewRequest, VisiblePartitionRows,
+    CollapsedPartitions, InternalTopicCounts, PartitionHealthCounts, PartitionName, PartitionRow,
+    PartitionRowOrder, PartitionSeverity, PipelineTopic, UnhealthyPartition, ViewRequest,
+    VisiblePartitionRows,
 };
 use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate, PartitionRateMeters};
 use ranked_set::RankedSet;
@@ -76,7 +77,11 @@ struct SortedPartitionRows {
 }
 
 fn collapsed_severity(folded: CollapsedPartitions) -> PartitionSeverity {
-    if folded.under_replicated > 0 { PartitionSeverity::MissingCopy } else { PartitionSeverity::Healthy }
+    if folded.under_replicated > 0 {
+        PartitionSeverity::MissingCopy
+    } else {
+        PartitionSeverity::Healthy
+    }
 }
 
 /// The row that the partitions of a topic share.
@@ -117,7 +122,8 @@ impl SortedPartitionRows {
     fn shares_topic_row(&self, partition: &ObservedPartition) -> bool {
         // A filter for a name shows every partition that matches.
         let is_sought = !self.filter.is_empty() && !self.filter.starts_with('!');
-        let is_opened = self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
+        let is_opened =
+            self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
         self.tree.is_none()
             && !is_sought
             && !is_opened
@@ -156,7 +162,9 @@ impl SortedPartitionRows {
         }
 
         // The severity is part of the key, so the row moves when it changes.
-        if let Some(before) = before.filter(|before| collapsed_severity(*before) != collapsed_severity(folded)) {
+        if let Some(before) =
+            before.filter(|before| collapsed_severity(*before) != collapsed_severity(folded))
+        {
             self.rows.remove(&self.collapsed_sort_key(topic, before));
         }
         let key = self.collapsed_sort_key(topic, folded);
@@ -175,17 +183,28 @@ impl SortedPartitionRows {
             PartitionRowOrder::RecordsBehind => counted.behind_max,
             PartitionRowOrder::Rate => counted.watermark_per_s,
         };
-        (self.severity_rank(counted.severity), partition.name.is_internal(), Reverse(weight), partition.name.clone())
+        (
+            self.severity_rank(counted.severity),
+            partition.name.is_internal(),
+            Reverse(weight),
+            partition.name.clone(),
+        )
     }
 
     /// The sort key of the row that the partitions of a topic share.
     fn collapsed_sort_key(&self, topic: &Arc<str>, folded: CollapsedPartitions) -> PartitionRowKey {
-        (self.severity_rank(collapsed_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
+        (
+            self.severity_rank(collapsed_severity(folded)),
+            true,
+            Reverse(0),
+            PartitionName::all_of_topic(topic),
+        )
     }
 
     /// Sorted by severity, each is a group, and sorted by topic all are one. Otherwise there are two: partitions that need attention, and the others.
     fn severity_rank(&self, severity: PartitionSeverity) -> u8 {
-        let is_one_of_two = self.sort != PartitionRowOrder::WorstFirst && severity != PartitionSeverity::Healthy;
+        let is_one_of_two =
+            self.sort != PartitionRowOrder::WorstFirst && severity != PartitionSeverity::Healthy;
         if is_one_of_two || self.tree.is_some() { 0 } else { severity as u8 }
     }
 
@@ -194,7 +213,8 @@ impl SortedPartitionRows {
             Some(pattern) => (true, pattern),
             None => (false, self.filter.as_str()),
         };
-        pattern.is_empty() || name.to_string().to_lowercase().contains(&pattern.to_lowercase()) != is_inverted
+        pattern.is_empty()
+            || name.to_string().to_lowercase().contains(&pattern.to_lowercase()) != is_inverted
     }
 }
 
@@ -228,7 +248,8 @@ impl PartitionCountsAndRankings {
     fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
         let counted = &partition.counted;
         let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
-        let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
+        let sum =
+            |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
 
         step(&mut self.totals.partitions);
         step(severity_count(&mut self.totals, counted.severity));
@@ -341,12 +362,15 @@ impl ObservedPartitions {
     pub(super) fn internal_counts(&self) -> InternalTopicCounts {
         let mut counts = InternalTopicCounts::default();
         let names = self.names_with_prefix("__").filter(|name| name.is_internal());
-        for ObservedPartition { counted, .. } in names.filter_map(|name| self.map.get(self.names.get(name)?)) {
+        for ObservedPartition { counted, .. } in
+            names.filter_map(|name| self.map.get(self.names.get(name)?))
+        {
             counts.totals.partitions += 1;
             counts.totals.records_in_per_s += counted.records_per_s;
             *severity_count(&mut counts.totals, counted.severity) += 1;
             let is_worse = counted.severity < PartitionSeverity::MissingCopy;
-            counts.totals.under_replicated_and_worse += u32::from(counted.is_under_replicated && is_worse);
+            counts.totals.under_replicated_and_worse +=
+                u32::from(counted.is_under_replicated && is_worse);
 
             for replica in &counted.replicas {
                 let share = counts.brokers.entry(replica.broker).or_default();
@@ -379,7 +403,10 @@ impl ObservedPartitions {
     pub(super) fn names_with_prefix(&self, start: &str) -> impl Iterator<Item = &PartitionName> {
         let topic = start.rsplit_once('-').map_or(start, |(topic, _)| topic).to_owned();
         let from = PartitionName::new(&topic, i32::MIN);
-        self.names.range(from..).map(|(name, _)| name).take_while(move |name| name.topic.starts_with(topic.as_str()))
+        self.names
+            .range(from..)
+            .map(|(name, _)| name)
+            .take_while(move |name| name.topic.starts_with(topic.as_str()))
     }
 
     /// The partitions of a topic, by number.
@@ -389,7 +416,10 @@ impl ObservedPartitions {
     }
 
     /// The partitions before and after one, by name.
-    pub(super) fn neighbours(&self, name: &PartitionName) -> (Option<PartitionName>, Option<PartitionName>) {
+    pub(super) fn neighbours(
+        &self,
+        name: &PartitionName,
+    ) -> (Option<PartitionName>, Option<PartitionName>) {
         use std::ops::Bound::{Excluded, Unbounded};
         let before = self.names.range(..name.clone()).next_back();
         let after = self.names.range((Excluded(name.clone()), Unbounded)).next();
@@ -462,7 +492,8 @@ impl ObservedPartitions {
         let result = change(partition)?;
 
         let counted = partition.totals_contribution(now_ms, liveness);
-        let transition = PartitionSeverityChange { from: partition.counted.severity, to: counted.severity };
+        let transition =
+            PartitionSeverityChange { from: partition.counted.severity, to: counted.severity };
         if counted != partition.counted {
             self.tally.add_or_remove(partition, false);
             partition.counted = counted;
@@ -480,7 +511,11 @@ impl ObservedPartitions {
     }
 
     /// The requested window of rows.
-    pub(super) fn rows(&mut self, request: &ViewRequest, liveness: &LivenessByBroker) -> VisiblePartitionRows {
+    pub(super) fn rows(
+        &mut self,
+        request: &ViewRequest,
+        liveness: &LivenessByBroker,
+    ) -> VisiblePartitionRows {
         if !self.tally.listing.is_built_for(request) {
             self.rebuild_listing(request);
         }
@@ -492,11 +527,19 @@ impl ObservedPartitions {
         rows
     }
 
-    fn tree_rows(&self, tree: &TopicTree, request: &ViewRequest, liveness: &LivenessByBroker) -> VisiblePartitionRows {
+    fn tree_rows(
+        &self,
+        tree: &TopicTree,
+        request: &ViewRequest,
+        liveness: &LivenessByBroker,
+    ) -> VisiblePartitionRows {
         let listing = &self.tally.listing;
         let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
         let selected = selected.and_then(|name| self.map.get(self.names.get(name)?));
-        let window = tree.window(request, selected.map(|partition| listing.rows.rank(&listing.sort_key(partition))));
+        let window = tree.window(
+            request,
+            selected.map(|partition| listing.rows.rank(&listing.sort_key(partition))),
+        );
 
         let row = |row: &TreeRow| {
             let partition = self.listed_at(row.rank)?;
@@ -519,20 +562,38 @@ impl ObservedPartitions {
         self.map.get(self.names.get(name)?)
     }
 
-    fn flat_rows(&self, request: &ViewRequest, liveness: &LivenessByBroker) -> VisiblePartitionRows {
+    fn flat_rows(
+        &self,
+        request: &ViewRequest,
+        liveness: &LivenessByBroker,
+    ) -> VisiblePartitionRows {
         let listing = &self.tally.listing;
-        let row =
-            |(.., name): &PartitionRowKey| match listing.folded.get(&name.topic).filter(|_| name.is_all_of_topic()) {
-                Some(folded) => Some(collapsed_row(name, *folded)),
-                None => self.names.get(name).and_then(|id| self.map.get(id)).map(|found| found.row(liveness)),
-            };
-        let rows: Vec<_> =
-            listing.rows.iter_from_rank(request.first_row).take(request.row_count).filter_map(row).collect();
+        let row = |(.., name): &PartitionRowKey| match listing
+            .folded
+            .get(&name.topic)
+            .filter(|_| name.is_all_of_topic())
+        {
+            Some(folded) => Some(collapsed_row(name, *folded)),
+            None => self
+                .names
+                .get(name)
+                .and_then(|id| self.map.get(id))
+                .map(|found| found.row(liveness)),
+        };
+        let rows: Vec<_> = listing
+            .rows
+            .iter_from_rank(request.first_row)
+            .take(request.row_count)
+            .filter_map(row)
+            .collect();
 
         let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
         let selected = selected.and_then(|name| {
             if name.is_all_of_topic() {
-                return listing.folded.get(&name.topic).map(|folded| listing.collapsed_sort_key(&name.topic, *folded));
+                return listing
+                    .folded
+                    .get(&name.topic)
+                    .map(|folded| listing.collapsed_sort_key(&name.topic, *folded));
             }
             let partition = self.map.get(self.names.get(name)?)?;
             (!listing.shares_topic_row(partition)).then(|| listing.sort_key(partition))
@@ -568,14 +629,21 @@ impl ObservedPartitions {
     }
 
     /// Partitions without a leader that differ in their eligible replicas, then one that stalls and one that is under-replicated.
-    pub(super) fn worst_per_severity(&self, liveness: &LivenessByBroker) -> Vec<UnhealthyPartition> {
+    pub(super) fn worst_per_severity(
+        &self,
+        liveness: &LivenessByBroker,
+    ) -> Vec<UnhealthyPartition> {
         /// How many partitions without a leader are compared, of users' topics and of internal ones, and how many are returned.
         const COMPARED_MAX: usize = 50;
         const LEADERLESS_MAX: usize = 8;
 
         let first = |severity: PartitionSeverity, is_internal: bool, count: usize| {
             let from = (severity, is_internal, PartitionName::new("", i32::MIN));
-            self.tally.attention.range(from..).take_while(move |(found, ..)| *found == severity).take(count)
+            self.tally
+                .attention
+                .range(from..)
+                .take_while(move |(found, ..)| *found == severity)
+                .take(count)
         };
         let describe = |(severity, _, name): &(PartitionSeverity, bool, PartitionName)| {
             let partition = self.map.get(self.names.get(name)?)?;
@@ -599,7 +667,8 @@ impl ObservedPartitions {
 
         // A partition below `min.insync.replicas` has findings of its own.
         let waits_for_isr = |(.., name): &&(PartitionSeverity, bool, PartitionName)| {
-            self.by_name(&name.topic, name.partition).is_some_and(|one| one.counted.below_min_isr.is_none())
+            self.by_name(&name.topic, name.partition)
+                .is_some_and(|one| one.counted.below_min_isr.is_none())
         };
         let stalled = first(PartitionSeverity::Stalled, false, SEARCHED_MAX).find(waits_for_isr);
         let others = stalled.into_iter().chain(first(PartitionSeverity::MissingCopy, false, 1));
@@ -615,9 +684,13 @@ impl ObservedPartitions {
     pub(super) fn ids_in_window(&self, request: &ViewRequest) -> impl Iterator<Item = PartitionId> {
         let listing = &self.tally.listing;
         let ranks: Vec<usize> = match &listing.tree {
-            Some(tree) => {
-                tree.window(request, None).rows.iter().filter(|row| row.topic.is_none()).map(|row| row.rank).collect()
-            }
+            Some(tree) => tree
+                .window(request, None)
+                .rows
+                .iter()
+                .filter(|row| row.topic.is_none())
+                .map(|row| row.rank)
+                .collect(),
             None => (request.first_row..listing.rows.len()).take(request.row_count).collect(),
         };
         ranks.into_iter().filter_map(|rank| Some(self.listed_at(rank)?.id))
@@ -626,7 +699,11 @@ impl ObservedPartitions {
     /// Their size in memory, without the data that they share with others.
     pub(super) fn unshared_bytes(&self, other: &ObservedPartitions) -> usize {
         let own = self.map.unshared_bytes(&other.map, ObservedPartition::memory_bytes);
-        let names = if Arc::ptr_eq(&self.names, &other.names) { 0 } else { self.names.len() * 2 * NAME_BYTES };
+        let names = if Arc::ptr_eq(&self.names, &other.names) {
+            0
+        } else {
+            self.names.len() * 2 * NAME_BYTES
+        };
 
         let tally = &self.tally;
         let theirs = &other.tally;
@@ -634,9 +711,15 @@ impl ObservedPartitions {
         let attention = if is_shared { 0 } else { tally.attention.len() * NAME_BYTES };
 
         let no_tree = TopicTree::default();
-        let [tree, their_tree] = [tally, theirs].map(|tally| tally.listing.tree.as_ref().unwrap_or(&no_tree));
-        let listed = tally.listing.rows.unshared_bytes(&theirs.listing.rows) + tree.unshared_bytes(their_tree);
-        own + names + attention + listed + tally.shares.len() * 64 + tally.topics.unshared_bytes(&theirs.topics)
+        let [tree, their_tree] =
+            [tally, theirs].map(|tally| tally.listing.tree.as_ref().unwrap_or(&no_tree));
+        let listed = tally.listing.rows.unshared_bytes(&theirs.listing.rows)
+            + tree.unshared_bytes(their_tree);
+        own + names
+            + attention
+            + listed
+            + tally.shares.len() * 64
+            + tally.topics.unshared_bytes(&theirs.topics)
     }
 
     /// The partition that the argument of a command names.
@@ -663,7 +746,9 @@ impl ObservedPartitions {
         self.worst_first().find(|partition| {
             let state = &partition.state;
             let is_out_of_sync = state.replicas.contains(&broker) && !state.isr.contains(&broker);
-            let Some(leader) = partition.counted.leader.filter(|_| is_out_of_sync) else { return false };
+            let Some(leader) = partition.counted.leader.filter(|_| is_out_of_sync) else {
+                return false;
+            };
 
             // A leader may not have learned of its election yet. An attached cluster does not report roles.
             (is_attached || partition.has_taken_over(leader)) && !io.is_link_silent(leader, broker)
@@ -681,7 +766,8 @@ impl ObservedPartitions {
             return 0;
         }
         let leaderless = records.iter().filter(|(name, _)| {
-            self.by_name(&name.topic, name.partition).is_some_and(|known| known.counted.leader.is_none())
+            self.by_name(&name.topic, name.partition)
+                .is_some_and(|known| known.counted.leader.is_none())
         });
         leaderless.map(|(_, count)| count).sum()
     }

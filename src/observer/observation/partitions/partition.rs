@@ -16,8 +16,8 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
-    CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity, PartitionWriteState,
-    ReplicaSyncStatus, ReplicaView,
+    CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity,
+    PartitionWriteState, ReplicaSyncStatus, ReplicaView,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -173,7 +173,13 @@ pub(crate) struct ObservedPartition {
 }
 
 impl ObservedPartition {
-    pub(crate) fn new(id: PartitionId, name: PartitionName, state: PartitionState, min_isr: u32, at_ms: u64) -> Self {
+    pub(crate) fn new(
+        id: PartitionId,
+        name: PartitionName,
+        state: PartitionState,
+        min_isr: u32,
+        at_ms: u64,
+    ) -> Self {
         ObservedPartition {
             id,
             name,
@@ -213,20 +219,30 @@ impl ObservedPartition {
     pub(crate) fn apply_state(&mut self, at_ms: u64, state: PartitionState) -> Option<BrokerId> {
         let state = if state.leader_epoch < self.state.leader_epoch {
             // An event was newer than the metadata.
-            PartitionState { leader: self.state.leader, leader_epoch: self.state.leader_epoch, ..state }
+            PartitionState {
+                leader: self.state.leader,
+                leader_epoch: self.state.leader_epoch,
+                ..state
+            }
         } else {
             state
         };
         let deposed = self.set_leader(at_ms, state.leader, state.leader_epoch);
         // A replica that a later reassignment adds again starts with an empty log.
-        self.replica_reports
-            .retain(|report| state.replicas.contains(&report.broker) || !self.state.replicas.contains(&report.broker));
+        self.replica_reports.retain(|report| {
+            state.replicas.contains(&report.broker) || !self.state.replicas.contains(&report.broker)
+        });
         self.state = Arc::new(state);
         deposed
     }
 
     /// Sets the leader of a new epoch. Returns the former leader if another broker has taken over.
-    pub(crate) fn set_leader(&mut self, at_ms: u64, leader: Option<BrokerId>, epoch: i32) -> Option<BrokerId> {
+    pub(crate) fn set_leader(
+        &mut self,
+        at_ms: u64,
+        leader: Option<BrokerId>,
+        epoch: i32,
+    ) -> Option<BrokerId> {
         if epoch <= self.state.leader_epoch {
             return None;
         }
@@ -277,7 +293,11 @@ impl ObservedPartition {
     }
 
     /// The cause of the change of the leader that has lost the record at an offset, which was written in `leader_epoch` if that is known.
-    pub(crate) fn cause_of_loss(&self, offset: i64, leader_epoch: Option<i32>) -> Option<HandoverCause> {
+    pub(crate) fn cause_of_loss(
+        &self,
+        offset: i64,
+        leader_epoch: Option<i32>,
+    ) -> Option<HandoverCause> {
         let cause = match leader_epoch {
             Some(epoch) => self.handovers.cause_of_loss_in_epoch(offset, epoch),
             None => self.handovers.cause_of_loss(offset),
@@ -286,7 +306,9 @@ impl ObservedPartition {
         // Older recordings have only the last election.
         cause.or(match self.election {
             Some((_, PartitionElectionReason::Unclean)) => Some(HandoverCause::Unclean),
-            Some((_, PartitionElectionReason::LastKnownLeader)) => Some(HandoverCause::LastKnownLeader),
+            Some((_, PartitionElectionReason::LastKnownLeader)) => {
+                Some(HandoverCause::LastKnownLeader)
+            }
             _ => None,
         })
     }
@@ -368,9 +390,15 @@ impl ObservedPartition {
 
     /// Sets the offsets of a dead broker's replica, as read from its store.
     pub(crate) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
-        let Some(index) = self.replica_reports.iter().position(|report| report.broker == broker) else {
+        let Some(index) = self.replica_reports.iter().position(|report| report.broker == broker)
+        else {
             if self.state.replicas.contains(&broker) {
-                let mut report = ObservedReplica::from_store(broker, self.state.leader_epoch, log_start, log_end);
+                let mut report = ObservedReplica::from_store(
+                    broker,
+                    self.state.leader_epoch,
+                    log_start,
+                    log_end,
+                );
                 report.assume_first_epoch();
                 self.replica_reports.push(report);
             }
@@ -385,7 +413,10 @@ impl ObservedPartition {
         let has_only_fetched = !report.may_have_own_records()
             || report.role != observe::ReplicaRole::Leader && self.state.isr.contains(&broker);
         if has_only_fetched && log_end > report.log_end {
-            let followed = self.replica_reports.iter().find_map(|other| other.epochs_through(report.leader_epoch));
+            let followed = self
+                .replica_reports
+                .iter()
+                .find_map(|other| other.epochs_through(report.leader_epoch));
             self.replica_reports[index].epochs = followed;
         }
 
@@ -445,7 +476,8 @@ impl ObservedPartition {
     pub(crate) fn has_taken_over(&self, leader: BrokerId) -> bool {
         let report = self.replica_report(leader);
         report.is_some_and(|report| {
-            report.role == observe::ReplicaRole::Leader && report.leader_epoch >= self.state.leader_epoch
+            report.role == observe::ReplicaRole::Leader
+                && report.leader_epoch >= self.state.leader_epoch
         })
     }
 
@@ -469,7 +501,11 @@ impl ObservedPartition {
 
     /// The log end offset that replicas are compared with: the leader's, or the highest.
     fn reference_log_end(&self) -> Option<i64> {
-        let of_leader = self.state.leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_end);
+        let of_leader = self
+            .state
+            .leader
+            .and_then(|leader| self.replica_report(leader))
+            .map(|report| report.log_end);
         of_leader.or_else(|| self.replica_reports.iter().map(|report| report.log_end).max())
     }
 
@@ -481,8 +517,13 @@ impl ObservedPartition {
     pub(crate) fn leader_candidates(&self) -> LeaderCandidates {
         let mut replicas = self.state.replicas.clone();
         replicas.sort();
-        let (eligible, ineligible) = replicas.into_iter().partition(|broker| self.is_eligible(*broker));
-        LeaderCandidates { eligible, ineligible, last_leader: self.state.last_known_elr.first().copied() }
+        let (eligible, ineligible) =
+            replicas.into_iter().partition(|broker| self.is_eligible(*broker));
+        LeaderCandidates {
+            eligible,
+            ineligible,
+            last_leader: self.state.last_known_elr.first().copied(),
+        }
     }
 
     /// The only broker that has every acknowledged record.
@@ -505,9 +546,15 @@ impl ObservedPartition {
     }
 
     /// The broker that blocks the partition.
-    pub(crate) fn blocking_broker(&self, severity: PartitionSeverity, liveness: &LivenessByBroker) -> Option<BrokerId> {
+    pub(crate) fn blocking_broker(
+        &self,
+        severity: PartitionSeverity,
+        liveness: &LivenessByBroker,
+    ) -> Option<BrokerId> {
         match severity {
-            PartitionSeverity::NoLeader => self.last_complete_replica().filter(|broker| !is_up(liveness, *broker)),
+            PartitionSeverity::NoLeader => {
+                self.last_complete_replica().filter(|broker| !is_up(liveness, *broker))
+            }
             PartitionSeverity::Stalled if self.state.isr.len() < self.min_isr as usize => {
                 self.state.replicas.iter().copied().find(|broker| !self.state.isr.contains(broker))
             }
@@ -523,9 +570,14 @@ impl ObservedPartition {
     }
 
     /// What the partition adds to the totals now.
-    pub(crate) fn totals_contribution(&self, now_ms: u64, liveness: &LivenessByBroker) -> PartitionTotalsContribution {
+    pub(crate) fn totals_contribution(
+        &self,
+        now_ms: u64,
+        liveness: &LivenessByBroker,
+    ) -> PartitionTotalsContribution {
         let leader = self.reachable_leader(liveness);
-        let is_stalled = self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
+        let is_stalled =
+            self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
         let is_under_replicated = self.state.is_under_replicated();
         let severity = match leader {
             None => PartitionSeverity::NoLeader,
@@ -549,7 +601,9 @@ impl ObservedPartition {
             behind_max: replicas.iter().map(|replica| replica.lag).max().unwrap_or(0),
             bytes: self.size_bytes(),
             moving: self.reassignment_progress(),
-            below_min_isr: leader.filter(|_| self.is_below_min_isr()).map(|leader| self.uncommitted_offsets(leader)),
+            below_min_isr: leader
+                .filter(|_| self.is_below_min_isr())
+                .map(|leader| self.uncommitted_offsets(leader)),
             down_in_isr: self.state.isr.iter().filter(|broker| !is_up(liveness, **broker)).count(),
             replicas,
         }
@@ -586,19 +640,30 @@ impl ObservedPartition {
             }
         };
         let adding = &self.state.adding;
-        Some((adding.iter().map(copied_bytes).sum(), full_bytes.saturating_mul(adding.len() as u64)))
+        Some((
+            adding.iter().map(copied_bytes).sum(),
+            full_bytes.saturating_mul(adding.len() as u64),
+        ))
     }
 
     /// The size of the leader's log, or of the largest replica if the leader has not reported one.
     fn size_bytes(&self) -> u64 {
-        let of_leader =
-            self.state.leader.and_then(|leader| self.replica_report(leader)).map(|report| report.size_bytes);
-        of_leader.or_else(|| self.replica_reports.iter().map(|report| report.size_bytes).max()).unwrap_or(0)
+        let of_leader = self
+            .state
+            .leader
+            .and_then(|leader| self.replica_report(leader))
+            .map(|report| report.size_bytes);
+        of_leader
+            .or_else(|| self.replica_reports.iter().map(|report| report.size_bytes).max())
+            .unwrap_or(0)
     }
 
     /// The lag of a replica, in records.
     pub(crate) fn replica_lag(&self, broker: BrokerId) -> u64 {
-        let (Some(end), Some(report)) = (self.reference_log_end(), self.replica_report(broker)) else { return 0 };
+        let (Some(end), Some(report)) = (self.reference_log_end(), self.replica_report(broker))
+        else {
+            return 0;
+        };
         let common_end = self.divergence_offset(broker).unwrap_or(report.log_end);
         u64::try_from(end - common_end).unwrap_or(0)
     }
@@ -619,7 +684,9 @@ impl ObservedPartition {
     fn divergence_offset(&self, broker: BrokerId) -> Option<i64> {
         let own = self.replica_report(broker)?;
         let leader = self.replica_report(self.state.leader.filter(|leader| *leader != broker)?)?;
-        if leader.role != observe::ReplicaRole::Leader || leader.leader_epoch < self.state.leader_epoch {
+        if leader.role != observe::ReplicaRole::Leader
+            || leader.leader_epoch < self.state.leader_epoch
+        {
             return None;
         }
 
@@ -628,7 +695,9 @@ impl ObservedPartition {
             let (epoch, start) = self.epoch_start?;
             (own.role == observe::ReplicaRole::Leader && own.leader_epoch < epoch).then_some(start)
         };
-        own.common_end_with(leader).or_else(of_former_leader).filter(|common_end| *common_end < own.log_end)
+        own.common_end_with(leader)
+            .or_else(of_former_leader)
+            .filter(|common_end| *common_end < own.log_end)
     }
 
     /// The offset up to which a replica has the records of the last leader. What it has beyond is from an older leader.
@@ -665,7 +734,8 @@ impl ObservedPartition {
         } else if in_isr {
             ReplicaSyncStatus::InSync
         } else if report.is_some_and(|report| {
-            report.role == observe::ReplicaRole::Leader && report.leader_epoch < self.state.leader_epoch
+            report.role == observe::ReplicaRole::Leader
+                && report.leader_epoch < self.state.leader_epoch
         }) {
             ReplicaSyncStatus::StaleLeader
         } else if self.is_catching_up(broker) {
@@ -692,10 +762,12 @@ impl ObservedPartition {
             }
         };
 
-        let log_start = leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_start);
+        let log_start =
+            leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_start);
 
         // Beside a leader, the last high watermark of its predecessor would pass for the present one.
-        let high_watermark = self.high_watermark.filter(|_| leader.is_none_or(|leader| self.has_taken_over(leader)));
+        let high_watermark =
+            self.high_watermark.filter(|_| leader.is_none_or(|leader| self.has_taken_over(leader)));
 
         PartitionRow {
             name: self.name.clone(),
@@ -715,7 +787,9 @@ impl ObservedPartition {
                 .unwrap_or(0),
             high_watermark,
             records_per_s: leader.and(high_watermark).map(|_| self.watermark_per_s),
-            stalled_since_ms: self.stalled_since_ms.filter(|_| severity == PartitionSeverity::Stalled),
+            stalled_since_ms: self
+                .stalled_since_ms
+                .filter(|_| severity == PartitionSeverity::Stalled),
             reason: self.stall_reason(liveness),
         }
     }
@@ -726,11 +800,15 @@ impl ObservedPartition {
         match (severity, self.blocking_broker(severity, liveness)) {
             (PartitionSeverity::NoLeader, waits_for) => match (self.state.leader, waits_for) {
                 (_, Some(broker)) if self.state.leader.is_none() => format!("waits for {broker}"),
-                (Some(leader), _) if liveness_of(liveness, leader) == BrokerAvailability::Suspended => {
+                (Some(leader), _)
+                    if liveness_of(liveness, leader) == BrokerAvailability::Suspended =>
+                {
                     format!("{leader} is suspended")
                 }
                 (Some(leader), _) => format!("{leader} is down"),
-                (None, _) if !self.state.elr.is_empty() => format!("waits for {}", join_ids(&self.state.elr)),
+                (None, _) if !self.state.elr.is_empty() => {
+                    format!("waits for {}", join_ids(&self.state.elr))
+                }
                 (None, _) => "no replica is eligible".to_owned(),
             },
             (PartitionSeverity::Stalled, _) if self.state.isr.len() < self.min_isr as usize => {
@@ -740,7 +818,9 @@ impl ObservedPartition {
                 format!("waits for disk {broker}")
             }
             (PartitionSeverity::Stalled, Some(broker)) => format!("waits for {broker}"),
-            _ if !self.state.adding.is_empty() => format!("moves to {}", join_ids(&self.state.adding)),
+            _ if !self.state.adding.is_empty() => {
+                format!("moves to {}", join_ids(&self.state.adding))
+            }
             _ => String::new(),
         }
     }
@@ -754,7 +834,9 @@ impl ObservedPartition {
         } else if brokers.get(leader).is_some_and(ObservedBroker::has_full_disk) {
             PartitionWriteState::DiskFull
         } else if counted.severity == PartitionSeverity::Stalled {
-            PartitionWriteState::Stalled { waits_for: self.blocking_broker(counted.severity, brokers.liveness()) }
+            PartitionWriteState::Stalled {
+                waits_for: self.blocking_broker(counted.severity, brokers.liveness()),
+            }
         } else if *min_isr == 0 {
             PartitionWriteState::Unknown
         } else {

@@ -90,8 +90,10 @@ impl<K: Ord + Clone> RankedSet<K> {
     pub(crate) fn unshared_bytes(&self, other: &RankedSet<K>) -> usize {
         let mut theirs: Vec<*const Vec<K>> = other.chunks.iter().map(Arc::as_ptr).collect();
         theirs.sort();
-        let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
-        self.chunks.capacity() * size_of::<usize>() + own.map(|chunk| chunk.capacity() * size_of::<K>()).sum::<usize>()
+        let own =
+            self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
+        self.chunks.capacity() * size_of::<usize>()
+            + own.map(|chunk| chunk.capacity() * size_of::<K>()).sum::<usize>()
     }
 
     /// How many members are less than a key: its index, if it is a member.
@@ -101,7 +103,9 @@ impl<K: Ord + Clone> RankedSet<K> {
 
     /// How many members from the first on satisfy a condition that holds for a prefix of them.
     pub(crate) fn count_while(&self, predicate: impl Fn(&K) -> bool) -> usize {
-        let at = self.chunks.partition_point(|chunk| predicate(chunk.last().expect("no chunk is empty")));
+        let at = self
+            .chunks
+            .partition_point(|chunk| predicate(chunk.last().expect("no chunk is empty")));
         let before: usize = self.chunks[..at].iter().map(|chunk| chunk.len()).sum();
         before + self.chunks.get(at).map_or(0, |chunk| chunk.partition_point(predicate))
     }
@@ -143,7 +147,10 @@ mod tests {
                 let window: Vec<u64> = ranking.iter_from_rank(first).take(40).copied().collect();
                 assert_eq!(window, model.iter().skip(first).take(40).copied().collect::<Vec<_>>());
                 assert_eq!(ranking.rank(&key), model.range(..key).count());
-                assert_eq!(ranking.count_while(|member| *member <= key), model.range(..=key).count());
+                assert_eq!(
+                    ranking.count_while(|member| *member <= key),
+                    model.range(..=key).count()
+                );
                 assert_eq!(ranking.len(), model.len());
             }
         }

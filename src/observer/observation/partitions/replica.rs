@@ -58,7 +58,9 @@ impl ObservedReplica {
         report: &ReplicaStateReport,
         before: Option<&ObservedReplica>,
     ) -> ObservedReplica {
-        let known = before.and_then(|before| before.epochs.clone()).filter(|known| **known == report.epochs);
+        let known = before
+            .and_then(|before| before.epochs.clone())
+            .filter(|known| **known == report.epochs);
         let new = || (!report.epochs.is_empty()).then(|| Arc::new(report.epochs.clone()));
         let truncation = before.and_then(|before| before.unpersisted_truncation.clone());
         ObservedReplica {
@@ -74,12 +76,18 @@ impl ObservedReplica {
             fetched_at_ms: 0,
             has_led_since: false,
             epochs: known.or_else(new),
-            unpersisted_truncation: truncation.filter(|truncation| report.persisted_end <= truncation.new_end),
+            unpersisted_truncation: truncation
+                .filter(|truncation| report.persisted_end <= truncation.new_end),
         }
     }
 
     /// From the store of a broker that has ended before it could report the replica.
-    pub(super) fn from_store(broker: BrokerId, leader_epoch: i32, log_start: i64, log_end: i64) -> ObservedReplica {
+    pub(super) fn from_store(
+        broker: BrokerId,
+        leader_epoch: i32,
+        log_start: i64,
+        log_end: i64,
+    ) -> ObservedReplica {
         ObservedReplica {
             broker,
             role: ReplicaRole::Idle,
@@ -98,15 +106,22 @@ impl ObservedReplica {
     }
 
     /// Decides whether a replica outside the ISR catches up. Only a log that grows proves that it reaches its leader.
-    pub(super) fn measure_progress(&mut self, before: &ObservedReplica, at_ms: u64, poll_period_ms: u64) {
+    pub(super) fn measure_progress(
+        &mut self,
+        before: &ObservedReplica,
+        at_ms: u64,
+        poll_period_ms: u64,
+    ) {
         if self.role != ReplicaRole::Follower {
             return;
         }
 
-        let has_followed =
-            before.role == ReplicaRole::Follower && !before.has_led_since && before.leader_epoch == self.leader_epoch;
+        let has_followed = before.role == ReplicaRole::Follower
+            && !before.has_led_since
+            && before.leader_epoch == self.leader_epoch;
         let has_grown = has_followed && self.log_end > before.log_end;
-        let is_recent = before.is_catching_up && at_ms < before.fetched_at_ms + CATCHING_UP_MS.max(2 * poll_period_ms);
+        let is_recent = before.is_catching_up
+            && at_ms < before.fetched_at_ms + CATCHING_UP_MS.max(2 * poll_period_ms);
         if has_grown || is_recent {
             self.is_catching_up = true;
             self.fetched_at_ms = if has_grown { at_ms } else { before.fetched_at_ms };
@@ -159,7 +174,8 @@ impl ObservedReplica {
 
     /// Takes back the last truncation if the store of the dead broker still ends where the log did before it.
     pub(super) fn undo_unpersisted_truncation(&mut self, stored_end: i64) {
-        if let Some(truncation) = self.unpersisted_truncation.take_if(|truncation| truncation.former_end == stored_end)
+        if let Some(truncation) =
+            self.unpersisted_truncation.take_if(|truncation| truncation.former_end == stored_end)
         {
             self.log_end = stored_end;
             self.epochs = truncation.former_epochs.clone();
@@ -174,7 +190,11 @@ impl ObservedReplica {
 
         self.set_role(ReplicaRole::Leader, leader_epoch);
         self.log_end = log_end;
-        let earlier = self.epochs.iter().flat_map(|epochs| epochs.iter()).filter(|(_, start)| *start < log_end);
+        let earlier = self
+            .epochs
+            .iter()
+            .flat_map(|epochs| epochs.iter())
+            .filter(|(_, start)| *start < log_end);
         self.epochs = Some(Arc::new(earlier.copied().chain([(leader_epoch, log_end)]).collect()));
     }
 
@@ -188,23 +208,31 @@ impl ObservedReplica {
     /// The offset up to which its log is the same as the leader's; `None` if the epochs of one are unknown.
     pub(super) fn common_end_with(&self, leader: &ObservedReplica) -> Option<i64> {
         let own = self.epochs.as_ref()?;
-        let common_end = common_prefix_end(own, self.log_end, leader.epochs.as_ref()?, leader.log_end);
+        let common_end =
+            common_prefix_end(own, self.log_end, leader.epochs.as_ref()?, leader.log_end);
 
         // Records of the leader's own epoch only seem to be beyond its end, because this report is the newer one.
-        let is_ahead_only = common_end == leader.log_end && epoch_at(own, common_end) >= Some(leader.leader_epoch);
+        let is_ahead_only =
+            common_end == leader.log_end && epoch_at(own, common_end) >= Some(leader.leader_epoch);
         Some(if is_ahead_only { self.log_end } else { common_end })
     }
 }
 
 /// The offset up to which two logs are the same, by their leader epochs.
-fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], leader_end: i64) -> i64 {
+fn common_prefix_end(
+    own: &[(i32, i64)],
+    own_end: i64,
+    leader: &[(i32, i64)],
+    leader_end: i64,
+) -> i64 {
     // Two logs are equal as far as both have their newest common epoch. Older epochs can begin at different offsets after a compaction.
     let end_of = |epochs: &[(i32, i64)], log_end: i64, epoch: i32| {
         let index = epochs.iter().position(|(known, _)| *known == epoch)?;
         Some(epochs.get(index + 1).map_or(log_end, |(_, next_start)| log_end.min(*next_start)))
     };
-    let in_both =
-        |(epoch, _): &(i32, i64)| Some(end_of(own, own_end, *epoch)?.min(end_of(leader, leader_end, *epoch)?));
+    let in_both = |(epoch, _): &(i32, i64)| {
+        Some(end_of(own, own_end, *epoch)?.min(end_of(leader, leader_end, *epoch)?))
+    };
     if let Some(end) = own.iter().rev().find_map(in_both) {
         return end;
     }
@@ -230,10 +258,18 @@ mod tests {
     fn logs_diverge_where_their_epochs_do() {
         let old = [(6, 604), (7, 772)];
         let new = [(6, 604), (7, 772), (8, 840)];
-        assert_eq!(common_prefix_end(&old, 854, &new, 873), 840, "fourteen that no other replica has");
+        assert_eq!(
+            common_prefix_end(&old, 854, &new, 873),
+            840,
+            "fourteen that no other replica has"
+        );
         assert_eq!(common_prefix_end(&old, 830, &new, 873), 830, "behind, and the same");
         assert_eq!(common_prefix_end(&new, 866, &new, 873), 866);
-        assert_eq!(common_prefix_end(&old, 854, &new, 840), 840, "the new leader has written nothing yet");
+        assert_eq!(
+            common_prefix_end(&old, 854, &new, 840),
+            840,
+            "the new leader has written nothing yet"
+        );
         assert_eq!(common_prefix_end(&[(7, 772), (9, 850)], 854, &new, 873), 840);
     }
 
@@ -241,12 +277,25 @@ mod tests {
     fn discarded_epochs_cause_no_divergence() {
         assert_eq!(common_prefix_end(&[(5, 10), (7, 772)], 800, &[(7, 790)], 873), 800);
         assert_eq!(common_prefix_end(&[], 800, &[(7, 790)], 873), 800);
-        assert_eq!(common_prefix_end(&[(4, 0), (6, 90)], 304, &[(0, 0), (4, 7), (6, 90)], 304), 304, "compacted");
+        assert_eq!(
+            common_prefix_end(&[(4, 0), (6, 90)], 304, &[(0, 0), (4, 7), (6, 90)], 304),
+            304,
+            "compacted"
+        );
     }
 
-    fn replica(role: ReplicaRole, leader_epoch: i32, log_end: i64, epochs: &[(i32, i64)]) -> ObservedReplica {
+    fn replica(
+        role: ReplicaRole,
+        leader_epoch: i32,
+        log_end: i64,
+        epochs: &[(i32, i64)],
+    ) -> ObservedReplica {
         let epochs = Some(Arc::new(epochs.to_vec()));
-        ObservedReplica { role, epochs, ..ObservedReplica::from_store(BrokerId(1), leader_epoch, 0, log_end) }
+        ObservedReplica {
+            role,
+            epochs,
+            ..ObservedReplica::from_store(BrokerId(1), leader_epoch, 0, log_end)
+        }
     }
 
     #[test]

@@ -6,8 +6,8 @@ use super::super::shared_map::CowMap;
 use super::partition::{CountedReplica, ObservedPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerReplicaCounts, CollapsedPartitions, InSyncCount, PartitionName, PartitionRow, PartitionSeverity,
-    TopicRowSummary, ViewRequest, is_internal, topics_to_expand,
+    BrokerReplicaCounts, CollapsedPartitions, InSyncCount, PartitionName, PartitionRow,
+    PartitionSeverity, TopicRowSummary, ViewRequest, is_internal, topics_to_expand,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,11 @@ enum TopicKey {
 
 impl TopicKey {
     fn of(name: &PartitionName) -> TopicKey {
-        if name.is_internal() { TopicKey::Internal } else { TopicKey::User(Arc::clone(&name.topic)) }
+        if name.is_internal() {
+            TopicKey::Internal
+        } else {
+            TopicKey::User(Arc::clone(&name.topic))
+        }
     }
 }
 
@@ -59,13 +63,15 @@ fn count_value<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, value: K, add: bool
 impl TopicSums {
     fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
         let counted = &partition.counted;
-        let step =
-            |count: &mut u32, by: bool| *count = if add { *count + u32::from(by) } else { *count - u32::from(by) };
+        let step = |count: &mut u32, by: bool| {
+            *count = if add { *count + u32::from(by) } else { *count - u32::from(by) }
+        };
 
         step(&mut self.partitions.partitions, true);
         step(&mut self.partitions.under_replicated, counted.is_under_replicated);
         let rate = counted.watermark_per_s;
-        self.records_per_s = if add { self.records_per_s + rate } else { self.records_per_s - rate };
+        self.records_per_s =
+            if add { self.records_per_s + rate } else { self.records_per_s - rate };
         count_value(&mut self.severities, counted.severity, add);
 
         let out_of_sync = counted.replicas.iter().filter(|replica| replica.is_out_of_sync).count();
@@ -99,10 +105,18 @@ impl TopicSums {
         // The row shows the partition with the most replicas out of sync, and the largest lag of each broker.
         let MissingReplicas { not_running_in_sync, out_of_sync, replicas } =
             self.replication.keys().next_back().copied().unwrap_or_default();
-        let brokers = self.brokers.iter().filter(|(_, counts)| counts.replicas > 0).map(|(broker, counts)| {
-            let largest = self.lags.range((*broker, 0)..=(*broker, u64::MAX)).next_back();
-            (*broker, BrokerReplicaCounts { lag_max: largest.map_or(0, |((_, lag), _)| *lag), ..*counts })
-        });
+        let brokers = self.brokers.iter().filter(|(_, counts)| counts.replicas > 0).map(
+            |(broker, counts)| {
+                let largest = self.lags.range((*broker, 0)..=(*broker, u64::MAX)).next_back();
+                (
+                    *broker,
+                    BrokerReplicaCounts {
+                        lag_max: largest.map_or(0, |((_, lag), _)| *lag),
+                        ..*counts
+                    },
+                )
+            },
+        );
 
         let in_sync = InSyncCount {
             running: replicas.saturating_sub(not_running_in_sync),
@@ -155,7 +169,11 @@ impl TopicTree {
 
     /// The rows of a request. `selected_rank` is the rank of the selected partition, if it is listed. In a collapsed topic its index is
     /// that of the topic's row.
-    pub(super) fn window(&self, request: &ViewRequest, selected_rank: Option<usize>) -> TreeWindow<'_> {
+    pub(super) fn window(
+        &self,
+        request: &ViewRequest,
+        selected_rank: Option<usize>,
+    ) -> TreeWindow<'_> {
         let is_opened = |key: &TopicKey| {
             request.opened.as_ref().is_none_or(|opened| match key {
                 TopicKey::User(topic) => opened.contains(topic),
@@ -164,19 +182,27 @@ impl TopicTree {
         };
 
         let is_search = !request.filter.is_empty() && !request.filter.starts_with('!');
-        let selected = request.selected.as_ref().filter(|name| name.is_all_of_topic() || selected_rank.is_some());
+        let selected = request
+            .selected
+            .as_ref()
+            .filter(|name| name.is_all_of_topic() || selected_rank.is_some());
         let selected = selected.map(TopicKey::of);
 
-        let is_wanted = is_search || is_opened(&TopicKey::Internal) || selected == Some(TopicKey::Internal);
-        let hidden_rows = usize::from(request.hides_internal && !is_wanted && self.can_hide_internal());
+        let is_wanted =
+            is_search || is_opened(&TopicKey::Internal) || selected == Some(TopicKey::Internal);
+        let hidden_rows =
+            usize::from(request.hides_internal && !is_wanted && self.can_hide_internal());
         let topic_rows = self.topics.len() - hidden_rows;
 
         // The opened topics get their rows first. Other topics of users expand by themselves as far as the table has space.
-        let opened_rows: usize = self.topics.iter().filter(|(key, _)| is_opened(key)).map(|(_, sums)| sums.len()).sum();
+        let opened_rows: usize =
+            self.topics.iter().filter(|(key, _)| is_opened(key)).map(|(_, sums)| sums.len()).sum();
         let spare_rows = request.table_rows.saturating_sub(topic_rows + opened_rows);
-        let candidates = self.topics.iter().take_while(|(key, _)| spare_rows > 0 && **key != TopicKey::Internal);
-        let candidates: Vec<_> =
-            candidates.map(|(key, sums)| (sums.severity(), if is_opened(key) { 0 } else { sums.len() })).collect();
+        let candidates =
+            self.topics.iter().take_while(|(key, _)| spare_rows > 0 && **key != TopicKey::Internal);
+        let candidates: Vec<_> = candidates
+            .map(|(key, sums)| (sums.severity(), if is_opened(key) { 0 } else { sums.len() }))
+            .collect();
         let fitting = topics_to_expand(&candidates, spare_rows);
 
         let mut window = TreeWindow::default();
@@ -187,15 +213,18 @@ impl TopicTree {
             let start = window.total;
             window.total += 1 + if is_expanded { sums.len() } else { 0 };
             if window.selected_index.is_none() && selected.as_ref() == Some(key) {
-                let offset = selected_rank.filter(|_| is_expanded).map_or(0, |selected| selected - rank + 1);
+                let offset =
+                    selected_rank.filter(|_| is_expanded).map_or(0, |selected| selected - rank + 1);
                 window.selected_index = Some(start + offset);
             }
 
             // Of the topic's row and those of its partitions, only the requested ones are added.
             let end = request.first_row.saturating_add(request.row_count).min(window.total);
-            window.rows.extend((start.max(request.first_row)..end).map(|index| match index - start {
-                0 => TreeRow { rank, topic: Some((sums, is_expanded)) },
-                offset => TreeRow { rank: rank + offset - 1, topic: None },
+            window.rows.extend((start.max(request.first_row)..end).map(|index| {
+                match index - start {
+                    0 => TreeRow { rank, topic: Some((sums, is_expanded)) },
+                    offset => TreeRow { rank: rank + offset - 1, topic: None },
+                }
             }));
             rank += sums.len();
         }
@@ -205,7 +234,9 @@ impl TopicTree {
     /// Whether there are internal topics, which come last, and a user's topic is in a state that is at least as bad.
     fn can_hide_internal(&self) -> bool {
         let Some(internal) = self.topics.get(&TopicKey::Internal) else { return false };
-        self.topics.iter().any(|(key, sums)| *key != TopicKey::Internal && sums.severity() <= internal.severity())
+        self.topics
+            .iter()
+            .any(|(key, sums)| *key != TopicKey::Internal && sums.severity() <= internal.severity())
     }
 
     /// Its approximate size in memory, without what it shares with another.

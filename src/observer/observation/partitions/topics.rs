@@ -18,8 +18,9 @@ use kafkarium_engine::controller::placement::ReplicaPlacer;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_view::is_internal;
 use kafkarium_view::{
-    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
-    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
+    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest,
+    TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort,
+    TopicsViewRequest,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -102,8 +103,12 @@ impl SortedTopicRows {
             TopicSort::WorstFirst => (0, topic.severity(), is_internal(&name), name),
             TopicSort::Name => (0, PartitionSeverity::Healthy, false, name),
             TopicSort::Size => (u64::MAX - topic.bytes, PartitionSeverity::Healthy, false, name),
-            TopicSort::Partitions => (u64::MAX - u64::from(topic.partitions), PartitionSeverity::Healthy, false, name),
-            TopicSort::Rate => (u64::MAX - topic.records_per_s, PartitionSeverity::Healthy, false, name),
+            TopicSort::Partitions => {
+                (u64::MAX - u64::from(topic.partitions), PartitionSeverity::Healthy, false, name)
+            }
+            TopicSort::Rate => {
+                (u64::MAX - topic.records_per_s, PartitionSeverity::Healthy, false, name)
+            }
         }
     }
 
@@ -150,7 +155,8 @@ impl ObservedTopics {
 
         let sums = if is_internal(name) { &mut self.internal } else { &mut self.own };
         let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
-        let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
+        let sum =
+            |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
         step(&mut topic.partitions);
         step(&mut sums.partitions);
         match counted.severity {
@@ -220,9 +226,9 @@ impl ObservedTopics {
 
     /// Their size in memory, without the data that they share with others.
     pub(crate) fn unshared_bytes(&self, other: &ObservedTopics) -> usize {
-        let known = self
-            .known
-            .unshared_bytes(&other.known, |topic| size_of::<TopicPartitionTotals>() + topic.rates.memory_bytes());
+        let known = self.known.unshared_bytes(&other.known, |topic| {
+            size_of::<TopicPartitionTotals>() + topic.rates.memory_bytes()
+        });
         known + self.listing.rows.unshared_bytes(&other.listing.rows)
     }
 
@@ -234,23 +240,29 @@ impl ObservedTopics {
         cluster: &ClusterConfig,
     ) -> TopicListView {
         let SortedTopicRows { internal, filter, sort, is_unsorted, .. } = &self.listing;
-        if *is_unsorted || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort) {
+        if *is_unsorted
+            || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort)
+        {
             self.rebuild_listing(request);
         }
 
         let rows = &self.listing.rows;
         let selected = request.selected.as_ref().filter(|name| self.listing.matches_filter(name));
-        let selected =
-            selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.sort_key(name, topic))));
+        let selected = selected.and_then(|name| {
+            self.known.get(name).map(|topic| rows.rank(&self.listing.sort_key(name, topic)))
+        });
         // It turns a rank into an index, and back.
-        let in_order = |at: usize| if request.is_reversed { rows.len().saturating_sub(at + 1) } else { at };
+        let in_order =
+            |at: usize| if request.is_reversed { rows.len().saturating_sub(at + 1) } else { at };
         let selected_index = selected.map_or(0, in_order);
 
         let row = |(.., name): &TopicRowKey| self.row(name, request, image, cluster);
         let detail = rows.iter_from_rank(in_order(selected_index)).next().and_then(row);
         let count = request.row_count.min(rows.len().saturating_sub(request.first_row));
-        let first_rank = in_order(request.first_row).min(in_order(request.first_row + count.saturating_sub(1)));
-        let mut window: Vec<TopicRow> = rows.iter_from_rank(first_rank).take(count).filter_map(row).collect();
+        let first_rank =
+            in_order(request.first_row).min(in_order(request.first_row + count.saturating_sub(1)));
+        let mut window: Vec<TopicRow> =
+            rows.iter_from_rank(first_rank).take(count).filter_map(row).collect();
         if request.is_reversed {
             window.reverse();
         }
@@ -263,8 +275,9 @@ impl ObservedTopics {
             own: AllTopicsTotals { bytes: self.own.bytes.or(Some(0)), ..self.own },
             internal: AllTopicsTotals { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
             selected_index,
-            detail: detail
-                .map(|row| Box::new(TopicDetail { settings: topic_settings(&row.name, image, cluster), row })),
+            detail: detail.map(|row| {
+                Box::new(TopicDetail { settings: topic_settings(&row.name, image, cluster), row })
+            }),
         }
     }
 
@@ -294,14 +307,16 @@ impl ObservedTopics {
         let first = image.topic_by_name(name).and_then(|topic| topic.partitions.values().next());
         let config = configs::topic_config(image, cluster, name);
         let policies = [(config.cleanup_compact, "compact"), (config.cleanup_delete, "delete")];
-        let cleanup: Vec<&str> = policies.iter().filter(|(is_on, _)| *is_on).map(|(_, word)| *word).collect();
+        let cleanup: Vec<&str> =
+            policies.iter().filter(|(is_on, _)| *is_on).map(|(_, word)| *word).collect();
 
         Some(TopicRow {
             name: Arc::clone(name),
             internal: is_internal(name),
             severity: topic.severity(),
             partitions: topic.partitions,
-            replicas: first.map_or(0, |state| u32::try_from(state.replicas.len()).unwrap_or(u32::MAX)),
+            replicas: first
+                .map_or(0, |state| u32::try_from(state.replicas.len()).unwrap_or(u32::MAX)),
             min_isr: u32::try_from(config.min_insync_replicas).unwrap_or(1),
             no_leader: topic.no_leader,
             stalled: topic.stalled,
@@ -319,7 +334,11 @@ impl ObservedTopics {
     }
 }
 
-fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicConfigRow> {
+fn topic_settings(
+    topic: &str,
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+) -> Vec<TopicConfigRow> {
     let none = BTreeMap::new();
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned())).unwrap_or(&none);
     let entries = config_entries::topic_entries(image, cluster, None, own);
@@ -327,12 +346,20 @@ fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -
     let setting = |entry: config_entries::ConfigEntry| {
         let def = entry.def?;
         let set_by = match entry.source {
-            ConfigSource::Topic | ConfigSource::Group | ConfigSource::ClientMetrics => TopicConfigSourceView::Topic,
+            ConfigSource::Topic | ConfigSource::Group | ConfigSource::ClientMetrics => {
+                TopicConfigSourceView::Topic
+            }
             ConfigSource::Broker | ConfigSource::Cluster => TopicConfigSourceView::Brokers,
             ConfigSource::Static => TopicConfigSourceView::Start,
             ConfigSource::Default => TopicConfigSourceView::Default,
         };
-        Some(TopicConfigRow { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
+        Some(TopicConfigRow {
+            name: def.name,
+            value: entry.value,
+            set_by,
+            default: def.default,
+            doc: def.doc,
+        })
     };
 
     let mut settings: Vec<TopicConfigRow> = entries.into_iter().filter_map(setting).collect();
@@ -341,7 +368,10 @@ fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -
 }
 
 /// The planned replicas of new partitions: an example, because the controller chooses the first broker at random.
-pub(crate) fn preview_placement(request: &PlacementPreviewRequest, image: &MetadataImage) -> PlacementPreview {
+pub(crate) fn preview_placement(
+    request: &PlacementPreviewRequest,
+    image: &MetadataImage,
+) -> PlacementPreview {
     let replicas = usize::try_from(request.replicas).unwrap_or(usize::MAX);
     let mut rng = Prng::new(u64::from(request.replicas));
     let mut placer = ReplicaPlacer::new(image, &mut rng);

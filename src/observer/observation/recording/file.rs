@@ -82,8 +82,12 @@ impl ClusterStateRecording {
         loop {
             match self.encode(frames) {
                 Ok(bytes) if bytes.len() <= SIZE_MAX => return Ok(bytes),
-                Err(error) if frames.is_empty() => return Err(format!("the recording cannot be written: {error}")),
-                Ok(_) if frames.is_empty() => return Err("the cluster is too large for a recording".to_owned()),
+                Err(error) if frames.is_empty() => {
+                    return Err(format!("the recording cannot be written: {error}"));
+                }
+                Ok(_) if frames.is_empty() => {
+                    return Err("the cluster is too large for a recording".to_owned());
+                }
                 // Only the newer half. It has much in common with the other, so that it may take two or three attempts.
                 _ => frames = &frames[frames.len().div_ceil(2)..],
             }
@@ -96,7 +100,8 @@ impl ClusterStateRecording {
         let mut packer = zstd::Encoder::new(file, ZSTD_LEVEL)?;
         packer.include_checksum(true)?;
         let mut content = BufWriter::new(LimitedWriter { to: packer, left: CONTENT_MAX });
-        let head = RecordingHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
+        let head =
+            RecordingHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
         let mut to = rmp_serde::Serializer::new(&mut content).with_struct_map();
         let written = with_write_deduplication(|| {
             head.serialize(&mut to)?;
@@ -117,18 +122,27 @@ impl ClusterStateRecording {
         file.by_ref().take(MAGIC.len() as u64 + 1).read_to_end(&mut bytes)?;
         let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {
             let is_prefix = !bytes.is_empty() && MAGIC.starts_with(&bytes);
-            return Err(if is_prefix { RecordingFileError::Truncated } else { RecordingFileError::NotARecording });
+            return Err(if is_prefix {
+                RecordingFileError::Truncated
+            } else {
+                RecordingFileError::NotARecording
+            });
         };
         if mark != MAGIC {
             let was_text = bytes.windows(MAGIC_TEXT.len()).take(4).any(|part| part == MAGIC_TEXT);
-            let damaged = || RecordingFileError::Damaged("it was sent as text on its way here".to_owned());
+            let damaged =
+                || RecordingFileError::Damaged("it was sent as text on its way here".to_owned());
             return Err(if was_text { damaged() } else { RecordingFileError::NotARecording });
         }
         match rest.split_first() {
             None => Err(RecordingFileError::Truncated),
-            Some((version, _)) if !(1..=VERSION).contains(version) => Err(RecordingFileError::NewerFormat(*version)),
+            Some((version, _)) if !(1..=VERSION).contains(version) => {
+                Err(RecordingFileError::NewerFormat(*version))
+            }
             Some(_) => match read_whole(bytes.as_slice().chain(file), FileSizeLimit::RECORDING) {
-                Err(error) if error.kind() == ErrorKind::FileTooLarge => Err(RecordingFileError::TooLarge),
+                Err(error) if error.kind() == ErrorKind::FileTooLarge => {
+                    Err(RecordingFileError::TooLarge)
+                }
                 whole => decode(&whole?[bytes.len()..]),
             },
         }
@@ -158,16 +172,25 @@ fn decode(packed: &[u8]) -> Result<ClusterStateRecording, RecordingFileError> {
         Ok(ClusterStateRecording { frames, present: Observer::deserialize(&mut from)? })
     });
     let mut recording = read.map_err(|cause| match cause {
-        decode::Error::InvalidMarkerRead(error) | decode::Error::InvalidDataRead(error) => to_recording_error(&error),
+        decode::Error::InvalidMarkerRead(error) | decode::Error::InvalidDataRead(error) => {
+            to_recording_error(&error)
+        }
         other => RecordingFileError::Damaged(other.to_string()),
     })?;
     // The checksum comes at the end.
-    let more = io::copy(&mut content, &mut io::sink()).map_err(|error| to_recording_error(&error))?;
+    let more =
+        io::copy(&mut content, &mut io::sink()).map_err(|error| to_recording_error(&error))?;
     let follows = content.into_inner().into_inner().finish();
     if more > 0 || !follows.is_empty() {
-        return Err(RecordingFileError::Damaged("there is more in it than there should be".to_owned()));
+        return Err(RecordingFileError::Damaged(
+            "there is more in it than there should be".to_owned(),
+        ));
     }
-    recording.present.timeline.events_mut().fill_missing_details(super::stored_faults::migrate_event);
+    recording
+        .present
+        .timeline
+        .events_mut()
+        .fill_missing_details(super::stored_faults::migrate_event);
     Ok(recording)
 }
 
@@ -220,9 +243,16 @@ mod tests {
 
     #[test]
     fn a_file_that_ends_early_or_has_other_content_is_rejected() {
-        let header = rmp_serde::to_vec_named(&RecordingHeader { program: "0".to_owned(), frames: 1 }).expect("written");
+        let header =
+            rmp_serde::to_vec_named(&RecordingHeader { program: "0".to_owned(), frames: 1 })
+                .expect("written");
         let read = |content: &[u8]| {
-            let file = [&MAGIC[..], &[VERSION], &zstd::encode_all(content, ZSTD_LEVEL).expect("compressed")].concat();
+            let file = [
+                &MAGIC[..],
+                &[VERSION],
+                &zstd::encode_all(content, ZSTD_LEVEL).expect("compressed"),
+            ]
+            .concat();
             ClusterStateRecording::from_reader(&file[..]).expect_err("no recording").to_string()
         };
         for end in 0..=header.len() {

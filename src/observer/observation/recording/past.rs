@@ -67,12 +67,17 @@ impl Observer {
     /// Its approximate size in memory, without the data that it shares with another. The sizes of strings and small maps are estimates.
     pub(crate) fn unshared_bytes(&self, other: &Observer) -> usize {
         let broker_count = self.brokers.by_id().len();
-        let brokers: usize =
-            self.brokers.iter().map(|broker| broker.unshared_bytes(other.brokers.get(broker.id))).sum();
-        let unused_slots =
-            (broker_count.next_multiple_of(MAP_CAPACITY_MIN) - broker_count) * size_of::<ObservedBroker>();
-        let links = self.faults.links().len().next_multiple_of(MAP_CAPACITY_MIN) * size_of::<ObservedLink>();
-        let small_entries = (self.brokers.liveness().len() + self.faults.active().len() * 4) * ENTRY_BYTES;
+        let brokers: usize = self
+            .brokers
+            .iter()
+            .map(|broker| broker.unshared_bytes(other.brokers.get(broker.id)))
+            .sum();
+        let unused_slots = (broker_count.next_multiple_of(MAP_CAPACITY_MIN) - broker_count)
+            * size_of::<ObservedBroker>();
+        let links = self.faults.links().len().next_multiple_of(MAP_CAPACITY_MIN)
+            * size_of::<ObservedLink>();
+        let small_entries =
+            (self.brokers.liveness().len() + self.faults.active().len() * 4) * ENTRY_BYTES;
 
         size_of::<Observer>()
             + brokers
@@ -93,9 +98,18 @@ fn image_unshared_bytes(image: &Arc<MetadataImage>, other: &Arc<MetadataImage>) 
     if Arc::ptr_eq(image, other) {
         return 0;
     }
-    let entries = image.topics.len() + image.topic_ids.len() + image.configs.len() * 4 + image.brokers.len() * 8;
-    let is_own =
-        |(id, topic): &(&_, &Arc<TopicImage>)| !other.topics.get(*id).is_some_and(|known| Arc::ptr_eq(known, topic));
-    let topics: usize = image.topics.iter().filter(is_own).map(|(_, topic)| topic.partitions.len() * STATE_BYTES).sum();
+    let entries = image.topics.len()
+        + image.topic_ids.len()
+        + image.configs.len() * 4
+        + image.brokers.len() * 8;
+    let is_own = |(id, topic): &(&_, &Arc<TopicImage>)| {
+        !other.topics.get(*id).is_some_and(|known| Arc::ptr_eq(known, topic))
+    };
+    let topics: usize = image
+        .topics
+        .iter()
+        .filter(is_own)
+        .map(|(_, topic)| topic.partitions.len() * STATE_BYTES)
+        .sum();
     size_of::<MetadataImage>() + entries * ENTRY_BYTES + topics
 }

@@ -30,7 +30,8 @@ pub struct RecordingLimits {
 }
 
 /// Ten minutes in less than 150 MiB.
-pub const LIMITS: RecordingLimits = RecordingLimits { span_ms: 600_000, frames: 4_800, bytes: 112 << 20 };
+pub const LIMITS: RecordingLimits =
+    RecordingLimits { span_ms: 600_000, frames: 4_800, bytes: 112 << 20 };
 
 /// A recorded state.
 #[derive(Debug)]
@@ -92,7 +93,8 @@ impl ClusterStateRecorder {
         for observer in frames {
             let at_ms = observer.time().at_ms;
             let last_event_id = observer.timeline.events().last_id();
-            let is_first_after_event = recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
+            let is_first_after_event =
+                recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
             recorder.frames.push_back(ObserverRecordingFrame {
                 at_ms,
                 last_event_id,
@@ -148,7 +150,13 @@ impl ClusterStateRecorder {
             None => observer.unshared_bytes(&observer.empty_clone()),
         };
         self.memory_bytes += bytes;
-        self.frames.push_back(ObserverRecordingFrame { at_ms, last_event_id, is_first_after_event, bytes, observer });
+        self.frames.push_back(ObserverRecordingFrame {
+            at_ms,
+            last_event_id,
+            is_first_after_event,
+            bytes,
+            observer,
+        });
 
         // Frames leave by age first, then old ones are thinned, and only then do the limits drop more.
         while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
@@ -165,12 +173,15 @@ impl ClusterStateRecorder {
     fn downsample_old_frames(&mut self, now_ms: u64) {
         loop {
             let index = self.frames.partition_point(|frame| frame.at_ms <= self.aged_ms);
-            let Some(frame) = self.frames.get(index).filter(|frame| frame.at_ms + FULL_DETAIL_MS < now_ms) else {
+            let Some(frame) =
+                self.frames.get(index).filter(|frame| frame.at_ms + FULL_DETAIL_MS < now_ms)
+            else {
                 return;
             };
             self.aged_ms = frame.at_ms;
             let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
-            let is_spare = before.is_some_and(|before| frame.at_ms < before.at_ms + OLD_FRAME_INTERVAL_MS);
+            let is_spare =
+                before.is_some_and(|before| frame.at_ms < before.at_ms + OLD_FRAME_INTERVAL_MS);
             if is_spare && !frame.is_first_after_event {
                 self.remove_frame(index);
             }
@@ -206,7 +217,8 @@ impl ClusterStateRecorder {
             return;
         }
         let old = self.frames.len() / 2;
-        let spare = |from: usize| (from..old).find(|index| !self.frames[*index].is_first_after_event);
+        let spare =
+            |from: usize| (from..old).find(|index| !self.frames[*index].is_first_after_event);
         // The states before this index are thinned already. After the end of the older half it restarts.
         let index = spare(self.thinned.max(1)).or_else(|| spare(1));
         self.remove_frame(index.unwrap_or(0));
@@ -215,7 +227,12 @@ impl ClusterStateRecorder {
     }
 
     /// A view of the cluster at a time: the last state recorded by then, or the first if that is later. `None` without states.
-    pub fn view_at(&mut self, live: &mut Observer, request: &ViewRequest, at_ms: u64) -> Option<ClusterView> {
+    pub fn view_at(
+        &mut self,
+        live: &mut Observer,
+        request: &ViewRequest,
+        at_ms: u64,
+    ) -> Option<ClusterView> {
         let index = self.frames.partition_point(|frame| frame.at_ms <= at_ms).saturating_sub(1);
         let frame = self.frames.get(index)?;
         let recorded = self.range_around(Some(index));

@@ -38,9 +38,13 @@ struct StoredIdentity {
     label: String,
 }
 
-pub(crate) fn serialize<S: Serializer>(faults: &[ActiveFault], serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(
+    faults: &[ActiveFault],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_seq(faults.iter().map(|fault| {
-        let ActiveFault { ids, kind, text, label, since_ms, undo, links, badges: _, consumer } = fault.clone();
+        let ActiveFault { ids, kind, text, label, since_ms, undo, links, badges: _, consumer } =
+            fault.clone();
         StoredFault {
             active: StoredDescription { kind: kind.glyph(), text, since_ms, undo, links },
             chips: fault_badges(fault).collect(),
@@ -50,13 +54,25 @@ pub(crate) fn serialize<S: Serializer>(faults: &[ActiveFault], serializer: S) ->
     }))
 }
 
-pub(crate) fn deserialize<'de, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<Cow<'a, [ActiveFault]>, D::Error> {
+pub(crate) fn deserialize<'de, 'a, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Cow<'a, [ActiveFault]>, D::Error> {
     let fault = |(index, stored): (u64, StoredFault)| {
         let StoredIdentity { ids, kind, label } =
             stored.identity.unwrap_or_else(|| migrate_fault(index, &stored.active));
         let StoredDescription { text, since_ms, undo, links, .. } = stored.active;
         let badges = stored.chips.into_iter().map(|(id, badge)| (id, badge.text)).collect();
-        ActiveFault { ids, kind, text, label, since_ms, undo, links, badges, consumer: stored.consumer }
+        ActiveFault {
+            ids,
+            kind,
+            text,
+            label,
+            since_ms,
+            undo,
+            links,
+            badges,
+            consumer: stored.consumer,
+        }
     };
     Ok((0..).zip(Vec::deserialize(deserializer)?).map(fault).collect())
 }
@@ -73,7 +89,9 @@ fn migrate_fault(index: u64, stored: &StoredDescription) -> StoredIdentity {
         (FaultGlyphKind::Slow, _) => FaultKind::LinkDelay,
         (FaultGlyphKind::Loss, ["link", .., "%"]) => FaultKind::LinkLoss,
         (FaultGlyphKind::Loss, ["link", ..]) => FaultKind::LinkHold,
-        (FaultGlyphKind::Loss, ["next", "request", ..] | ["next", _, "requests", ..]) => FaultKind::DroppedRequests,
+        (FaultGlyphKind::Loss, ["next", "request", ..] | ["next", _, "requests", ..]) => {
+            FaultKind::DroppedRequests
+        }
         (FaultGlyphKind::Loss, ["next", ..]) => FaultKind::DroppedResponses,
         (FaultGlyphKind::Loss, _) => FaultKind::FailedRequests,
         (FaultGlyphKind::Disk, [.., "full"]) => FaultKind::DiskFull,
@@ -86,9 +104,9 @@ fn migrate_fault(index: u64, stored: &StoredDescription) -> StoredIdentity {
 
     // The console shows the labels of links and disks only.
     let label = match words.as_slice() {
-        ["link", _, _, _, "loses", label @ ..] | ["link", _, _, _, label @ ..] | ["disk", _, _, label @ ..] => {
-            label.join(" ")
-        }
+        ["link", _, _, _, "loses", label @ ..]
+        | ["link", _, _, _, label @ ..]
+        | ["disk", _, _, label @ ..] => label.join(" "),
         _ => String::new(),
     };
     StoredIdentity { ids: vec![FaultId(index)], kind, label }
@@ -98,7 +116,9 @@ fn migrate_fault(index: u64, stored: &StoredDescription) -> StoredIdentity {
 pub(super) fn migrate_event(kind: TimelineEventKind, text: &str) -> Option<EventDetail> {
     match kind {
         TimelineEventKind::BrokerDied if text.starts_with("kill") => Some(EventDetail::Killed),
-        TimelineEventKind::Access if text.contains("has no right to") => Some(EventDetail::AuthorizationFailed),
+        TimelineEventKind::Access if text.contains("has no right to") => {
+            Some(EventDetail::AuthorizationFailed)
+        }
         _ => None,
     }
 }

@@ -196,14 +196,20 @@ impl<'a> StoredState<'a> {
             partitions: self.partitions.into_owned(),
             elections: ObservedElections::restore(self.unclean_elections.into_owned()),
             log_details: self.log_details.into_owned(),
-            coordinators: ObservedCoordinators::restore(self.coordinated.into_owned(), self.groups.into_owned()),
+            coordinators: ObservedCoordinators::restore(
+                self.coordinated.into_owned(),
+                self.groups.into_owned(),
+            ),
             clients: ObservedClients::restore(
                 self.client_traffic.into_owned(),
                 self.client_errors.into_owned(),
                 self.is_without_quotas,
             ),
             faults: ObservedFaults::restore(self.faults.into_owned(), self.links.into_owned()),
-            ledger: ObservedLedger::restore(self.ledger.map(Cow::into_owned), self.audit.map(Cow::into_owned)),
+            ledger: ObservedLedger::restore(
+                self.ledger.map(Cow::into_owned),
+                self.audit.map(Cow::into_owned),
+            ),
             rules: RuleChecks::restore(self.broken, self.unknown_since_ms),
             planner: SnapshotPlanner::default(),
             changes: ChangeTracker::restore(

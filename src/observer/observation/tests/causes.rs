@@ -31,7 +31,10 @@ fn a_reported_fencing_is_not_expected_any_more() {
     host.event(
         broker_id(1),
         None,
-        observe::EventKind::BrokerFenced { broker: broker_id(2), reason: observe::FencingReason::SessionExpired },
+        observe::EventKind::BrokerFenced {
+            broker: broker_id(2),
+            reason: observe::FencingReason::SessionExpired,
+        },
     );
     host.report_snapshots();
     let death = host.view().health.last_outage.expect("2 died");
@@ -40,7 +43,9 @@ fn a_reported_fencing_is_not_expected_any_more() {
     let steps = host.explain(ExplanationSubject::Headline);
     assert!(steps.iter().all(|step| !step.contains("If nothing changes")), "{steps:?}");
     assert!(
-        steps.iter().any(|step| step.starts_with("The controller received no heartbeat from broker 2")),
+        steps
+            .iter()
+            .any(|step| step.starts_with("The controller received no heartbeat from broker 2")),
         "{steps:?}"
     );
 }
@@ -50,7 +55,10 @@ fn after_recovery_the_latest_outage_is_explained_to_its_end() {
     let mut host = FakeHost::new(6);
     assert!(
         host.observer
-            .view(&ViewRequest { explain: Some(ExplanationSubject::Headline), ..ViewRequest::default() })
+            .view(&ViewRequest {
+                explain: Some(ExplanationSubject::Headline),
+                ..ViewRequest::default()
+            })
             .explanation
             .is_none()
     );
@@ -69,7 +77,10 @@ fn after_recovery_the_latest_outage_is_explained_to_its_end() {
         host.report_snapshots();
     }
     let steps = host.explain(ExplanationSubject::Headline);
-    assert_eq!(steps[..2], ["What did the loss of broker 2 lead to?", "Broker 2 was killed (kill −9)."]);
+    assert_eq!(
+        steps[..2],
+        ["What did the loss of broker 2 lead to?", "Broker 2 was killed (kill −9)."]
+    );
     assert!(steps.iter().any(|step| step.contains("so none is lost")), "{steps:?}");
     let end = &steps[steps.len() - 2..];
     assert_eq!(end[0], "It came back, copied what it missed, and is in sync again.");
@@ -107,7 +118,9 @@ fn a_restarted_broker_is_explained_with_its_remaining_lag() {
     host.kill_2();
     host.fail_over();
     for number in 0..6 {
-        host.ends.extend((1..=3).map(|id| ((broker_id(id), orders(number)), if id == 2 { 60 } else { 100 })));
+        host.ends.extend(
+            (1..=3).map(|id| ((broker_id(id), orders(number)), if id == 2 { 60 } else { 100 })),
+        );
     }
     host.observer.set_broker_state(broker_id(2), BrokerState::Starting, None);
     host.observer.set_broker_state(broker_id(2), BrokerState::Running, None);
@@ -119,7 +132,10 @@ fn a_restarted_broker_is_explained_with_its_remaining_lag() {
     let steps = host.explain(ExplanationSubject::Headline);
     assert_eq!(steps[..2], ["Why is 2 not in sync in orders-0?", "Broker 2 was killed (kill −9)."]);
     let last = steps.last().expect("something is expected");
-    assert_eq!(last, "2 fetches what it lacks, 40 records now, and joins the ISR when it has caught up.");
+    assert_eq!(
+        last,
+        "2 fetches what it lacks, 40 records now, and joins the ISR when it has caught up."
+    );
 }
 
 #[test]
@@ -146,14 +162,20 @@ fn a_past_explanation_ends_where_it_did_then() {
     }
     assert_ne!(host.explain(ExplanationSubject::Headline)[0], then[0]);
     for (at_ms, steps) in [(died_ms, then), (led_ms, later)] {
-        let request =
-            ViewRequest { explain: Some(ExplanationSubject::Headline), at_ms: Some(at_ms), ..ViewRequest::default() };
+        let request = ViewRequest {
+            explain: Some(ExplanationSubject::Headline),
+            at_ms: Some(at_ms),
+            ..ViewRequest::default()
+        };
         let explanation = recorder
             .view_at(&mut host.observer, &request, at_ms)
             .and_then(|view| view.explanation)
             .expect("it was requested");
         let question = std::iter::once(explanation.question);
-        assert_eq!(question.chain(explanation.steps.into_iter().map(|step| step.text)).collect::<Vec<_>>(), steps);
+        assert_eq!(
+            question.chain(explanation.steps.into_iter().map(|step| step.text)).collect::<Vec<_>>(),
+            steps
+        );
     }
 }
 
@@ -172,8 +194,15 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
     assert_eq!(view.health.worst[0].waits_for, Some(broker_id(3)));
     let explanation = host.explain(ExplanationSubject::Partition(PartitionName::new("orders", 0)));
     assert_eq!(explanation[1], "orders-0's high watermark waits for broker 3.");
-    assert!(explanation[2].ends_with("One of these is at fault: broker 3, link 1 ⇄ 3."), "{explanation:?}");
-    assert_eq!(explanation.len(), 3, "a follower that is only slow may stay in the ISR: {explanation:?}");
+    assert!(
+        explanation[2].ends_with("One of these is at fault: broker 3, link 1 ⇄ 3."),
+        "{explanation:?}"
+    );
+    assert_eq!(
+        explanation.len(),
+        3,
+        "a follower that is only slow may stay in the ISR: {explanation:?}"
+    );
     host.stalled.clear();
     host.advance(100);
     host.report_snapshots();
@@ -198,17 +227,31 @@ fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
     host.advance(100);
     host.observer.set_faults(active_faults(&["disk full 2"], host.now_ms));
     host.advance(100);
-    host.event(broker_id(2), None, observe::EventKind::StorageFailed { reason: "no space left".into() });
-    host.observer.set_broker_state(broker_id(2), BrokerState::Crashed { message: "no space left".into() }, None);
+    host.event(
+        broker_id(2),
+        None,
+        observe::EventKind::StorageFailed { reason: "no space left".into() },
+    );
+    host.observer.set_broker_state(
+        broker_id(2),
+        BrokerState::Crashed { message: "no space left".into() },
+        None,
+    );
     host.down.push(broker_id(2));
     host.report_snapshots();
     let steps = host.explain(ExplanationSubject::Broker(broker_id(2)));
-    assert_eq!(steps[1], "Broker 2 has ended: its disk failed. The error: no space left.", "{steps:?}");
+    assert_eq!(
+        steps[1], "Broker 2 has ended: its disk failed. The error: no space left.",
+        "{steps:?}"
+    );
     assert!(steps[2].to_lowercase().contains("crashed"), "{steps:?}");
     assert!(host.view().brokers[1].cannot_start());
     for line in ["start 2", "restart 2"] {
         let (severity, text) = host.predict(line);
-        assert!(severity == CommandEffectSeverity::Notice && text.contains("disk heal 2"), "{line}: {text}");
+        assert!(
+            severity == CommandEffectSeverity::Notice && text.contains("disk heal 2"),
+            "{line}: {text}"
+        );
     }
 }
 

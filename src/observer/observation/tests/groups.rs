@@ -54,7 +54,11 @@ fn groups_are_completed_and_their_commands_predicted() {
     let expected = [("audit", "empty"), ("billing", "stable")];
     assert_eq!(values(&host), expected.map(|(name, note)| (name.to_owned(), note.to_owned())));
     for (line, severity, text) in [
-        ("group delete billing", CommandEffectSeverity::Refused, "billing has 2 members: stop its consumers first."),
+        (
+            "group delete billing",
+            CommandEffectSeverity::Refused,
+            "billing has 2 members: stop its consumers first.",
+        ),
         (
             "group delete audit",
             CommandEffectSeverity::Severe,
@@ -71,8 +75,16 @@ fn groups_are_completed_and_their_commands_predicted() {
             CommandEffectSeverity::Severe,
             "What audit has committed for 3 partitions of orders is overwritten.",
         ),
-        ("group reset audit clicks --to 0 --execute", CommandEffectSeverity::Refused, "There is no topic clicks."),
-        ("transaction abort transfers", CommandEffectSeverity::Refused, "There is no transactional id transfers."),
+        (
+            "group reset audit clicks --to 0 --execute",
+            CommandEffectSeverity::Refused,
+            "There is no topic clicks.",
+        ),
+        (
+            "transaction abort transfers",
+            CommandEffectSeverity::Refused,
+            "There is no transactional id transfers.",
+        ),
     ] {
         assert_eq!(host.predict(line), (severity, text.to_owned()), "{line}");
     }

@@ -7,8 +7,12 @@ use crate::observation::snapshot_planner::{ATTENTION_MAX, ROUND_ROBIN_PARTITIONS
 use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource as _, PartitionMetric, ReplicaListKind};
-use kafkarium_command::{Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line};
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterPredicateValueSource as _, PartitionMetric, ReplicaListKind,
+};
+use kafkarium_command::{
+    Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line,
+};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::ClassicGroupState;
@@ -17,15 +21,15 @@ use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{
-    self, BrokerEvent, BrokerSnapshot, CausalEventId, PartitionElectionReason, QuorumNodeStatus, QuorumRole as Role,
-    ReplicaRole, ReplicaStateReport, TruncationReason,
+    self, BrokerEvent, BrokerSnapshot, CausalEventId, PartitionElectionReason, QuorumNodeStatus,
+    QuorumRole as Role, ReplicaRole, ReplicaStateReport, TruncationReason,
 };
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use kafkarium_view::ledger::{AckedRecordLoss, LedgerReport};
 use kafkarium_view::{
-    BrokerState, ClusterView, CommandEffectSeverity, ExplanationSubject, HostCapabilities, LedgerView, PartitionName,
-    PartitionRowOrder, PartitionSeverity, QuorumRoleView, TimelineEventKind, TopicSort, TopicsViewRequest,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    BrokerState, ClusterView, CommandEffectSeverity, ExplanationSubject, HostCapabilities,
+    LedgerView, PartitionName, PartitionRowOrder, PartitionSeverity, QuorumRoleView,
+    TimelineEventKind, TopicSort, TopicsViewRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::collections::BTreeMap;
 use uuid::Uuid;
@@ -74,7 +78,10 @@ impl FakeHost {
             can: HostCapabilities::default(),
             quit_loses: None,
             cluster,
-            brokers: ids.iter().map(|id| (*id, 9_091 + u16::try_from(id.0).expect("small"))).collect(),
+            brokers: ids
+                .iter()
+                .map(|id| (*id, 9_091 + u16::try_from(id.0).expect("small")))
+                .collect(),
         };
         let mut image = MetadataImage { end_offset: 10, epoch: 1, ..MetadataImage::default() };
         for id in ids {
@@ -103,8 +110,11 @@ impl FakeHost {
 
     fn add_topic(&mut self, name: &str, id: u128, partitions: i32) {
         let topic = TopicId(Uuid::from_u128(id));
-        let replicas = |number: i32| (0..3).map(|index| broker_id((number + index) % 3 + 1)).collect::<Vec<_>>();
-        let states = (0..partitions).map(|number| (number, PartitionState::new(replicas(number), replicas(number))));
+        let replicas = |number: i32| {
+            (0..3).map(|index| broker_id((number + index) % 3 + 1)).collect::<Vec<_>>()
+        };
+        let states = (0..partitions)
+            .map(|number| (number, PartitionState::new(replicas(number), replicas(number))));
         let image = TopicImage { name: name.into(), id: topic, partitions: states.collect() };
         self.image.topics.insert(topic, Arc::new(image));
         self.image.topic_ids.insert(name.into(), topic);
@@ -127,12 +137,19 @@ impl FakeHost {
     /// Lets time pass.
     fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
-        self.observer.set_time(ClusterTime { at_ms: self.now_ms, wall_ms: 0, clock: ViewTimeMode::default() });
+        self.observer.set_time(ClusterTime {
+            at_ms: self.now_ms,
+            wall_ms: 0,
+            clock: ViewTimeMode::default(),
+        });
     }
 
     /// Every broker that is up reports a snapshot.
     fn report_snapshots(&mut self) {
-        for id in [broker_id(1), broker_id(2), broker_id(3)].into_iter().filter(|id| !self.down.contains(id)) {
+        for id in [broker_id(1), broker_id(2), broker_id(3)]
+            .into_iter()
+            .filter(|id| !self.down.contains(id))
+        {
             let snapshot = self.snapshot_of(id);
             self.observer.apply_snapshot(&snapshot);
         }
@@ -144,9 +161,12 @@ impl FakeHost {
 
     fn snapshot_of(&self, id: BrokerId) -> BrokerSnapshot {
         let mut replicas = Vec::new();
-        for (partition, _, state) in self.image.partitions().filter(|(_, _, state)| state.replicas.contains(&id)) {
+        for (partition, _, state) in
+            self.image.partitions().filter(|(_, _, state)| state.replicas.contains(&id))
+        {
             let leads = state.leader == Some(id);
-            let committed = state.isr.iter().map(|broker| self.end(*broker, partition)).min().unwrap_or(0);
+            let committed =
+                state.isr.iter().map(|broker| self.end(*broker, partition)).min().unwrap_or(0);
             // A follower that lags knows no high watermark beyond its log end.
             let committed = committed.min(self.end(id, partition));
             replicas.push(ReplicaStateReport {
@@ -163,7 +183,11 @@ impl FakeHost {
                 epochs: Vec::new(),
                 isr: state.isr.clone(),
                 maximal_isr: state.isr.clone(),
-                stalled_since: self.stalled.get(&partition).filter(|_| leads).map(|at| Instant::from_millis(*at)),
+                stalled_since: self
+                    .stalled
+                    .get(&partition)
+                    .filter(|_| leads)
+                    .map(|at| Instant::from_millis(*at)),
             });
         }
         let quorum = QuorumNodeStatus {
@@ -213,10 +237,20 @@ impl FakeHost {
         }
     }
 
-    fn event(&mut self, broker: BrokerId, cause: Option<CausalEventId>, kind: observe::EventKind) -> CausalEventId {
+    fn event(
+        &mut self,
+        broker: BrokerId,
+        cause: Option<CausalEventId>,
+        kind: observe::EventKind,
+    ) -> CausalEventId {
         self.seqs += 1;
         let id = CausalEventId { broker, seq: self.seqs };
-        self.observer.apply_event(&BrokerEvent { id, cause, at: Instant::from_millis(self.now_ms), kind });
+        self.observer.apply_event(&BrokerEvent {
+            id,
+            cause,
+            at: Instant::from_millis(self.now_ms),
+            kind,
+        });
         id
     }
 
@@ -235,16 +269,23 @@ impl FakeHost {
         let fenced = self.event(
             broker_id(1),
             None,
-            observe::EventKind::BrokerFenced { broker: broker_id(2), reason: observe::FencingReason::SessionExpired },
+            observe::EventKind::BrokerFenced {
+                broker: broker_id(2),
+                reason: observe::FencingReason::SessionExpired,
+            },
         );
-        let all: Vec<(PartitionId, bool)> =
-            self.image.partitions().map(|(id, _, state)| (id, state.leader == Some(broker_id(2)))).collect();
+        let all: Vec<(PartitionId, bool)> = self
+            .image
+            .partitions()
+            .map(|(id, _, state)| (id, state.leader == Some(broker_id(2))))
+            .collect();
         // One step of the controller, partition by partition: each event names the previous one as its cause, as brokers do.
         let mut cause = fenced;
         for (id, was_led) in all {
             if was_led {
                 let isr = [broker_id(1), broker_id(3)];
-                let leader = *isr.iter().max_by_key(|broker| self.end(**broker, id)).expect("two are left");
+                let leader =
+                    *isr.iter().max_by_key(|broker| self.end(**broker, id)).expect("two are left");
                 self.change(id, |state| {
                     state.leader = Some(leader);
                     state.leader_epoch += 1;
@@ -252,12 +293,22 @@ impl FakeHost {
                 let leader_epoch = self.image.partition(id).expect("it is there").leader_epoch;
                 let leader = Some(leader);
                 let reason = PartitionElectionReason::InSync;
-                let elected = observe::EventKind::LeaderElected { partition: id, leader, leader_epoch, reason };
+                let elected = observe::EventKind::LeaderElected {
+                    partition: id,
+                    leader,
+                    leader_epoch,
+                    reason,
+                };
                 cause = self.event(broker_id(1), Some(cause), elected);
             }
             self.change(id, |state| state.isr.retain(|broker| *broker != broker_id(2)));
             let isr = self.image.partition(id).expect("it is there").isr.clone();
-            let changed = observe::EventKind::IsrChanged { partition: id, isr, elr: Vec::new(), shrunk: true };
+            let changed = observe::EventKind::IsrChanged {
+                partition: id,
+                isr,
+                elr: Vec::new(),
+                shrunk: true,
+            };
             cause = self.event(broker_id(1), Some(cause), changed);
         }
         self.report_snapshots();
@@ -268,13 +319,15 @@ impl FakeHost {
     }
 
     fn predict(&self, line: &str) -> (CommandEffectSeverity, String) {
-        let reported = self.observer.predict_effect(&parse_line(line).expect("a line of the language"));
+        let reported =
+            self.observer.predict_effect(&parse_line(line).expect("a line of the language"));
         reported.map(|reported| (reported.severity, reported.text)).expect("a prediction")
     }
 
     fn explain(&mut self, about: ExplanationSubject) -> Vec<String> {
         let request = ViewRequest { explain: Some(about), ..ViewRequest::default() };
-        let explanation = self.observer.view(&request).explanation.expect("there is an explanation");
+        let explanation =
+            self.observer.view(&request).explanation.expect("there is an explanation");
         let question = std::iter::once(explanation.question);
         question.chain(explanation.steps.into_iter().map(|step| step.text)).collect()
     }
@@ -309,8 +362,13 @@ fn a_healthy_cluster_is_shown_as_such() {
     let view = host.view();
     assert_eq!((view.totals.partitions, view.totals.all_in_sync), (6, 6));
     assert_eq!(view.totals.records_in_per_s, 600);
-    assert_eq!((view.totals.bytes_in_per_s, view.totals.bytes_out_per_s), (Some(30_000), Some(60_000)));
-    assert!(view.brokers.iter().all(|card| card.state == BrokerState::Running && card.leaders == 2));
+    assert_eq!(
+        (view.totals.bytes_in_per_s, view.totals.bytes_out_per_s),
+        (Some(30_000), Some(60_000))
+    );
+    assert!(
+        view.brokers.iter().all(|card| card.state == BrokerState::Running && card.leaders == 2)
+    );
     assert_eq!(view.brokers[0].quorum, QuorumRoleView::Controller);
     assert_eq!(view.health.no_controller_since_ms, None);
     let row = &view.rows.rows[0];
@@ -326,12 +384,18 @@ fn a_silent_broker_is_fenced_at_the_session_end_that_the_controller_reports() {
     let mut host = FakeHost::new(6);
     host.kill_2();
     let ends_at = Instant::from_millis(host.now_ms + 250);
-    let reported = BrokerSnapshot { sessions: vec![(broker_id(2), ends_at)], ..host.snapshot_of(broker_id(1)) };
+    let reported = BrokerSnapshot {
+        sessions: vec![(broker_id(2), ends_at)],
+        ..host.snapshot_of(broker_id(1))
+    };
     host.observer.apply_snapshot(&reported);
     let now_ms = host.now_ms;
     let view = host.view();
     let card = &view.brokers[1];
-    assert_eq!((card.fenced_at_ms, card.last_heartbeat_ms), (Some(now_ms + 250), Some(now_ms - 350)));
+    assert_eq!(
+        (card.fenced_at_ms, card.last_heartbeat_ms),
+        (Some(now_ms + 250), Some(now_ms - 350))
+    );
 }
 
 #[test]
@@ -341,9 +405,14 @@ fn between_a_death_and_the_fence_its_partitions_have_no_leader_and_then_they_do(
     let view = host.view();
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (2, 0));
     let death = view.health.last_outage.expect("2 died");
-    assert_eq!((death.broker, death.elected, death.fence_at_ms), (broker_id(2), 0, Some(host.now_ms + 600)));
+    assert_eq!(
+        (death.broker, death.elected, death.fence_at_ms),
+        (broker_id(2), 0, Some(host.now_ms + 600))
+    );
     assert!(
-        view.rows.rows[..2].iter().all(|row| row.severity == PartitionSeverity::NoLeader && row.reason == "2 is down")
+        view.rows.rows[..2]
+            .iter()
+            .all(|row| row.severity == PartitionSeverity::NoLeader && row.reason == "2 is down")
     );
     assert_eq!(view.brokers[1].leaders, 0);
 
@@ -353,11 +422,20 @@ fn between_a_death_and_the_fence_its_partitions_have_no_leader_and_then_they_do(
     let death = view.health.last_outage.expect("2 is still dead");
     assert_eq!((death.elected, death.took_ms, death.fence_at_ms), (2, 600, None));
     let texts: Vec<String> = view.timeline.events.iter().map(|event| event.text.clone()).collect();
-    for expected in ["kill −9 broker 2", "fenced 2", "2 partitions have new leaders", "ISR of 6 partitions shrank"] {
+    for expected in [
+        "kill −9 broker 2",
+        "fenced 2",
+        "2 partitions have new leaders",
+        "ISR of 6 partitions shrank",
+    ] {
         assert!(texts.iter().any(|text| text == expected), "{expected} is not among {texts:?}");
     }
     let row = &view.rows.rows[0];
-    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is still assigned");
+    let dead = row
+        .replicas
+        .iter()
+        .find(|replica| replica.broker == broker_id(2))
+        .expect("it is still assigned");
     assert_eq!((dead.role, dead.in_isr), (kafkarium_view::ReplicaSyncStatus::Dead, false));
 }
 
@@ -374,7 +452,10 @@ fn a_death_is_the_cause_of_the_new_leaders() {
         "{explanation:?}"
     );
     assert_eq!(explanation.len(), 5);
-    assert_eq!(explanation[4], "2 joins the ISR when it is started and has fetched what it missed.");
+    assert_eq!(
+        explanation[4],
+        "2 joins the ISR when it is started and has fetched what it missed."
+    );
     assert_eq!(host.explain(ExplanationSubject::Headline)[0], "Why is broker 2 down?");
 }
 
@@ -425,16 +506,31 @@ fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
     );
     assert!(view.health.last_outage.as_ref().is_some_and(|death| death.back_at_ms.is_some()));
     let bar = |view: &ClusterView| {
-        let row = view.rows.rows.iter().find(|row| row.name.partition == 1).expect("it is in view").clone();
-        row.replicas.into_iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned")
+        let row = view
+            .rows
+            .rows
+            .iter()
+            .find(|row| row.name.partition == 1)
+            .expect("it is in view")
+            .clone();
+        row.replicas
+            .into_iter()
+            .find(|replica| replica.broker == broker_id(2))
+            .expect("it is assigned")
     };
     // Only a log that grows proves that it reaches its leader.
-    assert_eq!((bar(&view).role, bar(&view).behind), (kafkarium_view::ReplicaSyncStatus::OutOfSync, 50));
+    assert_eq!(
+        (bar(&view).role, bar(&view).behind),
+        (kafkarium_view::ReplicaSyncStatus::OutOfSync, 50)
+    );
     host.ends.insert((broker_id(2), orders(1)), 20);
     host.advance(100);
     host.report_snapshots();
     let view = host.view();
-    assert_eq!((bar(&view).role, bar(&view).behind), (kafkarium_view::ReplicaSyncStatus::CatchingUp, 30));
+    assert_eq!(
+        (bar(&view).role, bar(&view).behind),
+        (kafkarium_view::ReplicaSyncStatus::CatchingUp, 30)
+    );
 
     for number in 0..6 {
         host.ends.insert((broker_id(2), orders(number)), 50);
@@ -445,8 +541,16 @@ fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
     host.report_snapshots();
     let view = host.view();
     assert!(view.health.catching_up.is_empty());
-    assert_eq!((view.totals.all_in_sync, bar(&view).role), (6, kafkarium_view::ReplicaSyncStatus::InSync));
-    let died = view.timeline.events.iter().find(|event| event.text == "kill −9 broker 2").expect("it is kept");
+    assert_eq!(
+        (view.totals.all_in_sync, bar(&view).role),
+        (6, kafkarium_view::ReplicaSyncStatus::InSync)
+    );
+    let died = view
+        .timeline
+        .events
+        .iter()
+        .find(|event| event.text == "kill −9 broker 2")
+        .expect("it is kept");
     assert!(!died.ongoing && died.until_ms.is_some());
 }
 
@@ -478,10 +582,14 @@ fn the_last_complete_copy_is_marked_and_waited_for() {
         (row.name.partition, row.severity, row.reason.as_str()),
         (1, PartitionSeverity::NoLeader, "waits for 2")
     );
-    let last = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
+    let last =
+        row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
     assert_eq!(last.role, kafkarium_view::ReplicaSyncStatus::LastComplete);
     let worst = &view.health.worst[0];
-    assert_eq!((worst.severity, worst.waits_for), (PartitionSeverity::NoLeader, Some(broker_id(2))));
+    assert_eq!(
+        (worst.severity, worst.waits_for),
+        (PartitionSeverity::NoLeader, Some(broker_id(2)))
+    );
     assert!(host.explain(ExplanationSubject::Headline).last().is_some_and(|text| !text.is_empty()));
 }
 
@@ -496,16 +604,22 @@ fn records_that_an_old_leader_alone_has_are_to_be_cut() {
     host.report_snapshots();
     host.kill_2();
     host.fail_over();
-    let leader = host.image.partition(orders(1)).and_then(|state| state.leader).expect("it has one");
-    let began =
-        observe::EventKind::BecameLeader { partition: orders(1), leader_epoch: 1, log_end: 100, high_watermark: 100 };
+    let leader =
+        host.image.partition(orders(1)).and_then(|state| state.leader).expect("it has one");
+    let began = observe::EventKind::BecameLeader {
+        partition: orders(1),
+        leader_epoch: 1,
+        log_end: 100,
+        high_watermark: 100,
+    };
     host.event(leader, None, began);
     host.ends.extend([((broker_id(1), orders(1)), 130), ((broker_id(3), orders(1)), 130)]);
     host.advance(100);
     host.report_snapshots();
     let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 1).expect("it is in view");
-    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
+    let dead =
+        row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
     assert_eq!((dead.to_truncate, dead.behind, dead.log_end), (14, 30, Some(114)));
 }
 
@@ -526,7 +640,8 @@ fn a_power_loss_shows_what_is_left_in_the_store() {
     host.observer.apply_stored_log_offsets(broker_id(2), &[left]);
     let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
-    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
+    let dead =
+        row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
     assert_eq!((dead.log_start, dead.log_end), (3, Some(60)));
     assert_eq!(view.brokers[1].cause, "power loss");
     // An earlier snapshot of it is still in flight, and does not count.
@@ -541,12 +656,18 @@ fn an_unreported_replica_of_a_dead_broker_is_read_from_its_store() {
     host.down.push(broker_id(2));
     host.report_snapshots();
     host.observer.set_broker_state(broker_id(2), BrokerState::Killed, None);
-    let left =
-        StoreLogSummary { log: LogId(1), partition: orders(0), topic: "orders".into(), start_offset: 0, end_offset: 1 };
+    let left = StoreLogSummary {
+        log: LogId(1),
+        partition: orders(0),
+        topic: "orders".into(),
+        start_offset: 0,
+        end_offset: 1,
+    };
     host.observer.apply_stored_log_offsets(broker_id(2), &[left]);
     let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
-    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
+    let dead =
+        row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
     assert_eq!(dead.log_end, Some(1));
 }
 
@@ -562,13 +683,20 @@ fn the_time_without_a_controller_is_shown() {
     host.report_snapshots();
     let view = host.view();
     assert_eq!(view.health.no_controller_since_ms, Some(since));
-    assert_eq!(view.health.last_outage.and_then(|death| death.fence_at_ms), None, "there is no controller to fence it");
+    assert_eq!(
+        view.health.last_outage.and_then(|death| death.fence_at_ms),
+        None,
+        "there is no controller to fence it"
+    );
     assert_eq!(host.explain(ExplanationSubject::Headline)[1], "Broker 1 was killed (kill −9).");
     host.controller = broker_id(3);
     host.advance(100);
     host.report_snapshots();
     let view = host.view();
-    assert_eq!((view.health.no_controller_since_ms, view.brokers[2].quorum), (None, QuorumRoleView::Controller));
+    assert_eq!(
+        (view.health.no_controller_since_ms, view.brokers[2].quorum),
+        (None, QuorumRoleView::Controller)
+    );
 }
 
 #[test]
@@ -583,16 +711,28 @@ fn predicates_use_only_known_values() {
         observer.replica_list(ReplicaListKind::Isr, &named("orders-0")),
         Some(vec![broker_id(1), broker_id(2), broker_id(3)])
     );
-    assert_eq!(observer.partition_metric(PartitionMetric::LeaderEpoch, &named("orders-0"), None), Some(0));
-    assert_eq!(observer.partition_metric(PartitionMetric::LogEndOffset, &named("orders-1"), None), None);
     assert_eq!(
-        (observer.cluster_metric(ClusterMetric::Alive), observer.cluster_metric(ClusterMetric::Leaderless)),
+        observer.partition_metric(PartitionMetric::LeaderEpoch, &named("orders-0"), None),
+        Some(0)
+    );
+    assert_eq!(
+        observer.partition_metric(PartitionMetric::LogEndOffset, &named("orders-1"), None),
+        None
+    );
+    assert_eq!(
+        (
+            observer.cluster_metric(ClusterMetric::Alive),
+            observer.cluster_metric(ClusterMetric::Leaderless)
+        ),
         (Some(2), Some(1))
     );
     assert_eq!(observer.cluster_metric(ClusterMetric::Lost), None, "there is no ledger");
     assert_eq!(observer.resolve_brokers(&BrokerSelector::Killed), Ok(vec![broker_id(2)]));
     assert_eq!(observer.resolve_brokers(&BrokerSelector::Controller), Ok(vec![broker_id(1)]));
-    assert_eq!(observer.resolve_brokers(&BrokerSelector::LeaderOf(named("orders-0"))), Ok(vec![broker_id(1)]));
+    assert_eq!(
+        observer.resolve_brokers(&BrokerSelector::LeaderOf(named("orders-0"))),
+        Ok(vec![broker_id(1)])
+    );
     assert!(
         observer
             .resolve_brokers(&BrokerSelector::LeaderOf(named("orders-1")))
@@ -604,13 +744,19 @@ fn predicates_use_only_known_values() {
 #[test]
 fn effects_are_predicted_before_a_command_runs() {
     let mut host = FakeHost::new(6);
-    assert_eq!(host.predict("kill 3"), (CommandEffectSeverity::Notice, "2 partitions get new leaders.".into()));
+    assert_eq!(
+        host.predict("kill 3"),
+        (CommandEffectSeverity::Notice, "2 partitions get new leaders.".into())
+    );
     assert!(host.predict("kill 1").1.contains("The controller moves."));
     let (severity, text) = host.predict("kill 1 2");
     assert_eq!(severity, CommandEffectSeverity::Severe);
     assert!(text.starts_with("Leaves 1 of 3 voters: no controller."), "{text}");
     assert_eq!(host.predict("start 1").0, CommandEffectSeverity::Refused);
-    assert_eq!(host.predict("kill 7"), (CommandEffectSeverity::Refused, "There is no broker 7.".into()));
+    assert_eq!(
+        host.predict("kill 7"),
+        (CommandEffectSeverity::Refused, "There is no broker 7.".into())
+    );
     assert_eq!(
         host.predict("topic create orders"),
         (CommandEffectSeverity::Refused, "There is a topic orders already.".into())
@@ -621,11 +767,20 @@ fn effects_are_predicted_before_a_command_runs() {
     assert!(host.observer.predict_effect(&parse_line("pause").expect("a line")).is_none());
     host.kill_2();
     host.fail_over();
-    assert_eq!(host.predict("kill 2"), (CommandEffectSeverity::Refused, "Broker 2 is dead already.".into()));
+    assert_eq!(
+        host.predict("kill 2"),
+        (CommandEffectSeverity::Refused, "Broker 2 is dead already.".into())
+    );
     let (severity, text) = host.predict("kill 3");
     assert_eq!(severity, CommandEffectSeverity::Severe);
-    assert!(text.starts_with("Leaves 1 of 3 voters: no controller.") && !text.contains("new leader"), "{text}");
-    assert_eq!(host.predict("heal"), (CommandEffectSeverity::Harmless, "There is nothing to heal.".into()));
+    assert!(
+        text.starts_with("Leaves 1 of 3 voters: no controller.") && !text.contains("new leader"),
+        "{text}"
+    );
+    assert_eq!(
+        host.predict("heal"),
+        (CommandEffectSeverity::Harmless, "There is nothing to heal.".into())
+    );
 }
 
 #[test]
@@ -634,14 +789,24 @@ fn completions_show_the_state_of_each_name() {
     host.add_topic("payments", 200, 2);
     host.report_snapshots();
     host.kill_2();
-    let notes: Vec<String> = host.observer.broker_candidates().into_iter().map(|value| value.note).collect();
+    let notes: Vec<String> =
+        host.observer.broker_candidates().into_iter().map(|value| value.note).collect();
     assert_eq!(notes, ["controller, leads 2", "killed", "leads 1"]);
     let texts = |values: Vec<kafkarium_command::CompletionCandidate>| {
         values.into_iter().map(|value| value.text).collect::<Vec<_>>()
     };
-    assert_eq!(texts(kafkarium_command::CommandCompletionSource::topic_candidates(&host.observer, "pa")), ["payments"]);
-    assert_eq!(texts(host.observer.partition_candidates("payments-")), ["payments-0", "payments-1"]);
-    assert!(texts(host.observer.setting_candidates("min.insync")).contains(&"min.insync.replicas".to_owned()));
+    assert_eq!(
+        texts(kafkarium_command::CommandCompletionSource::topic_candidates(&host.observer, "pa")),
+        ["payments"]
+    );
+    assert_eq!(
+        texts(host.observer.partition_candidates("payments-")),
+        ["payments-0", "payments-1"]
+    );
+    assert!(
+        texts(host.observer.setting_candidates("min.insync"))
+            .contains(&"min.insync.replicas".to_owned())
+    );
     let found = host.observer.topic_summaries("ent", 10);
     assert_eq!((found.len(), found[0].partitions, found[0].replicas), (1, 2, 3));
 }
@@ -660,7 +825,11 @@ fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
         last_offset: 4,
         acks: Acks::Leader,
     };
-    host.observer.set_ledger_report(Some(LedgerReport { counts, lost: Some(loss), ..LedgerReport::default() }));
+    host.observer.set_ledger_report(Some(LedgerReport {
+        counts,
+        lost: Some(loss),
+        ..LedgerReport::default()
+    }));
     let view = host.view();
     let lost = view.health.lost.expect("two are lost");
     assert_eq!(
@@ -672,7 +841,10 @@ fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
     host.observer.record_event_gap();
     host.advance(1_000);
     host.observer.record_event_gap();
-    assert_eq!(host.view().ledger.and_then(|ledger| ledger.unknown_since_ms), Some(host.now_ms - 1_000));
+    assert_eq!(
+        host.view().ledger.and_then(|ledger| ledger.unknown_since_ms),
+        Some(host.now_ms - 1_000)
+    );
     assert_eq!(host.observer.cluster_metric(ClusterMetric::Lost), None);
 }
 
@@ -684,18 +856,35 @@ fn rows_can_be_filtered_sorted_and_selected() {
     host.change(orders(5), |state| state.isr.retain(|broker| *broker != broker_id(1)));
     host.advance(100);
     host.report_snapshots();
-    let names = |view: &ClusterView| view.rows.rows.iter().map(|row| row.name.to_string()).collect::<Vec<_>>();
+    let names = |view: &ClusterView| {
+        view.rows.rows.iter().map(|row| row.name.to_string()).collect::<Vec<_>>()
+    };
     let request = ViewRequest { filter: "PAY".into(), ..ViewRequest::default() };
     let view = host.observer.view(&request);
-    assert_eq!((view.rows.total, view.totals.partitions, names(&view)[0].as_str()), (4, 10, "Payments-0"));
-    let request = ViewRequest { filter: "!pay".into(), first_row: 4, row_count: 1, ..ViewRequest::default() };
-    let view = host.observer.view(&request);
-    assert_eq!((view.rows.total, names(&view)), (6, vec!["orders-3".to_owned()]), "orders-5 comes first");
-    let selected = Some(PartitionName::new("orders", 3));
+    assert_eq!(
+        (view.rows.total, view.totals.partitions, names(&view)[0].as_str()),
+        (4, 10, "Payments-0")
+    );
     let request =
-        ViewRequest { sort: PartitionRowOrder::RecordsBehind, row_count: 2, selected, ..ViewRequest::default() };
+        ViewRequest { filter: "!pay".into(), first_row: 4, row_count: 1, ..ViewRequest::default() };
     let view = host.observer.view(&request);
-    assert_eq!((names(&view), view.rows.selected_index), (vec!["orders-5".to_owned(), "orders-3".to_owned()], Some(1)));
+    assert_eq!(
+        (view.rows.total, names(&view)),
+        (6, vec!["orders-3".to_owned()]),
+        "orders-5 comes first"
+    );
+    let selected = Some(PartitionName::new("orders", 3));
+    let request = ViewRequest {
+        sort: PartitionRowOrder::RecordsBehind,
+        row_count: 2,
+        selected,
+        ..ViewRequest::default()
+    };
+    let view = host.observer.view(&request);
+    assert_eq!(
+        (names(&view), view.rows.selected_index),
+        (vec!["orders-5".to_owned(), "orders-3".to_owned()], Some(1))
+    );
     let topic = host.image.topic_ids.remove("orders").expect("it is there");
     host.image.topics.remove(&topic);
     host.image.end_offset += 1;
@@ -732,9 +921,14 @@ fn a_view_touches_only_the_rows_in_its_window() {
     }
     assert!(host.observer.partitions.rows_touched - before <= 4 * 40);
     assert_eq!(host.view().health.last_outage.map(|death| death.elected), Some(3_333));
-    let scope = host.observer.next_snapshot_scope(broker_id(1)).partitions.expect("not everything at once");
-    assert!(scope.len() <= ROUND_ROBIN_PARTITIONS + ATTENTION_MAX + 64 && scope.len() >= ROUND_ROBIN_PARTITIONS);
-    let after = host.observer.next_snapshot_scope(broker_id(1)).partitions.expect("not everything at once");
+    let scope =
+        host.observer.next_snapshot_scope(broker_id(1)).partitions.expect("not everything at once");
+    assert!(
+        scope.len() <= ROUND_ROBIN_PARTITIONS + ATTENTION_MAX + 64
+            && scope.len() >= ROUND_ROBIN_PARTITIONS
+    );
+    let after =
+        host.observer.next_snapshot_scope(broker_id(1)).partitions.expect("not everything at once");
     assert_ne!(scope, after, "the others get their turn");
 }
 
@@ -745,8 +939,12 @@ fn elections_that_are_never_committed_are_forgotten() {
     let committed = host.view().rows.rows;
     let reason = PartitionElectionReason::InSync;
     for number in 0..3 {
-        let reported =
-            observe::EventKind::LeaderElected { partition: orders(number), leader: None, leader_epoch: 7, reason };
+        let reported = observe::EventKind::LeaderElected {
+            partition: orders(number),
+            leader: None,
+            leader_epoch: 7,
+            reason,
+        };
         host.event(broker_id(2), None, reported);
     }
     host.report_snapshots();
@@ -762,6 +960,7 @@ fn elections_that_are_never_committed_are_forgotten() {
     // The next committed election has a lower epoch than the reported one, and counts.
     host.change(orders(0), |state| (state.leader, state.leader_epoch) = (Some(broker_id(2)), 1));
     host.report_snapshots();
-    let row = host.view().rows.rows.into_iter().find(|row| row.name == PartitionName::new("orders", 0));
+    let row =
+        host.view().rows.rows.into_iter().find(|row| row.name == PartitionName::new("orders", 0));
     assert_eq!(row.map(|row| (row.leader, row.leader_epoch)), Some((Some(broker_id(2)), 1)));
 }

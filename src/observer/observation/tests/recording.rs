@@ -16,13 +16,18 @@ struct RecordedHost {
 
 impl RecordedHost {
     fn new(partitions: i32, limits: RecordingLimits) -> RecordedHost {
-        RecordedHost { host: FakeHost::new(partitions), recorder: ClusterStateRecorder::new(limits) }
+        RecordedHost {
+            host: FakeHost::new(partitions),
+            recorder: ClusterStateRecorder::new(limits),
+        }
     }
 
     /// Lets time pass with writes to the first `busy` partitions. Then every broker reports, and the state is recorded.
     fn advance(&mut self, ms: u64, busy: i32) {
         self.host.advance(ms);
-        for id in (1..=3).map(broker_id).filter(|id| !self.host.down.contains(id)).collect::<Vec<_>>() {
+        for id in
+            (1..=3).map(broker_id).filter(|id| !self.host.down.contains(id)).collect::<Vec<_>>()
+        {
             for number in 0..busy {
                 *self.host.ends.entry((id, orders(number))).or_default() += 10;
             }
@@ -33,7 +38,9 @@ impl RecordedHost {
 
     fn view_at(&mut self, at_ms: u64, request: ViewRequest) -> ClusterView {
         let request = ViewRequest { at_ms: Some(at_ms), ..request };
-        self.recorder.view_at(&mut self.host.observer, &request, at_ms).expect("something is recorded")
+        self.recorder
+            .view_at(&mut self.host.observer, &request, at_ms)
+            .expect("something is recorded")
     }
 }
 
@@ -52,14 +59,19 @@ fn a_past_view_is_unchanged_by_later_events() {
     let killed = recorded.host.kill_2();
     recorded.advance(50, 3);
     let dying = (recorded.host.now_ms, recorded.host.view());
-    let explanation = ViewRequest { explain: Some(ExplanationSubject::Headline), ..ViewRequest::default() };
+    let explanation =
+        ViewRequest { explain: Some(ExplanationSubject::Headline), ..ViewRequest::default() };
     let explained = recorded.host.observer.view(&explanation);
     recorded.host.fail_over();
     (0..40).for_each(|_| recorded.advance(250, 6));
     let after = recorded.host.view();
     assert!(killed.seq > 0 && before.1 != dying.1 && dying.1 != after);
 
-    assert_eq!(without_times(recorded.view_at(before.0, ViewRequest::default())), without_times(before.1), "2 lives");
+    assert_eq!(
+        without_times(recorded.view_at(before.0, ViewRequest::default())),
+        without_times(before.1),
+        "2 lives"
+    );
     assert_eq!(
         without_times(recorded.view_at(dying.0, ViewRequest::default())),
         without_times(dying.1),
@@ -71,7 +83,10 @@ fn a_past_view_is_unchanged_by_later_events() {
         "the chain of causes as it was, what was to come included"
     );
     let behind_ms = after.at_ms - before.0;
-    assert_eq!(recorded.view_at(before.0 + 49, ViewRequest::default()).clock, ViewTimeMode::Rewound { behind_ms });
+    assert_eq!(
+        recorded.view_at(before.0 + 49, ViewRequest::default()).clock,
+        ViewTimeMode::Rewound { behind_ms }
+    );
     assert_eq!(recorded.host.view(), after, "the present is as it was");
 }
 
@@ -129,7 +144,11 @@ fn a_past_view_shows_events_as_they_were_then() {
     let now_ms = recorded.host.now_ms;
     let whole_axis = ViewRequest { end_ms: Some(now_ms), ..ViewRequest::default() };
     let then = recorded.view_at(during_ms, whole_axis);
-    assert_eq!((then.at_ms, then.timeline.end_ms), (during_ms, now_ms), "the axis may end later than what is viewed");
+    assert_eq!(
+        (then.at_ms, then.timeline.end_ms),
+        (during_ms, now_ms),
+        "the axis may end later than what is viewed"
+    );
     let all = [("link 1 ⇄ 3 cut".to_owned(), false), ("link 2 ⇄ 3 cut".to_owned(), true)];
     assert_eq!(events(then), all);
 }
@@ -168,14 +187,27 @@ fn navigation_goes_from_frame_to_frame_and_from_event_to_event() {
     let (event_id, at_ms) = now.event_before.expect("a death");
     assert_eq!(at_ms, killed_ms, "the first frame that shows it");
     let view = recorded.view_at(at_ms, ViewRequest::default());
-    assert!(view.timeline.events.iter().any(|event| event.id == event_id && event.text == "kill −9 broker 2"));
+    assert!(
+        view.timeline
+            .events
+            .iter()
+            .any(|event| event.id == event_id && event.text == "kill −9 broker 2")
+    );
     let there = view.recorded.expect("it records");
-    assert_eq!((there.previous_ms, there.event_before), (Some(calm_ms), None), "what was before it began is not in it");
+    assert_eq!(
+        (there.previous_ms, there.event_before),
+        (Some(calm_ms), None),
+        "what was before it began is not in it"
+    );
     let calm = recorded.view_at(calm_ms, ViewRequest::default()).recorded.expect("it records");
     assert_eq!((calm.next_ms, calm.event_after), (Some(killed_ms), Some((event_id, killed_ms))));
     let oldest = recorded.view_at(0, ViewRequest::default());
     let recorded = oldest.recorded.expect("it records");
-    assert_eq!((oldest.at_ms, recorded.previous_ms), (recorded.first_ms, None), "nothing is older than the oldest");
+    assert_eq!(
+        (oldest.at_ms, recorded.previous_ms),
+        (recorded.first_ms, None),
+        "nothing is older than the oldest"
+    );
 }
 
 #[test]
@@ -190,9 +222,14 @@ fn a_recording_is_bounded_and_drops_old_detail_first() {
     assert!(recorded.recorder.len() <= 100);
     let oldest = recorded.view_at(0, ViewRequest::default());
     assert!(oldest.at_ms < killed_ms, "fifty seconds are still there, with less detail");
-    assert_eq!(recorded.view_at(killed_ms, ViewRequest::default()).at_ms, killed_ms, "the frame of an event stays");
+    assert_eq!(
+        recorded.view_at(killed_ms, ViewRequest::default()).at_ms,
+        killed_ms,
+        "the frame of an event stays"
+    );
     let newest = recorded.recorder.range_until_now().expect("it records");
-    let last = recorded.view_at(newest.last_ms, ViewRequest::default()).recorded.expect("it records");
+    let last =
+        recorded.view_at(newest.last_ms, ViewRequest::default()).recorded.expect("it records");
     assert_eq!(last.previous_ms, Some(newest.last_ms - 250), "what is young has all its detail");
     (0..60).for_each(|_| recorded.advance(1_000, 6));
     let oldest = recorded.view_at(0, ViewRequest::default()).at_ms;
@@ -203,7 +240,10 @@ fn a_recording_is_bounded_and_drops_old_detail_first() {
     assert!(small.recorder.memory_bytes() <= 2 << 20 && small.recorder.len() > 1);
     let mut tiny = RecordedHost::new(200, RecordingLimits { bytes: 1_000, ..few });
     tiny.advance(250, 200);
-    assert!(tiny.recorder.is_empty() && tiny.recorder.memory_bytes() == 0, "what is too large to keep is not");
+    assert!(
+        tiny.recorder.is_empty() && tiny.recorder.memory_bytes() == 0,
+        "what is too large to keep is not"
+    );
 }
 
 #[test]
@@ -217,7 +257,11 @@ fn old_frames_are_retained_once_a_second_and_at_every_event() {
     // A minute with four states a second, twenty seconds with one, and those of the death.
     let count = recorded.recorder.len();
     assert!((255..=270).contains(&count), "{count} of 322");
-    assert_eq!(recorded.view_at(killed_ms, ViewRequest::default()).at_ms, killed_ms, "the frame of an event stays");
+    assert_eq!(
+        recorded.view_at(killed_ms, ViewRequest::default()).at_ms,
+        killed_ms,
+        "the frame of an event stays"
+    );
     let first = recorded.view_at(0, ViewRequest::default()).recorded.expect("it records");
     assert_eq!(first.next_ms, Some(first.first_ms + OLD_FRAME_INTERVAL_MS));
 }
@@ -237,7 +281,8 @@ fn failover() -> RecordedHost {
 fn a_file_shows_every_moment_as_the_recording_does() {
     let mut recorded = failover();
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
-    let (mut recorder, mut present) = ClusterStateRecording::from_reader(&file[..]).expect("read").into_parts();
+    let (mut recorder, mut present) =
+        ClusterStateRecording::from_reader(&file[..]).expect("read").into_parts();
     assert_eq!(recorder.len(), recorded.recorder.len());
     let topics = TopicsViewRequest {
         sort: TopicSort::default(),
@@ -251,8 +296,16 @@ fn a_file_shows_every_moment_as_the_recording_does() {
     };
     let partition = PartitionName::new("orders", 1);
     let requests = [
-        ViewRequest { explain: Some(ExplanationSubject::Headline), quorum: true, ..ViewRequest::default() },
-        ViewRequest { topics: Some(topics), groups: Some(GroupsViewParameters::default()), ..ViewRequest::default() },
+        ViewRequest {
+            explain: Some(ExplanationSubject::Headline),
+            quorum: true,
+            ..ViewRequest::default()
+        },
+        ViewRequest {
+            topics: Some(topics),
+            groups: Some(GroupsViewParameters::default()),
+            ..ViewRequest::default()
+        },
         ViewRequest {
             filter: "-1".into(),
             sort: PartitionRowOrder::Rate,
@@ -274,14 +327,18 @@ fn a_file_shows_every_moment_as_the_recording_does() {
 fn what_frames_share_is_in_a_file_once() {
     let mut recorded = RecordedHost::new(300, LIMITS);
     let size = |recorded: &RecordedHost| {
-        let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
+        let file =
+            recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
         file.len()
     };
     (0..20).for_each(|_| recorded.advance(250, 0));
     let before = size(&recorded);
     (0..40).for_each(|_| recorded.advance(250, 0));
     let frame_bytes = (size(&recorded) - before) / 40;
-    assert!(frame_bytes < 2_000, "{frame_bytes} bytes for another frame of 300 idle partitions, after {before}");
+    assert!(
+        frame_bytes < 2_000,
+        "{frame_bytes} bytes for another frame of 300 idle partitions, after {before}"
+    );
 }
 
 #[test]
@@ -289,15 +346,21 @@ fn what_frames_share_is_in_a_file_once() {
 fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason() {
     let recorded = failover();
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
-    let refused = |bytes: &[u8]| ClusterStateRecording::from_reader(bytes).expect_err("it cannot be shown");
+    let refused =
+        |bytes: &[u8]| ClusterStateRecording::from_reader(bytes).expect_err("it cannot be shown");
     for end in [1, 7, 8, 9, 60, file.len() / 2, file.len() - 1] {
-        assert!(matches!(refused(&file[..end]), RecordingFileError::Truncated), "{end}: {}", refused(&file[..end]));
+        assert!(
+            matches!(refused(&file[..end]), RecordingFileError::Truncated),
+            "{end}: {}",
+            refused(&file[..end])
+        );
     }
     for index in (8..file.len()).step_by(file.len() / 200) {
         let mut damaged = file.clone();
         damaged[index] ^= 0x10;
         // Some bits of the compressed data have no effect.
-        let decodes_the_same = || zstd::decode_all(&damaged[8..]).ok() == zstd::decode_all(&file[8..]).ok();
+        let decodes_the_same =
+            || zstd::decode_all(&damaged[8..]).ok() == zstd::decode_all(&file[8..]).ok();
         assert!(
             ClusterStateRecording::from_reader(&damaged[..]).is_err() || decodes_the_same(),
             "a bit of byte {index} is another one"
@@ -306,7 +369,9 @@ fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason
     assert!(matches!(refused(&[&file[..], b"more"].concat()), RecordingFileError::Damaged(_)));
     let mut newer = file.clone();
     newer[7] = VERSION + 1;
-    assert!(matches!(refused(&newer), RecordingFileError::NewerFormat(version) if version == VERSION + 1));
+    assert!(
+        matches!(refused(&newer), RecordingFileError::NewerFormat(version) if version == VERSION + 1)
+    );
     let as_text = String::from_utf8_lossy(&file).replace("\r\n", "\n");
     assert!(matches!(refused(as_text.as_bytes()), RecordingFileError::Damaged(_)));
     for other in [&b""[..], b"{", b"{\"version\": 3, \"width\": 80}", &[0; 4_096]] {
@@ -321,9 +386,13 @@ fn a_frame_of_an_idle_cluster_is_small() {
     (0..20).for_each(|_| recorded.advance(250, 0));
     let before = (recorded.recorder.memory_bytes(), recorded.recorder.len());
     (0..20).for_each(|_| recorded.advance(250, 0));
-    let still = (recorded.recorder.memory_bytes() - before.0) / (recorded.recorder.len() - before.1);
+    let still =
+        (recorded.recorder.memory_bytes() - before.0) / (recorded.recorder.len() - before.1);
     let before = (recorded.recorder.memory_bytes(), recorded.recorder.len());
     (0..20).for_each(|_| recorded.advance(250, 300));
     let busy = (recorded.recorder.memory_bytes() - before.0) / (recorded.recorder.len() - before.1);
-    assert!(still < 24_000 && busy > 8 * still, "{still} bytes per frame of an idle cluster, {busy} of a busy one");
+    assert!(
+        still < 24_000 && busy > 8 * still,
+        "{still} bytes per frame of an idle cluster, {busy} of a busy one"
+    );
 }

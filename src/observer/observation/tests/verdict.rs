@@ -9,8 +9,12 @@ fn a_violation_is_reported_once_and_a_gap_makes_the_result_unknown() {
     assert_eq!(host.view().verdict, InvariantVerdict::default());
     host.observer.record_event_gap();
     assert_eq!(host.view().verdict.unknown_since_ms, Some(host.now_ms));
-    let kind =
-        observe::EventKind::BecameLeader { partition: orders(0), leader_epoch: 7, log_end: 5, high_watermark: 5 };
+    let kind = observe::EventKind::BecameLeader {
+        partition: orders(0),
+        leader_epoch: 7,
+        log_end: 5,
+        high_watermark: 5,
+    };
     host.event(broker_id(1), None, kind.clone());
     assert_eq!(host.view().verdict.broken, None);
     host.event(broker_id(2), None, kind);
@@ -34,5 +38,8 @@ fn decisions_and_snapshots_are_checked_too() {
     assert_eq!(host.view().verdict.broken, None);
     (1..=3).for_each(|id| _ = host.ends.insert((broker_id(id), orders(0)), 4));
     host.report_snapshots();
-    assert_eq!(host.view().verdict.broken.map(|broken| broken.rule), Some("HighWatermarkMonotonic"));
+    assert_eq!(
+        host.view().verdict.broken.map(|broken| broken.rule),
+        Some("HighWatermarkMonotonic")
+    );
 }

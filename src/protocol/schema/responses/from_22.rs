@@ -6,34 +6,88 @@ use crate::schema::{Field, Schema, field};
 /// The shape of a key's response, from 22 on.
 pub(super) fn of(key: i16) -> Option<&'static Schema> {
     Some(match key {
-        22 => &Schema { name: "InitProducerIdResponse", flexible_from: 2, fields: INIT_PRODUCER_ID_RESPONSE },
-        23 => {
-            &Schema { name: "OffsetForLeaderEpochResponse", flexible_from: 4, fields: OFFSET_FOR_LEADER_EPOCH_RESPONSE }
-        }
-        24 => &Schema { name: "AddPartitionsToTxnResponse", flexible_from: 3, fields: ADD_PARTITIONS_TO_TXN_RESPONSE },
-        25 => &Schema { name: "AddOffsetsToTxnResponse", flexible_from: 3, fields: ADD_OFFSETS_TO_TXN_RESPONSE },
+        22 => &Schema {
+            name: "InitProducerIdResponse",
+            flexible_from: 2,
+            fields: INIT_PRODUCER_ID_RESPONSE,
+        },
+        23 => &Schema {
+            name: "OffsetForLeaderEpochResponse",
+            flexible_from: 4,
+            fields: OFFSET_FOR_LEADER_EPOCH_RESPONSE,
+        },
+        24 => &Schema {
+            name: "AddPartitionsToTxnResponse",
+            flexible_from: 3,
+            fields: ADD_PARTITIONS_TO_TXN_RESPONSE,
+        },
+        25 => &Schema {
+            name: "AddOffsetsToTxnResponse",
+            flexible_from: 3,
+            fields: ADD_OFFSETS_TO_TXN_RESPONSE,
+        },
         26 => &Schema { name: "EndTxnResponse", flexible_from: 3, fields: END_TXN_RESPONSE },
-        27 => &Schema { name: "WriteTxnMarkersResponse", flexible_from: 1, fields: WRITE_TXN_MARKERS_RESPONSE },
-        28 => &Schema { name: "TxnOffsetCommitResponse", flexible_from: 3, fields: TXN_OFFSET_COMMIT_RESPONSE },
-        29 => &Schema { name: "DescribeAclsResponse", flexible_from: 2, fields: DESCRIBE_ACLS_RESPONSE },
-        30 => &Schema { name: "CreateAclsResponse", flexible_from: 2, fields: CREATE_ACLS_RESPONSE },
-        31 => &Schema { name: "DeleteAclsResponse", flexible_from: 2, fields: DELETE_ACLS_RESPONSE },
-        32 => &Schema { name: "DescribeConfigsResponse", flexible_from: 4, fields: DESCRIBE_CONFIGS_RESPONSE },
-        33 => &Schema { name: "AlterConfigsResponse", flexible_from: 2, fields: ALTER_CONFIGS_RESPONSE },
-        34 => {
-            &Schema { name: "AlterReplicaLogDirsResponse", flexible_from: 2, fields: ALTER_REPLICA_LOG_DIRS_RESPONSE }
+        27 => &Schema {
+            name: "WriteTxnMarkersResponse",
+            flexible_from: 1,
+            fields: WRITE_TXN_MARKERS_RESPONSE,
+        },
+        28 => &Schema {
+            name: "TxnOffsetCommitResponse",
+            flexible_from: 3,
+            fields: TXN_OFFSET_COMMIT_RESPONSE,
+        },
+        29 => &Schema {
+            name: "DescribeAclsResponse",
+            flexible_from: 2,
+            fields: DESCRIBE_ACLS_RESPONSE,
+        },
+        30 => {
+            &Schema { name: "CreateAclsResponse", flexible_from: 2, fields: CREATE_ACLS_RESPONSE }
         }
-        35 => &Schema { name: "DescribeLogDirsResponse", flexible_from: 2, fields: DESCRIBE_LOG_DIRS_RESPONSE },
-        36 => &Schema { name: "SaslAuthenticateResponse", flexible_from: 2, fields: SASL_AUTHENTICATE_RESPONSE },
-        37 => &Schema { name: "CreatePartitionsResponse", flexible_from: 2, fields: CREATE_PARTITIONS_RESPONSE },
+        31 => {
+            &Schema { name: "DeleteAclsResponse", flexible_from: 2, fields: DELETE_ACLS_RESPONSE }
+        }
+        32 => &Schema {
+            name: "DescribeConfigsResponse",
+            flexible_from: 4,
+            fields: DESCRIBE_CONFIGS_RESPONSE,
+        },
+        33 => &Schema {
+            name: "AlterConfigsResponse",
+            flexible_from: 2,
+            fields: ALTER_CONFIGS_RESPONSE,
+        },
+        34 => &Schema {
+            name: "AlterReplicaLogDirsResponse",
+            flexible_from: 2,
+            fields: ALTER_REPLICA_LOG_DIRS_RESPONSE,
+        },
+        35 => &Schema {
+            name: "DescribeLogDirsResponse",
+            flexible_from: 2,
+            fields: DESCRIBE_LOG_DIRS_RESPONSE,
+        },
+        36 => &Schema {
+            name: "SaslAuthenticateResponse",
+            flexible_from: 2,
+            fields: SASL_AUTHENTICATE_RESPONSE,
+        },
+        37 => &Schema {
+            name: "CreatePartitionsResponse",
+            flexible_from: 2,
+            fields: CREATE_PARTITIONS_RESPONSE,
+        },
         38 => &Schema {
             name: "CreateDelegationTokenResponse",
             flexible_from: 2,
             fields: CREATE_DELEGATION_TOKEN_RESPONSE,
         },
-        39 => {
-            &Schema { name: "RenewDelegationTokenResponse", flexible_from: 2, fields: RENEW_DELEGATION_TOKEN_RESPONSE }
-        }
+        39 => &Schema {
+            name: "RenewDelegationTokenResponse",
+            flexible_from: 2,
+            fields: RENEW_DELEGATION_TOKEN_RESPONSE,
+        },
         40 => &Schema {
             name: "ExpireDelegationTokenResponse",
             flexible_from: 2,
@@ -44,8 +98,16 @@ pub(super) fn of(key: i16) -> Option<&'static Schema> {
             flexible_from: 2,
             fields: DESCRIBE_DELEGATION_TOKEN_RESPONSE,
         },
-        42 => &Schema { name: "DeleteGroupsResponse", flexible_from: 2, fields: DELETE_GROUPS_RESPONSE },
-        43 => &Schema { name: "ElectLeadersResponse", flexible_from: 2, fields: ELECT_LEADERS_RESPONSE },
+        42 => &Schema {
+            name: "DeleteGroupsResponse",
+            flexible_from: 2,
+            fields: DELETE_GROUPS_RESPONSE,
+        },
+        43 => &Schema {
+            name: "ElectLeadersResponse",
+            flexible_from: 2,
+            fields: ELECT_LEADERS_RESPONSE,
+        },
         44 => &Schema {
             name: "IncrementalAlterConfigsResponse",
             flexible_from: 1,
@@ -61,7 +123,11 @@ pub(super) fn of(key: i16) -> Option<&'static Schema> {
             flexible_from: 0,
             fields: LIST_PARTITION_REASSIGNMENTS_RESPONSE,
         },
-        47 => &Schema { name: "OffsetDeleteResponse", flexible_from: i16::MAX, fields: OFFSET_DELETE_RESPONSE },
+        47 => &Schema {
+            name: "OffsetDeleteResponse",
+            flexible_from: i16::MAX,
+            fields: OFFSET_DELETE_RESPONSE,
+        },
         _ => return None,
     })
 }
@@ -73,15 +139,24 @@ const INIT_PRODUCER_ID_RESPONSE: &[Field] = &[
     field("ProducerEpoch", Int16),
 ];
 
-const OFFSET_FOR_LEADER_EPOCH_RESPONSE_EPOCH_END_OFFSET: &[Field] =
-    &[field("ErrorCode", Int16), field("Partition", Int32), field("LeaderEpoch", Int32), field("EndOffset", Int64)];
+const OFFSET_FOR_LEADER_EPOCH_RESPONSE_EPOCH_END_OFFSET: &[Field] = &[
+    field("ErrorCode", Int16),
+    field("Partition", Int32),
+    field("LeaderEpoch", Int32),
+    field("EndOffset", Int64),
+];
 
-const OFFSET_FOR_LEADER_EPOCH_RESPONSE_OFFSET_FOR_LEADER_TOPIC_RESULT: &[Field] =
-    &[field("Topic", String), field("Partitions", Array(&Struct(OFFSET_FOR_LEADER_EPOCH_RESPONSE_EPOCH_END_OFFSET)))];
+const OFFSET_FOR_LEADER_EPOCH_RESPONSE_OFFSET_FOR_LEADER_TOPIC_RESULT: &[Field] = &[
+    field("Topic", String),
+    field("Partitions", Array(&Struct(OFFSET_FOR_LEADER_EPOCH_RESPONSE_EPOCH_END_OFFSET))),
+];
 
 const OFFSET_FOR_LEADER_EPOCH_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
-    field("Topics", Array(&Struct(OFFSET_FOR_LEADER_EPOCH_RESPONSE_OFFSET_FOR_LEADER_TOPIC_RESULT))),
+    field(
+        "Topics",
+        Array(&Struct(OFFSET_FOR_LEADER_EPOCH_RESPONSE_OFFSET_FOR_LEADER_TOPIC_RESULT)),
+    ),
 ];
 
 const ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_PARTITION_RESULT: &[Field] =
@@ -89,18 +164,29 @@ const ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_PARTITION_RESULT: &[F
 
 const ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_TOPIC_RESULT: &[Field] = &[
     field("Name", String),
-    field("ResultsByPartition", Array(&Struct(ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_PARTITION_RESULT))),
+    field(
+        "ResultsByPartition",
+        Array(&Struct(ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_PARTITION_RESULT)),
+    ),
 ];
 
 const ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_RESULT: &[Field] = &[
     field("TransactionalId", String).from(4),
-    field("TopicResults", Array(&Struct(ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_TOPIC_RESULT))).from(4),
+    field(
+        "TopicResults",
+        Array(&Struct(ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_TOPIC_RESULT)),
+    )
+    .from(4),
 ];
 
 const ADD_PARTITIONS_TO_TXN_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
     field("ErrorCode", Int16).from(4),
-    field("ResultsByTransaction", Array(&Struct(ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_RESULT))).from(4),
+    field(
+        "ResultsByTransaction",
+        Array(&Struct(ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_RESULT)),
+    )
+    .from(4),
     field(
         "ResultsByTopicV3AndBelow",
         Array(&Struct(ADD_PARTITIONS_TO_TXN_RESPONSE_ADD_PARTITIONS_TO_TXN_TOPIC_RESULT)),
@@ -108,7 +194,8 @@ const ADD_PARTITIONS_TO_TXN_RESPONSE: &[Field] = &[
     .upto(3),
 ];
 
-const ADD_OFFSETS_TO_TXN_RESPONSE: &[Field] = &[field("ThrottleTimeMs", Int32), field("ErrorCode", Int16)];
+const ADD_OFFSETS_TO_TXN_RESPONSE: &[Field] =
+    &[field("ThrottleTimeMs", Int32), field("ErrorCode", Int16)];
 
 const END_TXN_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
@@ -122,7 +209,10 @@ const WRITE_TXN_MARKERS_RESPONSE_WRITABLE_TXN_MARKER_PARTITION_RESULT: &[Field] 
 
 const WRITE_TXN_MARKERS_RESPONSE_WRITABLE_TXN_MARKER_TOPIC_RESULT: &[Field] = &[
     field("Name", String),
-    field("Partitions", Array(&Struct(WRITE_TXN_MARKERS_RESPONSE_WRITABLE_TXN_MARKER_PARTITION_RESULT))),
+    field(
+        "Partitions",
+        Array(&Struct(WRITE_TXN_MARKERS_RESPONSE_WRITABLE_TXN_MARKER_PARTITION_RESULT)),
+    ),
 ];
 
 const WRITE_TXN_MARKERS_RESPONSE_WRITABLE_TXN_MARKER_RESULT: &[Field] = &[
@@ -138,7 +228,10 @@ const TXN_OFFSET_COMMIT_RESPONSE_TXN_OFFSET_COMMIT_RESPONSE_PARTITION: &[Field] 
 
 const TXN_OFFSET_COMMIT_RESPONSE_TXN_OFFSET_COMMIT_RESPONSE_TOPIC: &[Field] = &[
     field("Name", String),
-    field("Partitions", Array(&Struct(TXN_OFFSET_COMMIT_RESPONSE_TXN_OFFSET_COMMIT_RESPONSE_PARTITION))),
+    field(
+        "Partitions",
+        Array(&Struct(TXN_OFFSET_COMMIT_RESPONSE_TXN_OFFSET_COMMIT_RESPONSE_PARTITION)),
+    ),
 ];
 
 const TXN_OFFSET_COMMIT_RESPONSE: &[Field] = &[
@@ -146,8 +239,12 @@ const TXN_OFFSET_COMMIT_RESPONSE: &[Field] = &[
     field("Topics", Array(&Struct(TXN_OFFSET_COMMIT_RESPONSE_TXN_OFFSET_COMMIT_RESPONSE_TOPIC))),
 ];
 
-const DESCRIBE_ACLS_RESPONSE_ACL_DESCRIPTION: &[Field] =
-    &[field("Principal", String), field("Host", String), field("Operation", Int8), field("PermissionType", Int8)];
+const DESCRIBE_ACLS_RESPONSE_ACL_DESCRIPTION: &[Field] = &[
+    field("Principal", String),
+    field("Host", String),
+    field("Operation", Int8),
+    field("PermissionType", Int8),
+];
 
 const DESCRIBE_ACLS_RESPONSE_DESCRIBE_ACLS_RESOURCE: &[Field] = &[
     field("ResourceType", Int8),
@@ -166,8 +263,10 @@ const DESCRIBE_ACLS_RESPONSE: &[Field] = &[
 const CREATE_ACLS_RESPONSE_ACL_CREATION_RESULT: &[Field] =
     &[field("ErrorCode", Int16), field("ErrorMessage", String).null(0)];
 
-const CREATE_ACLS_RESPONSE: &[Field] =
-    &[field("ThrottleTimeMs", Int32), field("Results", Array(&Struct(CREATE_ACLS_RESPONSE_ACL_CREATION_RESULT)))];
+const CREATE_ACLS_RESPONSE: &[Field] = &[
+    field("ThrottleTimeMs", Int32),
+    field("Results", Array(&Struct(CREATE_ACLS_RESPONSE_ACL_CREATION_RESULT))),
+];
 
 const DELETE_ACLS_RESPONSE_DELETE_ACLS_MATCHING_ACL: &[Field] = &[
     field("ErrorCode", Int16),
@@ -236,12 +335,18 @@ const ALTER_REPLICA_LOG_DIRS_RESPONSE_ALTER_REPLICA_LOG_DIR_PARTITION_RESULT: &[
 
 const ALTER_REPLICA_LOG_DIRS_RESPONSE_ALTER_REPLICA_LOG_DIR_TOPIC_RESULT: &[Field] = &[
     field("TopicName", String),
-    field("Partitions", Array(&Struct(ALTER_REPLICA_LOG_DIRS_RESPONSE_ALTER_REPLICA_LOG_DIR_PARTITION_RESULT))),
+    field(
+        "Partitions",
+        Array(&Struct(ALTER_REPLICA_LOG_DIRS_RESPONSE_ALTER_REPLICA_LOG_DIR_PARTITION_RESULT)),
+    ),
 ];
 
 const ALTER_REPLICA_LOG_DIRS_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
-    field("Results", Array(&Struct(ALTER_REPLICA_LOG_DIRS_RESPONSE_ALTER_REPLICA_LOG_DIR_TOPIC_RESULT))),
+    field(
+        "Results",
+        Array(&Struct(ALTER_REPLICA_LOG_DIRS_RESPONSE_ALTER_REPLICA_LOG_DIR_TOPIC_RESULT)),
+    ),
 ];
 
 const DESCRIBE_LOG_DIRS_RESPONSE_DESCRIBE_LOG_DIRS_PARTITION: &[Field] = &[
@@ -319,7 +424,10 @@ const DESCRIBE_DELEGATION_TOKEN_RESPONSE_DESCRIBED_DELEGATION_TOKEN: &[Field] = 
     field("MaxTimestamp", Int64),
     field("TokenId", String),
     field("Hmac", Bytes),
-    field("Renewers", Array(&Struct(DESCRIBE_DELEGATION_TOKEN_RESPONSE_DESCRIBED_DELEGATION_TOKEN_RENEWER))),
+    field(
+        "Renewers",
+        Array(&Struct(DESCRIBE_DELEGATION_TOKEN_RESPONSE_DESCRIBED_DELEGATION_TOKEN_RENEWER)),
+    ),
 ];
 
 const DESCRIBE_DELEGATION_TOKEN_RESPONSE: &[Field] = &[
@@ -328,16 +436,24 @@ const DESCRIBE_DELEGATION_TOKEN_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
 ];
 
-const DELETE_GROUPS_RESPONSE_DELETABLE_GROUP_RESULT: &[Field] = &[field("GroupId", String), field("ErrorCode", Int16)];
+const DELETE_GROUPS_RESPONSE_DELETABLE_GROUP_RESULT: &[Field] =
+    &[field("GroupId", String), field("ErrorCode", Int16)];
 
-const DELETE_GROUPS_RESPONSE: &[Field] =
-    &[field("ThrottleTimeMs", Int32), field("Results", Array(&Struct(DELETE_GROUPS_RESPONSE_DELETABLE_GROUP_RESULT)))];
+const DELETE_GROUPS_RESPONSE: &[Field] = &[
+    field("ThrottleTimeMs", Int32),
+    field("Results", Array(&Struct(DELETE_GROUPS_RESPONSE_DELETABLE_GROUP_RESULT))),
+];
 
-const ELECT_LEADERS_RESPONSE_PARTITION_RESULT: &[Field] =
-    &[field("PartitionId", Int32), field("ErrorCode", Int16), field("ErrorMessage", String).null(0)];
+const ELECT_LEADERS_RESPONSE_PARTITION_RESULT: &[Field] = &[
+    field("PartitionId", Int32),
+    field("ErrorCode", Int16),
+    field("ErrorMessage", String).null(0),
+];
 
-const ELECT_LEADERS_RESPONSE_REPLICA_ELECTION_RESULT: &[Field] =
-    &[field("Topic", String), field("PartitionResult", Array(&Struct(ELECT_LEADERS_RESPONSE_PARTITION_RESULT)))];
+const ELECT_LEADERS_RESPONSE_REPLICA_ELECTION_RESULT: &[Field] = &[
+    field("Topic", String),
+    field("PartitionResult", Array(&Struct(ELECT_LEADERS_RESPONSE_PARTITION_RESULT))),
+];
 
 const ELECT_LEADERS_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
@@ -354,15 +470,24 @@ const INCREMENTAL_ALTER_CONFIGS_RESPONSE_ALTER_CONFIGS_RESOURCE_RESPONSE: &[Fiel
 
 const INCREMENTAL_ALTER_CONFIGS_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
-    field("Responses", Array(&Struct(INCREMENTAL_ALTER_CONFIGS_RESPONSE_ALTER_CONFIGS_RESOURCE_RESPONSE))),
+    field(
+        "Responses",
+        Array(&Struct(INCREMENTAL_ALTER_CONFIGS_RESPONSE_ALTER_CONFIGS_RESOURCE_RESPONSE)),
+    ),
 ];
 
-const ALTER_PARTITION_REASSIGNMENTS_RESPONSE_REASSIGNABLE_PARTITION_RESPONSE: &[Field] =
-    &[field("PartitionIndex", Int32), field("ErrorCode", Int16), field("ErrorMessage", String).null(0)];
+const ALTER_PARTITION_REASSIGNMENTS_RESPONSE_REASSIGNABLE_PARTITION_RESPONSE: &[Field] = &[
+    field("PartitionIndex", Int32),
+    field("ErrorCode", Int16),
+    field("ErrorMessage", String).null(0),
+];
 
 const ALTER_PARTITION_REASSIGNMENTS_RESPONSE_REASSIGNABLE_TOPIC_RESPONSE: &[Field] = &[
     field("Name", String),
-    field("Partitions", Array(&Struct(ALTER_PARTITION_REASSIGNMENTS_RESPONSE_REASSIGNABLE_PARTITION_RESPONSE))),
+    field(
+        "Partitions",
+        Array(&Struct(ALTER_PARTITION_REASSIGNMENTS_RESPONSE_REASSIGNABLE_PARTITION_RESPONSE)),
+    ),
 ];
 
 const ALTER_PARTITION_REASSIGNMENTS_RESPONSE: &[Field] = &[
@@ -370,7 +495,10 @@ const ALTER_PARTITION_REASSIGNMENTS_RESPONSE: &[Field] = &[
     field("AllowReplicationFactorChange", Bool).from(1),
     field("ErrorCode", Int16),
     field("ErrorMessage", String).null(0),
-    field("Responses", Array(&Struct(ALTER_PARTITION_REASSIGNMENTS_RESPONSE_REASSIGNABLE_TOPIC_RESPONSE))),
+    field(
+        "Responses",
+        Array(&Struct(ALTER_PARTITION_REASSIGNMENTS_RESPONSE_REASSIGNABLE_TOPIC_RESPONSE)),
+    ),
 ];
 
 const LIST_PARTITION_REASSIGNMENTS_RESPONSE_ONGOING_PARTITION_REASSIGNMENT: &[Field] = &[
@@ -382,14 +510,20 @@ const LIST_PARTITION_REASSIGNMENTS_RESPONSE_ONGOING_PARTITION_REASSIGNMENT: &[Fi
 
 const LIST_PARTITION_REASSIGNMENTS_RESPONSE_ONGOING_TOPIC_REASSIGNMENT: &[Field] = &[
     field("Name", String),
-    field("Partitions", Array(&Struct(LIST_PARTITION_REASSIGNMENTS_RESPONSE_ONGOING_PARTITION_REASSIGNMENT))),
+    field(
+        "Partitions",
+        Array(&Struct(LIST_PARTITION_REASSIGNMENTS_RESPONSE_ONGOING_PARTITION_REASSIGNMENT)),
+    ),
 ];
 
 const LIST_PARTITION_REASSIGNMENTS_RESPONSE: &[Field] = &[
     field("ThrottleTimeMs", Int32),
     field("ErrorCode", Int16),
     field("ErrorMessage", String).null(0),
-    field("Topics", Array(&Struct(LIST_PARTITION_REASSIGNMENTS_RESPONSE_ONGOING_TOPIC_REASSIGNMENT))),
+    field(
+        "Topics",
+        Array(&Struct(LIST_PARTITION_REASSIGNMENTS_RESPONSE_ONGOING_TOPIC_REASSIGNMENT)),
+    ),
 ];
 
 const OFFSET_DELETE_RESPONSE_OFFSET_DELETE_RESPONSE_PARTITION: &[Field] =

@@ -23,15 +23,24 @@ impl<'a> JsonCompatChecker<'a> {
     ) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let is_untyped = old.node.types.is_empty();
-        let before = if self.mode.is_exact && is_untyped && !new.node.types.is_empty() { "" } else { before };
+        let before = if self.mode.is_exact && is_untyped && !new.node.types.is_empty() {
+            ""
+        } else {
+            before
+        };
         if before != after && (before, after) != ("integer", "number") && !after.is_empty() {
             // Kafka Connect has changed the type of its decimals.
             if old.node.is_connect_bytes && new.node.is_connect_bytes {
                 return;
             }
-            let kind = if (before, after) == ("number", "integer") { "TYPE_NARROWED" } else { "TYPE_CHANGED" };
+            let kind = if (before, after) == ("number", "integer") {
+                "TYPE_NARROWED"
+            } else {
+                "TYPE_CHANGED"
+            };
             let before = if before.is_empty() { "any type" } else { before };
-            return self.report(kind, format_args!("{writer} has {before} here, and {reader} {after}"));
+            return self
+                .report(kind, format_args!("{writer} has {before} here, and {reader} {after}"));
         }
         if !self.spend((old.node.size_bytes + new.node.size_bytes) / 8) {
             return;
@@ -57,23 +66,39 @@ impl<'a> JsonCompatChecker<'a> {
         let reader = self.context.reader;
         let Some(after) = &new.node.values else { return };
         let Some(before) = &old.node.values else {
-            return self.report("ENUM_ARRAY_NARROWED", format_args!("{reader} has only some of the values"));
+            return self.report(
+                "ENUM_ARRAY_NARROWED",
+                format_args!("{reader} has only some of the values"),
+            );
         };
         let missing = before.iter().filter(|(text, _)| !after.contains_key(*text));
         let missing = Json::List(missing.map(|(_, value)| value.clone()).collect());
         if !missing.items().is_empty() {
-            self.report("ENUM_ARRAY_NARROWED", format_args!("{reader} has no {}", abbreviated(&missing.to_string())));
+            self.report(
+                "ENUM_ARRAY_NARROWED",
+                format_args!("{reader} has no {}", abbreviated(&missing.to_string())),
+            );
         }
     }
 
     /// Compares a lower and an upper limit.
-    fn compare_limits(&mut self, old: SchemaView<'a>, new: SchemaView<'a>, [min, max]: [&'static str; 2]) {
+    fn compare_limits(
+        &mut self,
+        old: SchemaView<'a>,
+        new: SchemaView<'a>,
+        [min, max]: [&'static str; 2],
+    ) {
         let reader = self.context.reader;
-        for (keyword, narrower) in [(min, std::cmp::Ordering::Greater), (max, std::cmp::Ordering::Less)] {
+        for (keyword, narrower) in
+            [(min, std::cmp::Ordering::Greater), (max, std::cmp::Ordering::Less)]
+        {
             if let Some(limit) = new.node.limit(keyword)
                 && old.node.limit(keyword).is_none_or(|before| limit.compare(before) == narrower)
             {
-                self.report("LIMIT_NARROWED", format_args!("{reader} has {keyword} {limit}, which lets in less"));
+                self.report(
+                    "LIMIT_NARROWED",
+                    format_args!("{reader} has {keyword} {limit}, which lets in less"),
+                );
             }
         }
     }
@@ -81,10 +106,14 @@ impl<'a> JsonCompatChecker<'a> {
     fn compare_strings(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         let reader = self.context.reader;
         self.compare_limits(old, new, ["minLength", "maxLength"]);
-        let [before, after] = [old, new].map(|schema| schema.node.pattern.as_ref().map(|pattern| &pattern.source));
+        let [before, after] =
+            [old, new].map(|schema| schema.node.pattern.as_ref().map(|pattern| &pattern.source));
         if let Some(source) = after.filter(|_| before != after) {
             let kind = if before.is_some() { "PATTERN_CHANGED" } else { "PATTERN_ADDED" };
-            self.report(kind, format_args!("{reader} wants text to match {}", Json::from(abbreviated(source))));
+            self.report(
+                kind,
+                format_args!("{reader} wants text to match {}", Json::from(abbreviated(source))),
+            );
         }
     }
 
@@ -94,7 +123,9 @@ impl<'a> JsonCompatChecker<'a> {
         self.compare_limits(old, new, ["exclusiveMinimum", "exclusiveMaximum"]);
         let Some(step) = new.node.limit("multipleOf") else { return };
         let before = old.node.limit("multipleOf");
-        if !before.is_some_and(|before| self.spend(division_steps(before, step)) && is_multiple_of(before, step)) {
+        if !before.is_some_and(|before| {
+            self.spend(division_steps(before, step)) && is_multiple_of(before, step)
+        }) {
             self.report("MULTIPLE_OF_CHANGED", format_args!("{reader} wants multiples of {step}"));
         }
     }
@@ -106,10 +137,15 @@ impl<'a> JsonCompatChecker<'a> {
         if new.node.has_unique_items && !old.node.has_unique_items {
             self.report("UNIQUE_ITEMS_ADDED", format_args!("{reader} wants each item once"));
         }
-        if let [Some(before), Some(after)] = [old, new].map(|schema| schema.named_child("contains", "")) {
+        if let [Some(before), Some(after)] =
+            [old, new].map(|schema| schema.named_child("contains", ""))
+        {
             let has_maximum = new.node.limit("maxContains").is_some();
             if !self.is_subset(before, after) || has_maximum && !self.is_subset(after, before) {
-                self.report("CONTAINS_CHANGED", format_args!("{reader} counts other items than {writer}"));
+                self.report(
+                    "CONTAINS_CHANGED",
+                    format_args!("{reader} counts other items than {writer}"),
+                );
             }
         }
         let old_rest = old.child_or_any(&OTHER_ITEMS);
@@ -127,16 +163,24 @@ impl<'a> JsonCompatChecker<'a> {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         self.compare_limits(old, new, ["minProperties", "maxProperties"]);
         for (name, after) in new.children("properties") {
-            self.below("properties", Some(name), |checker| checker.compare_property(old, new, name, after));
+            self.below("properties", Some(name), |checker| {
+                checker.compare_property(old, new, name, after)
+            });
         }
-        for (name, before) in
-            old.children("properties").filter(|(name, _)| new.named_child("properties", name).is_none())
+        for (name, before) in old
+            .children("properties")
+            .filter(|(name, _)| new.named_child("properties", name).is_none())
         {
             let after = self.schema_of_undeclared(new, name);
-            self.below("properties", Some(name), |checker| checker.compare_removed(before, after, name));
+            self.below("properties", Some(name), |checker| {
+                checker.compare_removed(before, after, name)
+            });
         }
         if self.mode.is_exact && !new.node.required.is_subset(&old.node.required) {
-            self.report("REQUIRED_ATTRIBUTE_ADDED", format_args!("{reader} requires more fields than {writer}"));
+            self.report(
+                "REQUIRED_ATTRIBUTE_ADDED",
+                format_args!("{reader} requires more fields than {writer}"),
+            );
         }
         self.compare_pattern_properties(old, new);
         self.compare_dependencies(old, new);
@@ -151,10 +195,12 @@ impl<'a> JsonCompatChecker<'a> {
         let before = old.child_or_any(&OTHER_FIELDS);
         let after = new.child_or_any(&OTHER_FIELDS);
         if after.node.is_never && !before.node.is_never {
-            let reason = format_args!("{writer} lets in other fields than its own, and {reader} does not");
+            let reason =
+                format_args!("{writer} lets in other fields than its own, and {reader} does not");
             self.report("ADDITIONAL_PROPERTIES_REMOVED", reason);
         } else if before.is_any() && !self.is_compatible(before, after) {
-            let reason = format_args!("{writer} lets in other fields of any kind, and {reader} does not");
+            let reason =
+                format_args!("{writer} lets in other fields of any kind, and {reader} does not");
             self.report("ADDITIONAL_PROPERTIES_NARROWED", reason);
         } else {
             self.compare_below("additionalProperties", before, after);
@@ -162,13 +208,22 @@ impl<'a> JsonCompatChecker<'a> {
     }
 
     /// Compares a property of the reader with what the writer has under its name.
-    fn compare_property(&mut self, old: SchemaView<'a>, new: SchemaView<'a>, name: &str, after: SchemaView<'a>) {
+    fn compare_property(
+        &mut self,
+        old: SchemaView<'a>,
+        new: SchemaView<'a>,
+        name: &str,
+        after: SchemaView<'a>,
+    ) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
-        let is_newly_required =
-            new.node.required.contains(name) && !old.node.required.contains(name) && !after.node.has_default;
+        let is_newly_required = new.node.required.contains(name)
+            && !old.node.required.contains(name)
+            && !after.node.has_default;
         if let Some(before) = old.named_child("properties", name) {
             if is_newly_required {
-                let reason = format_args!("{reader} requires the field {name}, which {writer} may leave out");
+                let reason = format_args!(
+                    "{reader} requires the field {name}, which {writer} may leave out"
+                );
                 self.report("REQUIRED_ATTRIBUTE_ADDED", reason);
             }
             return self.compare(before, after);
@@ -185,8 +240,9 @@ impl<'a> JsonCompatChecker<'a> {
     fn compare_added(&mut self, before: SchemaView<'a>, after: SchemaView<'a>, name: &str) {
         let writer = self.context.writer;
         if before.is_any() && !self.is_compatible(before, after) {
-            let reason =
-                format_args!("{writer} may have a field {name} of any kind, because it lets in others than its own");
+            let reason = format_args!(
+                "{writer} may have a field {name} of any kind, because it lets in others than its own"
+            );
             self.report("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", reason);
         } else {
             self.compare(before, after);
@@ -197,7 +253,9 @@ impl<'a> JsonCompatChecker<'a> {
     fn compare_removed(&mut self, before: SchemaView<'a>, after: SchemaView<'a>, name: &str) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if after.node.is_never && !before.node.is_never {
-            let reason = format_args!("{writer} has the field {name}, and {reader} lets in no others than its own");
+            let reason = format_args!(
+                "{writer} has the field {name}, and {reader} lets in no others than its own"
+            );
             self.report("PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", reason);
         } else {
             self.compare(before, after);
@@ -206,7 +264,9 @@ impl<'a> JsonCompatChecker<'a> {
 
     /// The schema of a field that `properties` does not name.
     fn schema_of_undeclared(&mut self, object: SchemaView<'a>, name: &str) -> SchemaView<'a> {
-        for ((_, schema), pattern) in object.children("patternProperties").zip(&object.node.name_patterns) {
+        for ((_, schema), pattern) in
+            object.children("patternProperties").zip(&object.node.name_patterns)
+        {
             if self.cancelled.is_some() {
                 break;
             }
@@ -223,7 +283,9 @@ impl<'a> JsonCompatChecker<'a> {
     fn compare_pattern_properties(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         const KEYWORD: &str = "patternProperties";
         let only_in = |one: SchemaView<'a>, other: SchemaView<'a>| {
-            one.children(KEYWORD).filter(|(source, _)| other.named_child(KEYWORD, source).is_none()).collect::<Vec<_>>()
+            one.children(KEYWORD)
+                .filter(|(source, _)| other.named_child(KEYWORD, source).is_none())
+                .collect::<Vec<_>>()
         };
         for (source, after) in new.children(KEYWORD) {
             if let Some(before) = old.named_child(KEYWORD, source) {
@@ -239,10 +301,14 @@ impl<'a> JsonCompatChecker<'a> {
         let old_rest = old.child_or_any(&OTHER_FIELDS);
         let new_rest = new.child_or_any(&OTHER_FIELDS);
         for (source, after) in added {
-            self.below(KEYWORD, Some(source), |checker| checker.compare_added(old_rest, after, source));
+            self.below(KEYWORD, Some(source), |checker| {
+                checker.compare_added(old_rest, after, source)
+            });
         }
         for (source, before) in removed {
-            self.below(KEYWORD, Some(source), |checker| checker.compare_removed(before, new_rest, source));
+            self.below(KEYWORD, Some(source), |checker| {
+                checker.compare_removed(before, new_rest, source)
+            });
         }
     }
 
@@ -251,18 +317,35 @@ impl<'a> JsonCompatChecker<'a> {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         for (name, needed) in &new.node.dependent_required {
             let before = old.node.dependent_required.get(name);
-            if let Some(added) = needed.iter().find(|other| before.is_none_or(|before| !before.contains(*other))) {
-                let kind = if before.is_some() { "DEPENDENCY_ARRAY_EXTENDED" } else { "DEPENDENCY_ARRAY_ADDED" };
-                let reason = format_args!("{reader} requires the field {added} with {name}, and {writer} does not");
+            if let Some(added) =
+                needed.iter().find(|other| before.is_none_or(|before| !before.contains(*other)))
+            {
+                let kind = if before.is_some() {
+                    "DEPENDENCY_ARRAY_EXTENDED"
+                } else {
+                    "DEPENDENCY_ARRAY_ADDED"
+                };
+                let reason = format_args!(
+                    "{reader} requires the field {added} with {name}, and {writer} does not"
+                );
                 self.below("dependencies", Some(name), |checker| checker.report(kind, reason));
             }
         }
-        for (name, after) in DEPENDENT_SCHEMAS.into_iter().flat_map(|keyword| new.children(keyword)) {
-            let before: Vec<_> =
-                DEPENDENT_SCHEMAS.iter().filter_map(|keyword| old.named_child(keyword, name)).collect();
+        for (name, after) in DEPENDENT_SCHEMAS.into_iter().flat_map(|keyword| new.children(keyword))
+        {
+            let before: Vec<_> = DEPENDENT_SCHEMAS
+                .iter()
+                .filter_map(|keyword| old.named_child(keyword, name))
+                .collect();
             if !after.is_any() && !before.iter().any(|before| self.is_subset(*before, after)) {
-                let kind = if before.is_empty() { "DEPENDENCY_SCHEMA_ADDED" } else { "DEPENDENCY_SCHEMA_CHANGED" };
-                let reason = format_args!("{reader} wants more of an object with the field {name} than {writer}");
+                let kind = if before.is_empty() {
+                    "DEPENDENCY_SCHEMA_ADDED"
+                } else {
+                    "DEPENDENCY_SCHEMA_CHANGED"
+                };
+                let reason = format_args!(
+                    "{reader} wants more of an object with the field {name} than {writer}"
+                );
                 self.below("dependencies", Some(name), |checker| checker.report(kind, reason));
             }
         }

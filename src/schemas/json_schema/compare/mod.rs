@@ -112,9 +112,14 @@ impl<'a> JsonCompatChecker<'a> {
         }
         self.has_failed = true;
         if !self.mode.is_silent && self.incompatibilities.len() < REPORTED_MAX {
-            let segments = self.path.iter().flat_map(|(keyword, name)| [*keyword].into_iter().chain(*name));
+            let segments =
+                self.path.iter().flat_map(|(keyword, name)| [*keyword].into_iter().chain(*name));
             let path = ["#"].into_iter().chain(segments).collect::<Vec<_>>().join("/");
-            self.incompatibilities.push(SchemaIncompatibility { kind, path, reason: reason.to_string() });
+            self.incompatibilities.push(SchemaIncompatibility {
+                kind,
+                path,
+                reason: reason.to_string(),
+            });
         }
     }
 
@@ -128,7 +133,12 @@ impl<'a> JsonCompatChecker<'a> {
     }
 
     /// Runs checks below a keyword.
-    fn below(&mut self, keyword: &'static str, name: Option<&'a str>, check: impl FnOnce(&mut Self)) {
+    fn below(
+        &mut self,
+        keyword: &'static str,
+        name: Option<&'a str>,
+        check: impl FnOnce(&mut Self),
+    ) {
         self.path.push((keyword, name));
         check(self);
         self.path.pop();
@@ -182,7 +192,9 @@ impl<'a> JsonCompatChecker<'a> {
         if !self.has_failed {
             self.verdicts.insert(key, Verdict::Compatible);
             self.compatible.push(key);
-        } else if self.verdicts.insert(key, Verdict::Incompatible { is_reported: !self.mode.is_silent })
+        } else if self
+            .verdicts
+            .insert(key, Verdict::Incompatible { is_reported: !self.mode.is_silent })
             == Some(Verdict::Pending { is_assumed: true })
         {
             // These verdicts can rest on the wrong assumption.
@@ -210,36 +222,60 @@ impl<'a> JsonCompatChecker<'a> {
             (Shape::Alias(before), _) => self.compare(before, new),
             (_, Shape::Alias(after)) => self.compare(old, after),
             (Shape::Sum(_, false), Shape::Sum(_, true)) => {
-                self.report("COMBINED_TYPE_CHANGED", format_args!("{reader} wants exactly one of its schemas to fit"));
+                self.report(
+                    "COMBINED_TYPE_CHANGED",
+                    format_args!("{reader} wants exactly one of its schemas to fit"),
+                );
             }
             (Shape::Sum(before, _), Shape::Sum(after, _)) => self.compare_sums(&before, &after),
-            (Shape::Product(before), Shape::Product(after)) => self.compare_products(&before, &after),
-            (_, Shape::Sum(after, _)) if after.iter().any(|after| self.is_compatible(old, *after)) => {}
-            (Shape::Product(before), _) if before.iter().any(|before| self.is_compatible(*before, new)) => {}
-            (_, Shape::Product(after)) if after.iter().all(|after| self.is_subset(old, *after)) => {}
+            (Shape::Product(before), Shape::Product(after)) => {
+                self.compare_products(&before, &after)
+            }
+            (_, Shape::Sum(after, _))
+                if after.iter().any(|after| self.is_compatible(old, *after)) => {}
+            (Shape::Product(before), _)
+                if before.iter().any(|before| self.is_compatible(*before, new)) => {}
+            (_, Shape::Product(after)) if after.iter().all(|after| self.is_subset(old, *after)) => {
+            }
             (Shape::Not(before), Shape::Not(after)) => {
                 if !self.is_subset(after, before) {
-                    self.report("NOT_TYPE_EXTENDED", format_args!("{reader} forbids something that {writer} allows"));
+                    self.report(
+                        "NOT_TYPE_EXTENDED",
+                        format_args!("{reader} forbids something that {writer} allows"),
+                    );
                 }
             }
             (Shape::Conditional, Shape::Conditional) => {
-                let [(before, after), then, otherwise] =
-                    ["if", "then", "else"].map(|keyword| (old.child_or_any(&[keyword]), new.child_or_any(&[keyword])));
+                let [(before, after), then, otherwise] = ["if", "then", "else"]
+                    .map(|keyword| (old.child_or_any(&[keyword]), new.child_or_any(&[keyword])));
                 let pairs = [(before, after), (after, before), then, otherwise];
                 if !pairs.into_iter().all(|(narrow, wide)| self.is_subset(narrow, wide)) {
-                    self.report("CONDITION_CHANGED", format_args!("{reader} has another condition than {writer}"));
+                    self.report(
+                        "CONDITION_CHANGED",
+                        format_args!("{reader} has another condition than {writer}"),
+                    );
                 }
             }
-            (Shape::Plain(before), Shape::Plain(after)) => self.compare_plain((old, before), (new, after)),
-            _ => self.report("TYPE_CHANGED", format_args!("{reader} has another kind of schema here than {writer}")),
+            (Shape::Plain(before), Shape::Plain(after)) => {
+                self.compare_plain((old, before), (new, after))
+            }
+            _ => self.report(
+                "TYPE_CHANGED",
+                format_args!("{reader} has another kind of schema here than {writer}"),
+            ),
         }
     }
 
     fn compare_sums(&mut self, before: &[SchemaView<'a>], after: &[SchemaView<'a>]) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if after.len() < before.len() {
-            self.report("SUM_TYPE_NARROWED", format_args!("{writer} has more schemas to choose from than {reader}"));
-        } else if !self.has_distinct_matches(before, after, |checker, old, new| checker.is_compatible(old, new)) {
+            self.report(
+                "SUM_TYPE_NARROWED",
+                format_args!("{writer} has more schemas to choose from than {reader}"),
+            );
+        } else if !self.has_distinct_matches(before, after, |checker, old, new| {
+            checker.is_compatible(old, new)
+        }) {
             let reason = format_args!("{reader} lacks a schema that {writer} allows");
             self.report("COMBINED_TYPE_SUBSCHEMAS_CHANGED", reason);
         }
@@ -248,14 +284,27 @@ impl<'a> JsonCompatChecker<'a> {
     fn compare_products(&mut self, before: &[SchemaView<'a>], after: &[SchemaView<'a>]) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if after.len() > before.len() {
-            self.report("PRODUCT_TYPE_EXTENDED", format_args!("{reader} wants more schemas to fit than {writer}"));
-        } else if !self.has_distinct_matches(after, before, |checker, new, old| checker.is_compatible(old, new)) {
-            self.report("COMBINED_TYPE_SUBSCHEMAS_CHANGED", format_args!("{reader} wants what {writer} does not"));
+            self.report(
+                "PRODUCT_TYPE_EXTENDED",
+                format_args!("{reader} wants more schemas to fit than {writer}"),
+            );
+        } else if !self.has_distinct_matches(after, before, |checker, new, old| {
+            checker.is_compatible(old, new)
+        }) {
+            self.report(
+                "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
+                format_args!("{reader} wants what {writer} does not"),
+            );
         }
     }
 
     /// Whether each schema in `few` has its own match in `many`.
-    fn has_distinct_matches(&mut self, few: &[SchemaView<'a>], many: &[SchemaView<'a>], fits: Fits<'a>) -> bool {
+    fn has_distinct_matches(
+        &mut self,
+        few: &[SchemaView<'a>],
+        many: &[SchemaView<'a>],
+        fits: Fits<'a>,
+    ) -> bool {
         let mut steps = 0;
         let mut similar: HashMap<u64, Vec<usize>> = HashMap::new();
         for (index, other) in many.iter().enumerate().rev() {
@@ -266,7 +315,8 @@ impl<'a> JsonCompatChecker<'a> {
             // Most alternatives keep their signature or their order, so the first candidate fits.
             let alike = similar.get_mut(&few[one].signature(&mut steps)).and_then(Vec::pop);
             self.spend(std::mem::take(&mut steps))
-                && (matching.take_free(self, one, alike) || matching.take_held(self, one, &mut vec![false; many.len()]))
+                && (matching.take_free(self, one, alike)
+                    || matching.take_held(self, one, &mut vec![false; many.len()]))
         })
     }
 }
@@ -287,12 +337,19 @@ struct Matching<'a, 'lists> {
 
 impl<'a> Matching<'a, '_> {
     /// Matches a schema with one that has no match yet.
-    fn take_free(&mut self, checker: &mut JsonCompatChecker<'a>, one: usize, first: Option<usize>) -> bool {
+    fn take_free(
+        &mut self,
+        checker: &mut JsonCompatChecker<'a>,
+        one: usize,
+        first: Option<usize>,
+    ) -> bool {
         for other in first.into_iter().chain(self.next..self.many.len()).chain(0..self.next) {
             if !checker.spend(1) {
                 break;
             }
-            if self.holders[other].is_none() && (self.fits)(checker, self.few[one], self.many[other]) {
+            if self.holders[other].is_none()
+                && (self.fits)(checker, self.few[one], self.many[other])
+            {
                 self.holders[other] = Some(one);
                 self.next = other + 1;
                 return true;
@@ -302,15 +359,23 @@ impl<'a> Matching<'a, '_> {
     }
 
     /// Matches a schema with one whose holder finds another match. The steps limit the depth of the recursion.
-    fn take_held(&mut self, checker: &mut JsonCompatChecker<'a>, one: usize, tried: &mut [bool]) -> bool {
+    fn take_held(
+        &mut self,
+        checker: &mut JsonCompatChecker<'a>,
+        one: usize,
+        tried: &mut [bool],
+    ) -> bool {
         checker.spend(self.many.len())
             && (0..self.many.len()).any(|other| {
-                let Some(holder) = self.holders[other].filter(|_| !tried[other]) else { return false };
+                let Some(holder) = self.holders[other].filter(|_| !tried[other]) else {
+                    return false;
+                };
                 if !(self.fits)(checker, self.few[one], self.many[other]) {
                     return false;
                 }
                 tried[other] = true;
-                let has_moved = self.take_free(checker, holder, None) || self.take_held(checker, holder, tried);
+                let has_moved =
+                    self.take_free(checker, holder, None) || self.take_held(checker, holder, tried);
                 if has_moved {
                     self.holders[other] = Some(one);
                 }

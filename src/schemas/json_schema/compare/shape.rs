@@ -65,7 +65,10 @@ impl<'a> SchemaView<'a> {
         self.node.named_children(keyword)?.get(name).map(|id| self.at(*id))
     }
 
-    pub(crate) fn children(self, keyword: &str) -> impl Iterator<Item = (&'a str, SchemaView<'a>)> + use<'a> {
+    pub(crate) fn children(
+        self,
+        keyword: &str,
+    ) -> impl Iterator<Item = (&'a str, SchemaView<'a>)> + use<'a> {
         self.node.children(keyword).map(move |(name, id)| (name, self.at(id)))
     }
 
@@ -81,7 +84,8 @@ impl<'a> SchemaView<'a> {
     pub(crate) fn shape(self) -> Shape<'a> {
         let node = self.node;
         let part = |part: Part| SchemaView { part, ..self };
-        let list = |keyword: &str| self.children(keyword).map(|(_, child)| child).collect::<Vec<_>>();
+        let list =
+            |keyword: &str| self.children(keyword).map(|(_, child)| child).collect::<Vec<_>>();
         let shape = match self.part {
             _ if node.is_never => Shape::Never,
             Part::Whole => {
@@ -91,15 +95,24 @@ impl<'a> SchemaView<'a> {
                     (Part::OneOf, has("oneOf")),
                     (Part::Not, has("not")),
                     (Part::Conditional, has("if") && (has("then") || has("else"))),
-                    (Part::Plain, !node.types.is_empty() || node.values.is_some() || !implied_type(node).is_empty()),
+                    (
+                        Part::Plain,
+                        !node.types.is_empty()
+                            || node.values.is_some()
+                            || !implied_type(node).is_empty(),
+                    ),
                 ];
-                let own = own.into_iter().filter(|(_, is_there)| *is_there).map(|(own, _)| part(own));
+                let own =
+                    own.into_iter().filter(|(_, is_there)| *is_there).map(|(own, _)| part(own));
                 Shape::Product([list("$ref"), list("allOf"), own.collect()].concat())
             }
             Part::Plain => match node.types.as_slice() {
                 [] => Shape::Plain(implied_type(node)),
                 [only] => Shape::Plain(only),
-                types => Shape::Sum((0..).zip(types).map(|(index, _)| part(Part::OfType(index))).collect(), false),
+                types => Shape::Sum(
+                    (0..).zip(types).map(|(index, _)| part(Part::OfType(index))).collect(),
+                    false,
+                ),
             },
             Part::OfType(index) => Shape::Plain(node.types[usize::from(index)]),
             Part::AnyOf => Shape::Sum(list("anyOf"), false),
@@ -109,7 +122,9 @@ impl<'a> SchemaView<'a> {
         };
         match shape {
             Shape::Product(parts) if parts.is_empty() => Shape::Any,
-            Shape::Product(parts) | Shape::Sum(parts, _) if parts.len() == 1 => Shape::Alias(parts[0]),
+            Shape::Product(parts) | Shape::Sum(parts, _) if parts.len() == 1 => {
+                Shape::Alias(parts[0])
+            }
             shape => shape,
         }
     }
@@ -120,7 +135,9 @@ impl<'a> SchemaView<'a> {
         let target = self.children("$ref").next().map_or(self, |(_, target)| target);
         let mut hasher = DefaultHasher::new();
         self.part.hash(&mut hasher);
-        for (name, SchemaView { node, .. }) in [("", target)].into_iter().chain(target.children("properties")) {
+        for (name, SchemaView { node, .. }) in
+            [("", target)].into_iter().chain(target.children("properties"))
+        {
             let first_value = node.values.as_ref().and_then(|values| values.keys().next());
             *steps += 1 + (name.len() + first_value.map_or(0, String::len)) / 16;
             (name, &node.types, first_value).hash(&mut hasher);
@@ -142,10 +159,18 @@ fn implied_type(node: &Subschema) -> &'static str {
         "minProperties",
         "maxProperties",
     ];
-    const ARRAY: [&str; 7] =
-        ["items", "prefixItems", "additionalItems", "unevaluatedItems", "contains", "minItems", "maxItems"];
-    let has_any =
-        |keywords: &[&str]| keywords.iter().any(|it| node.limit(it).is_some() || node.named_children(it).is_some());
+    const ARRAY: [&str; 7] = [
+        "items",
+        "prefixItems",
+        "additionalItems",
+        "unevaluatedItems",
+        "contains",
+        "minItems",
+        "maxItems",
+    ];
+    let has_any = |keywords: &[&str]| {
+        keywords.iter().any(|it| node.limit(it).is_some() || node.named_children(it).is_some())
+    };
     if node.children.is_empty() && node.size_bytes == 0 && !node.has_unique_items {
         ""
     } else if has_any(&OBJECT) || !node.required.is_empty() || !node.dependent_required.is_empty() {

@@ -11,7 +11,15 @@ fn names() -> impl Strategy<Value = &'static str> + Clone {
 }
 
 fn values() -> impl Strategy<Value = Value> {
-    let scalars = select(vec![json!(null), json!(true), json!(0), json!(2), json!(1.5), json!("a"), json!("bb")]);
+    let scalars = select(vec![
+        json!(null),
+        json!(true),
+        json!(0),
+        json!(2),
+        json!(1.5),
+        json!("a"),
+        json!("bb"),
+    ]);
     scalars.prop_recursive(2, 8, 3, |inner| {
         prop_oneof![
             vec(inner.clone(), 0..3).prop_map(Value::from),
@@ -21,14 +29,24 @@ fn values() -> impl Strategy<Value = Value> {
 }
 
 fn schemas() -> impl Strategy<Value = Value> {
-    let counts = ["minimum", "exclusiveMaximum", "multipleOf", "minLength", "maxItems", "minProperties", "maxContains"];
+    let counts = [
+        "minimum",
+        "exclusiveMaximum",
+        "multipleOf",
+        "minLength",
+        "maxItems",
+        "minProperties",
+        "maxContains",
+    ];
     let assertions = prop_oneof![
-        select(&["null", "integer", "number", "string", "array", "object"][..]).prop_map(|name| ("type", json!(name))),
+        select(&["null", "integer", "number", "string", "array", "object"][..])
+            .prop_map(|name| ("type", json!(name))),
         (select(counts.to_vec()), 1..3).prop_map(|(keyword, limit)| (keyword, json!(limit))),
         values().prop_map(|value| ("const", value)),
         names().prop_map(|name| ("pattern", json!(name))),
         names().prop_map(|name| ("required", json!([name]))),
-        (names(), names()).prop_map(|(name, needed)| ("dependentRequired", json!({name: [needed]}))),
+        (names(), names())
+            .prop_map(|(name, needed)| ("dependentRequired", json!({name: [needed]}))),
         Just(("uniqueItems", json!(true))),
         Just(("items", json!({"$ref": "#"}))),
     ]

@@ -66,11 +66,17 @@ impl Assertion {
         if node.is_never {
             return Some(Violation::Never);
         }
-        if node.values.as_ref().is_some_and(|values| !values.contains_key(&paid_canonical_text(value))) {
+        if node
+            .values
+            .as_ref()
+            .is_some_and(|values| !values.contains_key(&paid_canonical_text(value)))
+        {
             return Some(Violation::Values);
         }
         match (value, &node.pattern) {
-            (Json::Text(text), Some(pattern)) if !is_match(pattern, text) => Some(Violation::Pattern(&pattern.source)),
+            (Json::Text(text), Some(pattern)) if !is_match(pattern, text) => {
+                Some(Violation::Pattern(&pattern.source))
+            }
             (Json::Number(number), _) => {
                 node.limits.iter().find_map(|(keyword, limit)| check_number(number, keyword, limit))
             }
@@ -84,17 +90,28 @@ impl Assertion {
             Violation::Never => "there may be nothing here".to_owned(),
             Violation::Values => {
                 // More do not fit into a message.
-                let values: Vec<Json> =
-                    self.node().values.iter().flat_map(|it| it.values()).take(100).cloned().collect();
+                let values: Vec<Json> = self
+                    .node()
+                    .values
+                    .iter()
+                    .flat_map(|it| it.values())
+                    .take(100)
+                    .cloned()
+                    .collect();
                 match values.as_slice() {
                     [only] => format!("it is not {}", abbreviated(&only.to_string())),
-                    _ => format!("{shown} is none of {}", abbreviated(&Json::List(values).to_string())),
+                    _ => format!(
+                        "{shown} is none of {}",
+                        abbreviated(&Json::List(values).to_string())
+                    ),
                 }
             }
             Violation::Pattern(source) => format!("{shown} does not match {}", abbreviated(source)),
             Violation::TooSmall => format!("{shown} is too small"),
             Violation::TooLarge => format!("{shown} is too large"),
-            Violation::Step(step) => format!("{shown} is not a multiple of {}", abbreviated(step.as_str())),
+            Violation::Step(step) => {
+                format!("{shown} is not a multiple of {}", abbreviated(step.as_str()))
+            }
         }
     }
 }
@@ -117,7 +134,9 @@ fn check_number<'a>(number: &Decimal, keyword: &str, limit: &'a Decimal) -> Opti
 impl<'i> Keyword<'i, Record> for Assertion {
     fn validate(&self, Instance(value): Instance<'i>) -> Result<(), ValidationError<'i>> {
         let violation = self.find_violation(value);
-        violation.map_or(Ok(()), |violation| Err(ValidationError::custom(self.describe(&violation, value))))
+        violation.map_or(Ok(()), |violation| {
+            Err(ValidationError::custom(self.describe(&violation, value)))
+        })
     }
 
     fn is_valid(&self, Instance(value): Instance<'i>) -> bool {

@@ -36,14 +36,18 @@ pub(super) fn within_budget<T>(
     schema_bytes: usize,
     check: impl FnOnce() -> T,
 ) -> Result<T, String> {
-    STEPS_LEFT.set(VALIDATION_WORK.max.saturating_add(record_bytes.saturating_mul(VALIDATION_STEPS_PER_BYTE)));
+    STEPS_LEFT.set(
+        VALIDATION_WORK.max.saturating_add(record_bytes.saturating_mul(VALIDATION_STEPS_PER_BYTE)),
+    );
     // An error can have a copy of any name in the record or the schema.
     ERRORS_LEFT.set(16 + ERRORS_BYTES_MAX / (1_000 + record_bytes + schema_bytes));
     STACK_START.set(stack_position());
     let result = catch_unwind(AssertUnwindSafe(check));
     SORTED_FIELDS.take();
     RESULTS.take();
-    result.map_err(|cause| cause.downcast::<Cancelled>().map_or("an internal error occurred".to_owned(), |it| it.0))
+    result.map_err(|cause| {
+        cause.downcast::<Cancelled>().map_or("an internal error occurred".to_owned(), |it| it.0)
+    })
 }
 
 /// Ends the check.
@@ -58,7 +62,9 @@ fn stack_position() -> usize {
 
 /// Pays for work. A step is about one call of the validator.
 pub(super) fn spend(steps: usize) {
-    STEPS_LEFT.set(STEPS_LEFT.get().checked_sub(steps).unwrap_or_else(|| cancel(VALIDATION_WORK.exceeded())));
+    STEPS_LEFT.set(
+        STEPS_LEFT.get().checked_sub(steps).unwrap_or_else(|| cancel(VALIDATION_WORK.exceeded())),
+    );
     if STACK_START.get().abs_diff(stack_position()) > VALIDATION_STACK.max {
         cancel(VALIDATION_STACK.exceeded());
     }
@@ -66,7 +72,9 @@ pub(super) fn spend(steps: usize) {
 
 /// Pays for an error that the validator builds.
 pub(super) fn spend_error() {
-    ERRORS_LEFT.set(ERRORS_LEFT.get().checked_sub(1).unwrap_or_else(|| cancel(VALIDATION_WORK.exceeded())));
+    ERRORS_LEFT.set(
+        ERRORS_LEFT.get().checked_sub(1).unwrap_or_else(|| cancel(VALIDATION_WORK.exceeded())),
+    );
 }
 
 /// Pays for the check of a value against a subschema, and runs it unless its result is known. Without that, the
@@ -84,7 +92,8 @@ pub(super) fn remembered(id: NodeId, value: &Json, is_valid: impl FnOnce() -> bo
     RESULTS.with_borrow(|results| results.get(&key).copied()).unwrap_or_else(|| {
         let result = is_valid();
         RESULTS.with_borrow_mut(|results| {
-            if steps_before - STEPS_LEFT.get() >= STEPS_WORTH_KEEPING && results.len() < RESULTS_MAX {
+            if steps_before - STEPS_LEFT.get() >= STEPS_WORTH_KEEPING && results.len() < RESULTS_MAX
+            {
                 results.insert(key, result);
             }
         });

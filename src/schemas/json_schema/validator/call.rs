@@ -23,7 +23,11 @@ pub(super) struct Call {
 impl<'i> Keyword<'i, Record> for Call {
     /// The error only names the target, in which the search for the reason goes on: see [`failed_target`].
     fn validate(&self, instance: Instance<'i>) -> Result<(), ValidationError<'i>> {
-        if self.is_valid(instance) { Ok(()) } else { Err(ValidationError::custom(self.target.to_string())) }
+        if self.is_valid(instance) {
+            Ok(())
+        } else {
+            Err(ValidationError::custom(self.target.to_string()))
+        }
     }
 
     fn is_valid(&self, instance: Instance<'i>) -> bool {
@@ -37,7 +41,9 @@ impl<'i> Keyword<'i, Record> for Call {
 /// The subschema that has refused a value, if the error is that of a call.
 pub(super) fn failed_target(error: &ValidationErrorKind) -> Option<NodeId> {
     match error {
-        ValidationErrorKind::Custom { keyword, message } if keyword == CALL_KEYWORD => message.parse().ok(),
+        ValidationErrorKind::Custom { keyword, message } if keyword == CALL_KEYWORD => {
+            message.parse().ok()
+        }
         _ => None,
     }
 }

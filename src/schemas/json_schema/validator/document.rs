@@ -53,7 +53,12 @@ impl DocumentWriter<'_> {
     fn write_child(&mut self, keyword: &str, name: &str, id: NodeId, parent: Position) -> Value {
         let node = &self.graph.nodes[id];
         // For these the validator reports which fields are too many.
-        if node.is_never && matches!(keyword, "additionalProperties" | "unevaluatedProperties" | "unevaluatedItems") {
+        if node.is_never
+            && matches!(
+                keyword,
+                "additionalProperties" | "unevaluatedProperties" | "unevaluatedItems"
+            )
+        {
             return false.into();
         }
         let path_bytes = parent.path_bytes + keyword.len() + name.len() + 2;
@@ -74,8 +79,9 @@ impl DocumentWriter<'_> {
         let mut schema = write_assertions(node, id);
         let mut all = Vec::new();
         for (keyword, children) in &node.children {
-            let mut written =
-                children.iter().map(|(name, child)| (name, self.write_child(keyword, name, *child, position)));
+            let mut written = children
+                .iter()
+                .map(|(name, child)| (name, self.write_child(keyword, name, *child, position)));
             let value = match *keyword {
                 "$ref" | "allOf" => {
                     all.extend(written.map(|(_, child)| child));
@@ -90,9 +96,11 @@ impl DocumentWriter<'_> {
             };
             schema.insert((*keyword).to_owned(), value);
         }
-        if node.has_unevaluated_contains && position.is_observed && schema.contains_key("contains") {
+        if node.has_unevaluated_contains && position.is_observed && schema.contains_key("contains")
+        {
             let keywords = ["contains", "minContains", "maxContains"];
-            let contains: Value = keywords.into_iter().filter_map(|keyword| schema.remove_entry(keyword)).collect();
+            let contains: Value =
+                keywords.into_iter().filter_map(|keyword| schema.remove_entry(keyword)).collect();
             // What `not` evaluates does not count.
             all.push(json!({"not": {"not": contains}}));
         }
@@ -103,7 +111,10 @@ impl DocumentWriter<'_> {
             return schema.into();
         }
         // In one schema a custom keyword runs last.
-        Value::from_iter([("allOf", vec![json!({AssertionKind::Names.keyword(): id}), schema.into()])])
+        Value::from_iter([(
+            "allOf",
+            vec![json!({AssertionKind::Names.keyword(): id}), schema.into()],
+        )])
     }
 }
 
@@ -112,7 +123,8 @@ fn write_assertions(node: &Subschema, id: NodeId) -> Map<String, Value> {
     let mut schema = Map::new();
     let mut put = |keyword: &str, value: Value| schema.insert(keyword.to_owned(), value);
     let has_number_limit = node.limits.iter().any(|(keyword, _)| NUMBER_LIMITS.contains(keyword));
-    let has_assertion = has_number_limit || node.values.is_some() || node.pattern.is_some() || node.error.is_some();
+    let has_assertion =
+        has_number_limit || node.values.is_some() || node.pattern.is_some() || node.error.is_some();
     if has_assertion || node.is_never || node.types.is_empty() {
         put(AssertionKind::Value.keyword(), id.into());
     }
@@ -126,10 +138,15 @@ fn write_assertions(node: &Subschema, id: NodeId) -> Map<String, Value> {
         put("required", node.required.iter().cloned().collect());
     }
     if !node.dependent_required.is_empty() {
-        let lists = node.dependent_required.iter().map(|(name, needed)| (name, Value::from_iter(needed.clone())));
+        let lists = node
+            .dependent_required
+            .iter()
+            .map(|(name, needed)| (name, Value::from_iter(needed.clone())));
         put("dependentRequired", lists.collect());
     }
-    for (keyword, limit) in node.limits.iter().filter(|(keyword, _)| !NUMBER_LIMITS.contains(keyword)) {
+    for (keyword, limit) in
+        node.limits.iter().filter(|(keyword, _)| !NUMBER_LIMITS.contains(keyword))
+    {
         let count = if keyword.starts_with("min") { limit.to_f64().ceil() } else { limit.to_f64() };
         put(keyword, (count as u32).into());
     }
@@ -139,7 +156,9 @@ fn write_assertions(node: &Subschema, id: NodeId) -> Map<String, Value> {
 /// The value of `patternProperties`. [`AssertionKind::Names`] cancels a check that needs an unusable pattern.
 fn by_pattern(node: &Subschema, subschemas: impl Iterator<Item = Value>) -> Value {
     let mut schemas = Map::new();
-    for (pattern, subschema) in node.name_patterns.iter().zip(subschemas).filter(|(it, _)| it.error().is_none()) {
+    for (pattern, subschema) in
+        node.name_patterns.iter().zip(subschemas).filter(|(it, _)| it.error().is_none())
+    {
         let mut source = pattern.strict_source.clone();
         // Two spellings of a pattern keep their own subschemas.
         while schemas.contains_key(&source) {

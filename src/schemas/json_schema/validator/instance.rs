@@ -97,7 +97,8 @@ pub(super) struct Fields<'a>(&'a [(String, Json)]);
 impl<'a> Object<'a, Record> for Fields<'a> {
     type Node = Instance<'a>;
     type MemberName = &'a str;
-    type MembersIter = Map<Iter<'a, (String, Json)>, fn(&'a (String, Json)) -> (&'a str, Instance<'a>)>;
+    type MembersIter =
+        Map<Iter<'a, (String, Json)>, fn(&'a (String, Json)) -> (&'a str, Instance<'a>)>;
 
     fn len(&self) -> usize {
         self.0.len()
@@ -162,7 +163,9 @@ impl JsonNumber for Digits<'_> {
     }
 
     fn to_number(&self) -> Cow<'_, Number> {
-        Cow::Owned(Number::from_f64(self.0.to_f64().clamp(f64::MIN, f64::MAX)).expect("it is finite"))
+        Cow::Owned(
+            Number::from_f64(self.0.to_f64().clamp(f64::MIN, f64::MAX)).expect("it is finite"),
+        )
     }
 
     fn is_integer(&self) -> bool {

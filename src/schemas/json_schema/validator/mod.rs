@@ -38,7 +38,10 @@ impl RecordValidator {
     pub(crate) fn new(graph: &Arc<SchemaGraph>) -> Result<RecordValidator, String> {
         graph.check_in_place_limits()?;
         let documents = on_large_stack(|| compile(graph))??;
-        Ok(RecordValidator { documents, schema_bytes: graph.nodes.iter().map(|node| node.size_bytes).sum() })
+        Ok(RecordValidator {
+            documents,
+            schema_bytes: graph.nodes.iter().map(|node| node.size_bytes).sum(),
+        })
     }
 
     fn document(&self, id: NodeId) -> &Validator<Record> {
@@ -49,16 +52,27 @@ impl RecordValidator {
     ///
     /// # Errors
     /// What is invalid and why, or why that is not known.
-    pub(crate) fn validate(&self, value: &Json, size_bytes: usize) -> Result<(), SchemaMismatchError> {
-        let is_valid = within_budget(size_bytes, self.schema_bytes, || self.document(ROOT).is_valid(Instance(value)));
+    pub(crate) fn validate(
+        &self,
+        value: &Json,
+        size_bytes: usize,
+    ) -> Result<(), SchemaMismatchError> {
+        let is_valid = within_budget(size_bytes, self.schema_bytes, || {
+            self.document(ROOT).is_valid(Instance(value))
+        });
         if is_valid.map_err(|reason| unchecked_error(&reason))? {
             return Ok(());
         }
         // The search for the reason takes more work, and can exceed the budget by itself.
         let mut path = Vec::new();
-        let reason = within_budget(size_bytes, self.schema_bytes, || self.find_reason(value, &mut path));
-        let reason = reason.ok().flatten().unwrap_or_else(|| "it does not fit its schema".to_owned());
-        Err(path.iter().rev().fold(SchemaMismatchError::new(reason), |error, name| error.with_parent_field(name)))
+        let reason =
+            within_budget(size_bytes, self.schema_bytes, || self.find_reason(value, &mut path));
+        let reason =
+            reason.ok().flatten().unwrap_or_else(|| "it does not fit its schema".to_owned());
+        Err(path
+            .iter()
+            .rev()
+            .fold(SchemaMismatchError::new(reason), |error, name| error.with_parent_field(name)))
     }
 
     /// Why a value is invalid. It adds the names that lead to the invalid part to `path`.
@@ -89,7 +103,9 @@ impl fmt::Debug for RecordValidator {
 }
 
 fn compile(graph: &Arc<SchemaGraph>) -> Result<Arc<Documents>, String> {
-    let node_id = |id: &Value| id.as_u64().and_then(|id| NodeId::try_from(id).ok()).expect("the id of a node");
+    let node_id = |id: &Value| {
+        id.as_u64().and_then(|id| NodeId::try_from(id).ok()).expect("the id of a node")
+    };
     let patterns = PatternOptions::fancy_regex()
         .backtrack_limit(BACKTRACKING.max)
         .size_limit(PATTERN_MEMORY.max)
@@ -111,7 +127,9 @@ fn compile(graph: &Arc<SchemaGraph>) -> Result<Arc<Documents>, String> {
         });
     }
     let compiled = DocumentWriter::new(graph)
-        .map(|(id, document)| Ok((id, options.build(&document).map_err(|error| abbreviated(&error.to_string()))?)))
+        .map(|(id, document)| {
+            Ok((id, options.build(&document).map_err(|error| abbreviated(&error.to_string()))?))
+        })
         .collect::<Result<_, String>>()?;
     documents.get_or_init(|| compiled);
     Ok(documents)
@@ -137,12 +155,16 @@ fn describe(kind: &ValidationErrorKind, value: &Json) -> String {
             };
             format!("found {}, expected {}", value.type_name(), names.join(" or "))
         }
-        Kind::Required { property } => format!("the field {} is missing", property.as_str().unwrap_or_default()),
+        Kind::Required { property } => {
+            format!("the field {} is missing", property.as_str().unwrap_or_default())
+        }
         Kind::AdditionalProperties { unexpected } | Kind::UnevaluatedProperties { unexpected } => {
             format!("there is no field {}", abbreviated(&unexpected.join(", ")))
         }
         // `additionalProperties: false` without `properties`
-        Kind::FalseSchema if fields > 0 => format!("there is no field {}", abbreviated(&value.fields()[0].0)),
+        Kind::FalseSchema if fields > 0 => {
+            format!("there is no field {}", abbreviated(&value.fields()[0].0))
+        }
         Kind::PropertyNames { .. } => "the name of a field does not fit `propertyNames`".to_owned(),
         Kind::MinLength { limit } => format!("{characters} characters are fewer than {limit}"),
         Kind::MaxLength { limit } => format!("{characters} characters are more than {limit}"),

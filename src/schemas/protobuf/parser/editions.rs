@@ -7,7 +7,8 @@
 use super::add_synthetic_oneofs;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{
-    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, UninterpretedOption,
+    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
+    UninterpretedOption,
 };
 use std::collections::HashSet;
 
@@ -68,11 +69,18 @@ impl NamingStyle {
     }
 
     fn matches(self, name: &str) -> bool {
-        let has_words = name.split('_').all(|word| word.starts_with(|first: char| first.is_ascii_alphabetic()));
+        let has_words =
+            name.split('_').all(|word| word.starts_with(|first: char| first.is_ascii_alphabetic()));
         match self {
-            NamingStyle::Title => name.starts_with(|first: char| first.is_ascii_uppercase()) && !name.contains('_'),
-            NamingStyle::LowerSnake => has_words && !name.contains(|ch: char| ch.is_ascii_uppercase()),
-            NamingStyle::UpperSnake => has_words && !name.contains(|ch: char| ch.is_ascii_lowercase()),
+            NamingStyle::Title => {
+                name.starts_with(|first: char| first.is_ascii_uppercase()) && !name.contains('_')
+            }
+            NamingStyle::LowerSnake => {
+                has_words && !name.contains(|ch: char| ch.is_ascii_uppercase())
+            }
+            NamingStyle::UpperSnake => {
+                has_words && !name.contains(|ch: char| ch.is_ascii_lowercase())
+            }
         }
     }
 }
@@ -97,7 +105,10 @@ fn take_features(options: Option<&mut Vec<UninterpretedOption>>) -> Vec<(String,
 }
 
 /// The value of a feature among the options of a declaration.
-pub(in super::super) fn declared_feature(options: &[UninterpretedOption], name: &str) -> Option<String> {
+pub(in super::super) fn declared_feature(
+    options: &[UninterpretedOption],
+    name: &str,
+) -> Option<String> {
     features(options).into_iter().find_map(|(feature, value)| (feature == name).then_some(value))
 }
 
@@ -110,7 +121,9 @@ pub(in super::super) fn features(options: &[UninterpretedOption]) -> Vec<(String
                 let tokens = all.split(|ch: char| ch.is_whitespace() || ":,;".contains(ch));
                 let tokens: Vec<&str> = tokens.filter(|token| !token.is_empty()).collect();
                 // Other pairs belong to the features of a language, or to comments.
-                let pairs = tokens.windows(2).filter(|pair| FEATURES.iter().any(|(name, _)| *name == pair[0]));
+                let pairs = tokens
+                    .windows(2)
+                    .filter(|pair| FEATURES.iter().any(|(name, _)| *name == pair[0]));
                 found.extend(pairs.map(|pair| (pair[0].to_owned(), pair[1].to_owned())));
             }
             (_, Some(name)) if !name.is_extension => {
@@ -142,7 +155,9 @@ pub(in super::super) fn convert_edition_file(
         let is_required = features.presence == ProtoFieldPresence::Required;
         converter.note_violation(is_required, "the file", "only a field can be LEGACY_REQUIRED");
         file.enum_type.iter_mut().try_for_each(|one| converter.convert_enum(one, features))?;
-        file.message_type.iter_mut().try_for_each(|one| converter.convert_message(one, features))?;
+        file.message_type
+            .iter_mut()
+            .try_for_each(|one| converter.convert_message(one, features))?;
         file.extension.iter_mut().try_for_each(|one| converter.convert_field(one, features))?;
         for service in &mut file.service {
             let features = converter.apply(features, "a service", options!(service), &[])?;
@@ -156,7 +171,8 @@ pub(in super::super) fn convert_edition_file(
         Ok::<_, String>((file, converter))
     };
     let (as_proto2, converter) = lower(file.clone(), false)?;
-    let is_proto3 = converter.has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type);
+    let is_proto3 =
+        converter.has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type);
     Ok((if is_proto3 { lower(file.clone(), true)?.0 } else { as_proto2 }, converter.violation))
 }
 
@@ -183,7 +199,9 @@ struct ProtoEditionConverter {
 impl ProtoEditionConverter {
     fn collect_types(&mut self, enums: &[EnumDescriptorProto], messages: &[DescriptorProto]) {
         self.enums.extend(enums.iter().map(|one| one.name().to_owned()));
-        self.map_entries.extend(messages.iter().filter(|one| is_map_entry(one)).map(|one| one.name().to_owned()));
+        self.map_entries.extend(
+            messages.iter().filter(|one| is_map_entry(one)).map(|one| one.name().to_owned()),
+        );
         messages.iter().for_each(|one| self.collect_types(&one.enum_type, &one.nested_type));
     }
 
@@ -203,12 +221,20 @@ impl ProtoEditionConverter {
         allowed: &[&str],
     ) -> Result<ProtoEditionFeatures, String> {
         for (name, value) in take_features(options) {
-            let is_known = FEATURES.iter().any(|(known, values)| *known == name && values.contains(&value.as_str()));
-            self.note_violation(!is_known, owner, format_args!("there is no feature {name} = {value}"));
+            let is_known = FEATURES
+                .iter()
+                .any(|(known, values)| *known == name && values.contains(&value.as_str()));
+            self.note_violation(
+                !is_known,
+                owner,
+                format_args!("there is no feature {name} = {value}"),
+            );
             let is_allowed = allowed.contains(&name.as_str()) || name == "enforce_naming_style";
             self.note_violation(!is_allowed, owner, format_args!("it cannot have features.{name}"));
             match (name.as_str(), value.as_str()) {
-                ("field_presence" | "repeated_field_encoding" | "message_encoding", _) if !is_known => {
+                ("field_presence" | "repeated_field_encoding" | "message_encoding", _)
+                    if !is_known =>
+                {
                     return Err(format!("features.{name} cannot be {value}"));
                 }
                 ("field_presence", "EXPLICIT") => features.presence = ProtoFieldPresence::Explicit,
@@ -226,16 +252,25 @@ impl ProtoEditionConverter {
 
     fn check_name(&mut self, features: ProtoEditionFeatures, name: &str, style: NamingStyle) {
         let expected = style.name();
-        let rule =
-            format_args!("edition 2024 needs a name in {expected}, or features.enforce_naming_style = STYLE_LEGACY");
+        let rule = format_args!(
+            "edition 2024 needs a name in {expected}, or features.enforce_naming_style = STYLE_LEGACY"
+        );
         self.note_violation(features.checks_names && !style.matches(name), name, rule);
     }
 
-    fn convert_enum(&mut self, one: &mut EnumDescriptorProto, features: ProtoEditionFeatures) -> Result<(), String> {
+    fn convert_enum(
+        &mut self,
+        one: &mut EnumDescriptorProto,
+        features: ProtoEditionFeatures,
+    ) -> Result<(), String> {
         let name = one.name().to_owned();
         let features = self.apply(features, &name, options!(one), &["enum_type", "json_format"])?;
         let starts_at_zero = one.value.first().is_none_or(|first| first.number() == 0);
-        self.note_violation(!features.is_closed_enum && !starts_at_zero, &name, "the first value of an open enum is 0");
+        self.note_violation(
+            !features.is_closed_enum && !starts_at_zero,
+            &name,
+            "the first value of an open enum is 0",
+        );
         self.check_name(features, &name, NamingStyle::Title);
         for value in &mut one.value {
             let features = self.apply(features, &name, options!(value), &[])?;
@@ -244,7 +279,11 @@ impl ProtoEditionConverter {
         Ok(())
     }
 
-    fn convert_message(&mut self, message: &mut DescriptorProto, features: ProtoEditionFeatures) -> Result<(), String> {
+    fn convert_message(
+        &mut self,
+        message: &mut DescriptorProto,
+        features: ProtoEditionFeatures,
+    ) -> Result<(), String> {
         let name = message.name().to_owned();
         let features = self.apply(features, &name, options!(message), &["json_format"])?;
         self.check_name(features, &name, NamingStyle::Title);
@@ -280,7 +319,8 @@ impl ProtoEditionConverter {
         // A source file has types only for scalars and maps.
         let kind = field.r#type.map(|_| field.r#type());
         let is_map = kind == Some(Type::Message) && self.map_entries.contains(short);
-        let is_message = kind.map_or_else(|| !self.enums.contains(short), |kind| kind == Type::Message && !is_map);
+        let is_message = kind
+            .map_or_else(|| !self.enums.contains(short), |kind| kind == Type::Message && !is_map);
         let name = field.name().to_owned();
         let is_repeated = field.label() == Label::Repeated;
         let is_plain = field.oneof_index.is_none() && field.extendee.is_none();
@@ -290,8 +330,10 @@ impl ProtoEditionConverter {
             ("utf8_validation", is_map || kind == Some(Type::String)),
             ("message_encoding", is_message || kind.is_none()),
         ];
-        let allowed: Vec<&str> =
-            allowed.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name)).collect();
+        let allowed: Vec<&str> = allowed
+            .into_iter()
+            .filter_map(|(name, is_allowed)| is_allowed.then_some(name))
+            .collect();
         let features = self.apply(features, &name, options!(field), &allowed)?;
         self.check_name(features, &name, NamingStyle::LowerSnake);
         if is_message && features.is_delimited {
@@ -299,8 +341,9 @@ impl ProtoEditionConverter {
         }
         if is_repeated {
             // Readers accept both encodings, and only numbers can be packed.
-            let is_number =
-                kind.is_some_and(|kind| !matches!(kind, Type::String | Type::Bytes | Type::Message | Type::Group));
+            let is_number = kind.is_some_and(|kind| {
+                !matches!(kind, Type::String | Type::Bytes | Type::Message | Type::Group)
+            });
             if is_number && features.is_packed != self.is_proto3 {
                 field.options.get_or_insert_default().packed = Some(features.is_packed);
             }
@@ -309,8 +352,9 @@ impl ProtoEditionConverter {
         if features.presence == ProtoFieldPresence::Required && is_plain {
             field.label = Some(Label::Required.into());
         }
-        let is_implicit =
-            features.presence == ProtoFieldPresence::Implicit && !is_message && field.oneof_index.is_none();
+        let is_implicit = features.presence == ProtoFieldPresence::Implicit
+            && !is_message
+            && field.oneof_index.is_none();
         self.has_implicit |= is_implicit;
         let has_default = is_implicit && is_plain && field.default_value.is_some();
         self.note_violation(has_default, &name, "a field with implicit presence has no default");

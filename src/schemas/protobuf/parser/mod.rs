@@ -19,8 +19,9 @@ use prost_reflect::prost_types::descriptor_proto::{ExtensionRange, ReservedRange
 use prost_reflect::prost_types::enum_descriptor_proto::EnumReservedRange;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{
-    DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
-    MessageOptions, MethodDescriptorProto, OneofDescriptorProto, ServiceDescriptorProto,
+    DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto,
+    FileDescriptorProto, MessageOptions, MethodDescriptorProto, OneofDescriptorProto,
+    ServiceDescriptorProto,
 };
 use std::collections::HashSet;
 use std::fmt;
@@ -80,14 +81,26 @@ pub(super) struct ParsedProtoFile {
 pub(super) fn parse(name: &str, source: &str) -> Result<ParsedProtoFile, String> {
     let (tokens, violation) = tokenize(source)?;
     let syntax = ProtoSyntax::Proto2;
-    let mut parser =
-        ProtoParser { source, tokens, next: 0, syntax, is_2024: false, depth: 0, copied_bytes: 0, violation };
+    let mut parser = ProtoParser {
+        source,
+        tokens,
+        next: 0,
+        syntax,
+        is_2024: false,
+        depth: 0,
+        copied_bytes: 0,
+        violation,
+    };
     let proto = FileDescriptorProto { name: Some(name.to_owned()), ..parser.parse_file()? };
     if parser.syntax != ProtoSyntax::Edition {
         return Ok(ParsedProtoFile { proto, edition_source: None, violation: parser.violation });
     }
     let (converted, violation) = convert_edition_file(&proto, parser.is_2024)?;
-    Ok(ParsedProtoFile { proto: converted, edition_source: Some(proto), violation: parser.violation.or(violation) })
+    Ok(ParsedProtoFile {
+        proto: converted,
+        edition_source: Some(proto),
+        violation: parser.violation.or(violation),
+    })
 }
 
 /// The tokens of a file, without comments and white space: equal for files that differ only in these.
@@ -104,10 +117,15 @@ fn add_synthetic_oneofs(message: &mut DescriptorProto) {
     let names = message.field.iter().map(FieldDescriptorProto::name);
     let mut taken: HashSet<String> =
         names.chain(message.oneof_decl.iter().map(|it| it.name())).map(str::to_owned).collect();
-    for field in message.field.iter_mut().filter(|field| field.proto3_optional() && field.oneof_index.is_none()) {
+    for field in message
+        .field
+        .iter_mut()
+        .filter(|field| field.proto3_optional() && field.oneof_index.is_none())
+    {
         let mut name = format!("_{}", field.name().strip_prefix('_').unwrap_or(field.name()));
         // A field that is there twice is an error later.
-        while !taken.insert(name.clone()) && name.len() < field.name().len() + SYNTHETIC_PREFIX_MAX {
+        while !taken.insert(name.clone()) && name.len() < field.name().len() + SYNTHETIC_PREFIX_MAX
+        {
             name.insert(0, 'X');
         }
         field.oneof_index = i32::try_from(message.oneof_decl.len()).ok();
@@ -192,11 +210,17 @@ impl<'a> ProtoParser<'a> {
     }
 
     fn expect_symbol(&mut self, symbol: char) -> ParseResult<()> {
-        if self.consume_symbol(symbol) { Ok(()) } else { self.unexpected_token_error(&format!("`{symbol}`")) }
+        if self.consume_symbol(symbol) {
+            Ok(())
+        } else {
+            self.unexpected_token_error(&format!("`{symbol}`"))
+        }
     }
 
     fn parse_ident(&mut self) -> ParseResult<String> {
-        let ProtoToken::Ident(name) = *self.peek() else { return self.unexpected_token_error("a name") };
+        let ProtoToken::Ident(name) = *self.peek() else {
+            return self.unexpected_token_error("a name");
+        };
         self.next += 1;
         Ok(name.to_owned())
     }
@@ -215,7 +239,9 @@ impl<'a> ProtoParser<'a> {
 
     /// A string; consecutive strings are joined.
     fn parse_bytes(&mut self) -> ParseResult<Vec<u8>> {
-        let ProtoToken::Text(_) = self.peek() else { return self.unexpected_token_error("a string") };
+        let ProtoToken::Text(_) = self.peek() else {
+            return self.unexpected_token_error("a string");
+        };
         let mut joined = Vec::new();
         while let ProtoToken::Text(text) = self.peek() {
             joined.extend_from_slice(text);
@@ -236,7 +262,9 @@ impl<'a> ProtoParser<'a> {
     fn parse_int(&mut self, min: i32, max: i32) -> ParseResult<i32> {
         let at = self.next;
         let is_negative = self.consume_symbol('-');
-        let ProtoToken::Integer(number) = *self.peek() else { return self.unexpected_token_error("a whole number") };
+        let ProtoToken::Integer(number) = *self.peek() else {
+            return self.unexpected_token_error("a whole number");
+        };
         let number = i128::from(number) * if is_negative { -1 } else { 1 };
         match i32::try_from(number).ok().filter(|number| (min..=max).contains(number)) {
             Some(number) => {
@@ -265,7 +293,10 @@ impl<'a> ProtoParser<'a> {
                         return self.error("a file has one package");
                     }
                     self.next += 1;
-                    self.note_violation(self.next_is_symbol('.'), "a package does not start with a dot");
+                    self.note_violation(
+                        self.next_is_symbol('.'),
+                        "a package does not start with a dot",
+                    );
                     file.package = Some(self.parse_dotted_name()?);
                     self.expect_symbol(';')?;
                 }
@@ -299,8 +330,9 @@ impl<'a> ProtoParser<'a> {
             (true, "2023" | "2024") => ProtoSyntax::Edition,
             _ => {
                 self.next = at;
-                return self
-                    .error(format!("{version} is unknown: proto2, proto3 and the editions 2023 and 2024 are known"));
+                return self.error(format!(
+                    "{version} is unknown: proto2, proto3 and the editions 2023 and 2024 are known"
+                ));
             }
         };
         self.is_2024 = is_edition && version != "2023";
@@ -376,9 +408,9 @@ impl<'a> ProtoParser<'a> {
                 match self.parse_reserved_names()? {
                     Some(names) => message.reserved_name.extend(names),
                     None => message.reserved_range.extend(
-                        self.parse_ranges(1, FIELD_NUMBER_MAX, RANGE_NUMBER_MAX)?
-                            .into_iter()
-                            .map(|(start, end)| ReservedRange { start: Some(start), end: Some(end + 1) }),
+                        self.parse_ranges(1, FIELD_NUMBER_MAX, RANGE_NUMBER_MAX)?.into_iter().map(
+                            |(start, end)| ReservedRange { start: Some(start), end: Some(end + 1) },
+                        ),
                     ),
                 }
                 self.expect_symbol(';')?;
@@ -454,8 +486,10 @@ impl<'a> ProtoParser<'a> {
         // Each range gets the options, which take far more memory than their text.
         let bytes = self.tokens[self.next].1 - start;
         self.add_copied_bytes(ranges.len().saturating_mul(bytes * 32))?;
-        let options = (!options.is_empty())
-            .then_some(prost_reflect::prost_types::ExtensionRangeOptions { uninterpreted_option: options });
+        let options =
+            (!options.is_empty()).then_some(prost_reflect::prost_types::ExtensionRangeOptions {
+                uninterpreted_option: options,
+            });
         message.extension_range.extend(ranges.into_iter().map(|(start, end)| ExtensionRange {
             start: Some(start),
             end: Some(end + 1),
@@ -488,7 +522,11 @@ impl<'a> ProtoParser<'a> {
         }
         let mut names = Vec::new();
         loop {
-            names.push(if self.syntax == ProtoSyntax::Edition { self.parse_ident()? } else { self.parse_string()? });
+            names.push(if self.syntax == ProtoSyntax::Edition {
+                self.parse_ident()?
+            } else {
+                self.parse_string()?
+            });
             if !self.consume_symbol(',') {
                 return Ok(Some(names));
             }
@@ -497,11 +535,16 @@ impl<'a> ProtoParser<'a> {
 
     /// The label of a field, which depends on the syntax.
     fn parse_label(&mut self, outside_oneof: bool) -> ParseResult<(Label, bool)> {
-        const LABELS: [(&str, Label); 3] =
-            [("optional", Label::Optional), ("required", Label::Required), ("repeated", Label::Repeated)];
+        const LABELS: [(&str, Label); 3] = [
+            ("optional", Label::Optional),
+            ("required", Label::Required),
+            ("repeated", Label::Repeated),
+        ];
         let found = LABELS.into_iter().find(|(name, _)| self.next_is_keyword(name));
         // A type can have this name.
-        let found = found.filter(|_| matches!(self.peek_second(), ProtoToken::Ident(_) | ProtoToken::Symbol('.')));
+        let found = found.filter(|_| {
+            matches!(self.peek_second(), ProtoToken::Ident(_) | ProtoToken::Symbol('.'))
+        });
         let Some((name, label)) = found else {
             let is_map = self.next_is_map();
             if self.syntax == ProtoSyntax::Proto2 && outside_oneof && !is_map {
@@ -511,9 +554,12 @@ impl<'a> ProtoParser<'a> {
         };
         match (self.syntax, label) {
             _ if !outside_oneof => return self.error(format!("a choice has no {name} fields")),
-            (ProtoSyntax::Proto3, Label::Required) => return self.error("proto3 has no required fields"),
+            (ProtoSyntax::Proto3, Label::Required) => {
+                return self.error("proto3 has no required fields");
+            }
             (ProtoSyntax::Edition, Label::Optional | Label::Required) => {
-                return self.error(format!("editions have no label {name}, but features.field_presence"));
+                return self
+                    .error(format!("editions have no label {name}, but features.field_presence"));
             }
             _ => {}
         }
@@ -534,7 +580,8 @@ impl<'a> ProtoParser<'a> {
             self.note_violation(!outside_oneof, "a oneof has no maps");
             return self.parse_map(types);
         }
-        let is_group = self.next_is_keyword("group") && matches!(self.peek_second(), ProtoToken::Ident(_));
+        let is_group =
+            self.next_is_keyword("group") && matches!(self.peek_second(), ProtoToken::Ident(_));
         let (kind, type_name) = if is_group {
             if self.syntax != ProtoSyntax::Proto2 {
                 return self.error("only proto2 has groups");
@@ -546,7 +593,10 @@ impl<'a> ProtoParser<'a> {
         };
         let name = self.parse_ident()?;
         let is_capitalized = name.starts_with(|first: char| first.is_ascii_uppercase());
-        self.note_violation(is_group && !is_capitalized, "the name of a group starts with a capital letter");
+        self.note_violation(
+            is_group && !is_capitalized,
+            "the name of a group starts with a capital letter",
+        );
         self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
         let mut field = FieldDescriptorProto {
@@ -592,13 +642,15 @@ impl<'a> ProtoParser<'a> {
         self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
         let entry = name.split('_').map(super::pool::capitalize).collect::<String>() + "Entry";
-        let part = |name: &str, number: i32, (kind, type_name): (Option<Type>, Option<String>)| FieldDescriptorProto {
-            name: Some(name.to_owned()),
-            number: Some(number),
-            label: Some(Label::Optional.into()),
-            r#type: kind.map(Into::into),
-            type_name,
-            ..FieldDescriptorProto::default()
+        let part = |name: &str, number: i32, (kind, type_name): (Option<Type>, Option<String>)| {
+            FieldDescriptorProto {
+                name: Some(name.to_owned()),
+                number: Some(number),
+                label: Some(Label::Optional.into()),
+                r#type: kind.map(Into::into),
+                type_name,
+                ..FieldDescriptorProto::default()
+            }
         };
         types.push(DescriptorProto {
             name: Some(entry.clone()),
@@ -615,7 +667,10 @@ impl<'a> ProtoParser<'a> {
 
     fn parse_enum(&mut self) -> ParseResult<EnumDescriptorProto> {
         self.next += 1;
-        let mut found = EnumDescriptorProto { name: Some(self.parse_ident()?), ..EnumDescriptorProto::default() };
+        let mut found = EnumDescriptorProto {
+            name: Some(self.parse_ident()?),
+            ..EnumDescriptorProto::default()
+        };
         self.expect_symbol('{')?;
         while !self.consume_symbol('}') {
             if self.consume_symbol(';') {
@@ -630,9 +685,9 @@ impl<'a> ProtoParser<'a> {
                 match self.parse_reserved_names()? {
                     Some(names) => found.reserved_name.extend(names),
                     None => found.reserved_range.extend(
-                        self.parse_ranges(i32::MIN, i32::MAX, i32::MAX)?
-                            .into_iter()
-                            .map(|(start, end)| EnumReservedRange { start: Some(start), end: Some(end) }),
+                        self.parse_ranges(i32::MIN, i32::MAX, i32::MAX)?.into_iter().map(
+                            |(start, end)| EnumReservedRange { start: Some(start), end: Some(end) },
+                        ),
                     ),
                 }
                 self.expect_symbol(';')?;
@@ -643,11 +698,16 @@ impl<'a> ProtoParser<'a> {
                 self.expect_symbol('=')?;
                 let number = self.parse_int(i32::MIN, i32::MAX)?;
                 let (options, _) = self.parse_bracket_options(None)?;
-                let options = (!options.is_empty()).then(|| prost_reflect::prost_types::EnumValueOptions {
-                    uninterpreted_option: options,
-                    ..Default::default()
+                let options =
+                    (!options.is_empty()).then(|| prost_reflect::prost_types::EnumValueOptions {
+                        uninterpreted_option: options,
+                        ..Default::default()
+                    });
+                found.value.push(EnumValueDescriptorProto {
+                    name: Some(name),
+                    number: Some(number),
+                    options,
                 });
-                found.value.push(EnumValueDescriptorProto { name: Some(name), number: Some(number), options });
                 self.expect_symbol(';')?;
             }
         }
@@ -656,8 +716,10 @@ impl<'a> ProtoParser<'a> {
 
     fn parse_service(&mut self) -> ParseResult<ServiceDescriptorProto> {
         self.next += 1;
-        let mut service =
-            ServiceDescriptorProto { name: Some(self.parse_ident()?), ..ServiceDescriptorProto::default() };
+        let mut service = ServiceDescriptorProto {
+            name: Some(self.parse_ident()?),
+            ..ServiceDescriptorProto::default()
+        };
         self.expect_symbol('{')?;
         while !self.consume_symbol('}') {
             if self.next_is_keyword("option") {
@@ -673,12 +735,15 @@ impl<'a> ProtoParser<'a> {
     }
 
     fn parse_method(&mut self) -> ParseResult<MethodDescriptorProto> {
-        let mut method = MethodDescriptorProto { name: Some(self.parse_ident()?), ..MethodDescriptorProto::default() };
+        let mut method = MethodDescriptorProto {
+            name: Some(self.parse_ident()?),
+            ..MethodDescriptorProto::default()
+        };
         let message = |parser: &mut ProtoParser<'a>| {
             parser.expect_symbol('(')?;
             // A message can have this name, too.
-            let is_stream =
-                parser.next_is_keyword("stream") && !matches!(parser.peek_second(), ProtoToken::Symbol(')'));
+            let is_stream = parser.next_is_keyword("stream")
+                && !matches!(parser.peek_second(), ProtoToken::Symbol(')'));
             let is_stream = is_stream && parser.consume_keyword("stream");
             let name = parser.parse_dotted_name()?;
             parser.expect_symbol(')')?;

@@ -20,7 +20,8 @@ impl ProtoParser<'_> {
         let mut name = Vec::new();
         loop {
             let is_extension = self.consume_symbol('(');
-            let name_part = if is_extension { self.parse_dotted_name()? } else { self.parse_ident()? };
+            let name_part =
+                if is_extension { self.parse_dotted_name()? } else { self.parse_ident()? };
             if is_extension {
                 self.expect_symbol(')')?;
             }
@@ -37,18 +38,27 @@ impl ProtoParser<'_> {
             is_named("packed") && is_edition,
             "editions have no option packed, but features.repeated_field_encoding",
         );
-        self.note_violation(is_named("map_entry"), "write map<KEY, VALUE> instead of the option map_entry");
+        self.note_violation(
+            is_named("map_entry"),
+            "write map<KEY, VALUE> instead of the option map_entry",
+        );
         self.note_violation(
             is_named("uninterpreted_option") || is_named("php_generic_services"),
             "there is no such option",
         );
         let is_removed = is_named("ctype") || is_named("java_multiple_files");
-        self.note_violation(is_removed && self.is_2024, "edition 2024 has replaced this option by a feature");
+        self.note_violation(
+            is_removed && self.is_2024,
+            "edition 2024 has replaced this option by a feature",
+        );
         self.expect_symbol('=')?;
         self.parse_option_value(UninterpretedOption { name, ..UninterpretedOption::default() })
     }
 
-    fn parse_option_value(&mut self, mut option: UninterpretedOption) -> ParseResult<UninterpretedOption> {
+    fn parse_option_value(
+        &mut self,
+        mut option: UninterpretedOption,
+    ) -> ParseResult<UninterpretedOption> {
         if self.next_is_symbol('{') {
             option.aggregate_value = Some(self.parse_aggregate()?);
             return Ok(option);
@@ -63,7 +73,9 @@ impl ProtoParser<'_> {
         }
         let sign = if is_negative { -1.0 } else { 1.0 };
         match *self.peek() {
-            ProtoToken::Ident("inf") if is_negative => option.double_value = Some(f64::NEG_INFINITY),
+            ProtoToken::Ident("inf") if is_negative => {
+                option.double_value = Some(f64::NEG_INFINITY)
+            }
             ProtoToken::Ident("nan") if is_negative => option.double_value = Some(f64::NAN),
             ProtoToken::Ident(word) if !is_negative => {
                 // The type of the option decides whether these are numbers or names.
@@ -73,7 +85,8 @@ impl ProtoParser<'_> {
             }
             ProtoToken::Float(number) => {
                 let rest = &self.source[self.tokens[self.next].1..];
-                let suffix = rest.trim_start_matches(|ch: char| ch.is_ascii_digit() || ".eE+-".contains(ch));
+                let suffix =
+                    rest.trim_start_matches(|ch: char| ch.is_ascii_digit() || ".eE+-".contains(ch));
                 self.note_violation(suffix.starts_with(['f', 'F']), "a number has no suffix");
                 option.double_value = Some(sign * number);
             }
@@ -134,7 +147,8 @@ impl ProtoParser<'_> {
                 [part] if !part.is_extension => part.name_part.as_str(),
                 _ => "",
             };
-            let is_repeated = name == "default" && default.is_some() || name == "json_name" && json_name.is_some();
+            let is_repeated = name == "default" && default.is_some()
+                || name == "json_name" && json_name.is_some();
             self.note_violation(is_repeated, "this option is set twice");
             self.note_violation(
                 matches!(name, "default" | "json_name") && kind.is_none(),
@@ -147,7 +161,10 @@ impl ProtoParser<'_> {
                         return self.error("proto3 has no defaults of one's own");
                     }
                     let is_text = matches!(kind, Some(Type::String | Type::Bytes));
-                    let is_word = option.identifier_value.as_deref().is_some_and(|word| !matches!(word, "inf" | "nan"));
+                    let is_word = option
+                        .identifier_value
+                        .as_deref()
+                        .is_some_and(|word| !matches!(word, "inf" | "nan"));
                     let fits = match kind {
                         Some(Type::Float | Type::Double) => !is_word,
                         Some(Type::Uint32 | Type::Uint64 | Type::Fixed32 | Type::Fixed64) => {
@@ -155,7 +172,9 @@ impl ProtoParser<'_> {
                         }
                         _ => option.double_value.is_none() || option.identifier_value.is_some(),
                     };
-                    let fits = fits && is_text == option.string_value.is_some() && option.aggregate_value.is_none();
+                    let fits = fits
+                        && is_text == option.string_value.is_some()
+                        && option.aggregate_value.is_none();
                     self.note_violation(!fits, "the default does not fit the type of its field");
                     default = Some(format_default(&option, kind == Some(Type::Bytes)));
                 }
@@ -181,7 +200,8 @@ impl ProtoParser<'_> {
         field: &mut FieldDescriptorProto,
         kind: Option<Type>,
     ) -> ParseResult<()> {
-        let (options, [default, json_name]) = self.parse_bracket_options(kind.or(Some(Type::Enum)))?;
+        let (options, [default, json_name]) =
+            self.parse_bracket_options(kind.or(Some(Type::Enum)))?;
         field.default_value = default;
         field.json_name = json_name;
         if !options.is_empty() {
@@ -212,5 +232,8 @@ fn format_default(option: &UninterpretedOption, is_bytes: bool) -> String {
         number if number.is_infinite() => if number > 0.0 { "inf" } else { "-inf" }.to_owned(),
         number => number.to_string(),
     };
-    numbers.or_else(|| option.double_value.map(float)).or_else(|| option.identifier_value.clone()).unwrap_or_default()
+    numbers
+        .or_else(|| option.double_value.map(float))
+        .or_else(|| option.identifier_value.clone())
+        .unwrap_or_default()
 }

@@ -12,9 +12,17 @@ fn fields(source: &str) -> Vec<String> {
     let file = file(source);
     let message = file.message_type.first().expect("a message");
     let describe = |field: &FieldDescriptorProto| {
-        let kind = if field.r#type.is_some() { format!("{:?}", field.r#type()) } else { String::new() };
-        let default = field.default_value.as_ref().map(|default| format!(" {default}")).unwrap_or_default();
-        format!("{:?} {kind}{} {} {}{default}", field.label(), field.type_name(), field.name(), field.number())
+        let kind =
+            if field.r#type.is_some() { format!("{:?}", field.r#type()) } else { String::new() };
+        let default =
+            field.default_value.as_ref().map(|default| format!(" {default}")).unwrap_or_default();
+        format!(
+            "{:?} {kind}{} {} {}{default}",
+            field.label(),
+            field.type_name(),
+            field.name(),
+            field.number()
+        )
     };
     message.field.iter().map(describe).collect()
 }
@@ -38,19 +46,31 @@ fn every_kind_of_declaration_is_parsed() {
     );
     assert_eq!((file.package(), file.syntax()), ("shop.orders", "proto3"));
     assert_eq!(file.dependency, ["a.proto", "b.proto", "c.proto"]);
-    assert_eq!((file.public_dependency.as_slice(), file.weak_dependency.as_slice()), (&[1][..], &[2][..]));
+    assert_eq!(
+        (file.public_dependency.as_slice(), file.weak_dependency.as_slice()),
+        (&[1][..], &[2][..])
+    );
     let options = &file.options.as_ref().expect("options").uninterpreted_option;
     assert_eq!(options[0].string_value(), b"org.shop!");
     assert_eq!((options[1].negative_int_value(), options[1].name.len()), (-3, 3));
-    assert_eq!((options[2].double_value(), options[2].name[0].name_part.as_str()), (1.5, ".shop.limit"));
+    assert_eq!(
+        (options[2].double_value(), options[2].name[0].name_part.as_str()),
+        (1.5, ".shop.limit")
+    );
     let order = &file.message_type[0];
-    assert_eq!(order.nested_type.iter().map(DescriptorProto::name).collect::<Vec<_>>(), ["Line", "LinesByIdEntry"]);
+    assert_eq!(
+        order.nested_type.iter().map(DescriptorProto::name).collect::<Vec<_>>(),
+        ["Line", "LinesByIdEntry"]
+    );
     assert_eq!(order.reserved_name, ["a", "b"]);
     assert_eq!(
         order.reserved_range.iter().map(|range| (range.start(), range.end())).collect::<Vec<_>>(),
         [(9, 10), (20, 31), (1000, 1 << 29)]
     );
-    assert_eq!(order.oneof_decl.iter().map(OneofDescriptorProto::name).collect::<Vec<_>>(), ["paid", "_count"]);
+    assert_eq!(
+        order.oneof_decl.iter().map(OneofDescriptorProto::name).collect::<Vec<_>>(),
+        ["paid", "_count"]
+    );
     assert_eq!(
         order.field.iter().map(|field| field.oneof_index).collect::<Vec<_>>(),
         [Some(0), Some(0), None, Some(1), None]
@@ -60,7 +80,10 @@ fn every_kind_of_declaration_is_parsed() {
     let check = &last.options.as_ref().expect("an option").uninterpreted_option[0];
     assert_eq!(check.aggregate_value(), r#"min: 1 list: [ "}" ]"#);
     let kind = &order.enum_type[0];
-    assert_eq!(kind.value.iter().map(EnumValueDescriptorProto::number).collect::<Vec<_>>(), [0, -1]);
+    assert_eq!(
+        kind.value.iter().map(EnumValueDescriptorProto::number).collect::<Vec<_>>(),
+        [0, -1]
+    );
     assert_eq!(
         kind.reserved_range.iter().map(|range| (range.start(), range.end())).collect::<Vec<_>>(),
         [(5, 5), (7, i32::MAX)]
@@ -92,7 +115,11 @@ fn proto2_has_labels_defaults_groups_and_extensions() {
     );
     let message = &file(source).message_type[0];
     assert_eq!(
-        message.extension_range.iter().map(|range| (range.start(), range.end())).collect::<Vec<_>>(),
+        message
+            .extension_range
+            .iter()
+            .map(|range| (range.start(), range.end()))
+            .collect::<Vec<_>>(),
         [(100, 200), (500, 501)]
     );
 }
@@ -113,9 +140,9 @@ fn edition_features_become_labels_and_options() {
         "proto2 needs the option explicitly"
     );
     assert!(
-        options(&read)[3]
-            .as_ref()
-            .is_some_and(|options| options.packed.is_none() && options.uninterpreted_option.is_empty())
+        options(&read)[3].as_ref().is_some_and(
+            |options| options.packed.is_none() && options.uninterpreted_option.is_empty()
+        )
     );
     assert_eq!(read.message_type[0].field[4].label(), Label::Required);
     let mixed = "edition = \"2023\"; option features = { field_presence: IMPLICIT, utf8_validation: NONE }; message A { int32 a = 1; int32 \
@@ -123,7 +150,11 @@ fn edition_features_become_labels_and_options() {
     let read = file(mixed);
     assert_eq!(read.syntax(), "proto3");
     assert_eq!(
-        read.message_type[0].field.iter().map(|field| (field.proto3_optional(), field.oneof_index)).collect::<Vec<_>>(),
+        read.message_type[0]
+            .field
+            .iter()
+            .map(|field| (field.proto3_optional(), field.oneof_index))
+            .collect::<Vec<_>>(),
         [(false, None), (true, Some(1)), (false, Some(0))]
     );
     let delimited = "edition = \"2023\"; option features.message_encoding = DELIMITED; message A { A a = 1; E e = 2; } enum E { X = 0; }";
@@ -143,7 +174,10 @@ fn a_syntax_error_has_line_and_column() {
             "line 2, column 3: `optional`, `required` or `repeated` is expected, not `string`",
         ),
         ("syntax = \"proto3\";\nmessage Ä", "line 2, column 9: a name is expected, not `Ä`"),
-        ("syntax = \"proto3\";\nmessage A { int32 a = 0; }", "line 2, column 23: 0 is not between 1 and 536870911"),
+        (
+            "syntax = \"proto3\";\nmessage A { int32 a = 0; }",
+            "line 2, column 23: 0 is not between 1 and 536870911",
+        ),
         (
             "syntax = \"proto3\"; message A { required int32 a = 1; }",
             "line 1, column 32: proto3 has no required fields",

@@ -49,7 +49,9 @@ pub(in super::super) type ProtoTokens<'a> = Vec<(ProtoToken<'a>, usize)>;
 ///
 /// # Errors
 /// The first invalid token, with its position.
-pub(in super::super) fn tokenize(source: &str) -> Result<(ProtoTokens<'_>, Option<String>), String> {
+pub(in super::super) fn tokenize(
+    source: &str,
+) -> Result<(ProtoTokens<'_>, Option<String>), String> {
     let mut found = Vec::new();
     let mut at = 0;
     let mut violation = None;
@@ -60,16 +62,18 @@ pub(in super::super) fn tokenize(source: &str) -> Result<(ProtoTokens<'_>, Optio
             found.push((ProtoToken::End, at));
             return Ok((found, violation));
         };
-        let is_number =
-            first.is_ascii_digit() || first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit());
+        let is_number = first.is_ascii_digit()
+            || first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit());
         let (token, length) = if first.is_ascii_alphabetic() || first == '_' {
-            let length = rest.find(|ch: char| !ch.is_ascii_alphanumeric() && ch != '_').unwrap_or(rest.len());
+            let length = rest
+                .find(|ch: char| !ch.is_ascii_alphanumeric() && ch != '_')
+                .unwrap_or(rest.len());
             (ProtoToken::Ident(&rest[..length]), length)
         } else if is_number {
             lex_number(rest).ok_or_else(|| syntax_error(source, at, "this is not a number"))?
         } else if matches!(first, '"' | '\'') {
-            let (text, length) =
-                lex_string(rest, first).map_err(|(offset, reason)| syntax_error(source, at + offset, reason))?;
+            let (text, length) = lex_string(rest, first)
+                .map_err(|(offset, reason)| syntax_error(source, at + offset, reason))?;
             (ProtoToken::Text(text), length)
         } else {
             (ProtoToken::Symbol(first), first.len_utf8())
@@ -81,16 +85,24 @@ pub(in super::super) fn tokenize(source: &str) -> Result<(ProtoTokens<'_>, Optio
 }
 
 /// The start of the next token, after white space and comments.
-fn skip_trivia(source: &str, mut at: usize, violation: &mut Option<String>) -> Result<usize, String> {
+fn skip_trivia(
+    source: &str,
+    mut at: usize,
+    violation: &mut Option<String>,
+) -> Result<usize, String> {
     loop {
-        let rest = source[at..].trim_start_matches([' ', '\t', '\r', '\n', '\u{b}', '\u{c}', '\u{feff}']);
+        let rest =
+            source[at..].trim_start_matches([' ', '\t', '\r', '\n', '\u{b}', '\u{c}', '\u{feff}']);
         at = source.len() - rest.len();
         at += if rest.starts_with("//") {
             rest.find('\n').unwrap_or(rest.len())
         } else if let Some(comment) = rest.strip_prefix("/*") {
-            let length = comment.find("*/").ok_or_else(|| syntax_error(source, at, "this comment has no end"))?;
+            let length = comment
+                .find("*/")
+                .ok_or_else(|| syntax_error(source, at, "this comment has no end"))?;
             if comment[..length].contains("/*") {
-                violation.get_or_insert_with(|| syntax_error(source, at, "this comment contains `/*`"));
+                violation
+                    .get_or_insert_with(|| syntax_error(source, at, "this comment contains `/*`"));
             }
             length + 4
         } else {
@@ -100,7 +112,8 @@ fn skip_trivia(source: &str, mut at: usize, violation: &mut Option<String>) -> R
 }
 
 fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
-    let is_exponent = |at: usize| matches!(rest.as_bytes()[at - 1], b'e' | b'E') && !rest.starts_with("0x");
+    let is_exponent =
+        |at: usize| matches!(rest.as_bytes()[at - 1], b'e' | b'E') && !rest.starts_with("0x");
     let length = rest
         .char_indices()
         .find(|(at, ch)| {
@@ -110,7 +123,8 @@ fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
         .map_or(rest.len(), |(at, _)| at);
     let text = &rest[..length];
     let hex = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
-    let is_octal = text.len() > 1 && text.starts_with('0') && text.bytes().all(|digit| digit.is_ascii_digit());
+    let is_octal =
+        text.len() > 1 && text.starts_with('0') && text.bytes().all(|digit| digit.is_ascii_digit());
     let integer = match hex {
         Some(digits) => u64::from_str_radix(digits, 16).ok(),
         None if is_octal => u64::from_str_radix(text, 8).ok(),
@@ -121,7 +135,8 @@ fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
     }
     // Rust also parses words such as `inf`, and C allows a suffix `f`.
     let is_decimal = hex.is_none() && !is_octal && !text.contains('_');
-    let float = text.strip_suffix(['f', 'F']).unwrap_or(text).parse().ok().filter(|_| is_decimal)?;
+    let float =
+        text.strip_suffix(['f', 'F']).unwrap_or(text).parse().ok().filter(|_| is_decimal)?;
     Some((ProtoToken::Float(float), length))
 }
 
@@ -146,9 +161,15 @@ fn lex_string(rest: &str, quote: char) -> Result<(Vec<u8>, usize), (usize, &'sta
         // Reads up to `most` digits of a number system.
         let mut code = |skipped: usize, most: usize, radix: u32| {
             let digits = &rest[at + skipped..];
-            let length = digits.bytes().take(most).take_while(|digit| char::from(*digit).is_digit(radix)).count();
+            let length = digits
+                .bytes()
+                .take(most)
+                .take_while(|digit| char::from(*digit).is_digit(radix))
+                .count();
             at += skipped + length;
-            u32::from_str_radix(&digits[..length], radix).map(|code| (code, length)).map_err(|_| unknown)
+            u32::from_str_radix(&digits[..length], radix)
+                .map(|code| (code, length))
+                .map_err(|_| unknown)
         };
         match escaped {
             // protoc drops the ninth bit.
@@ -159,7 +180,9 @@ fn lex_string(rest: &str, quote: char) -> Result<(Vec<u8>, usize), (usize, &'sta
                 let ch = code(1, most, 16).ok().filter(|(_, length)| *length == most);
                 let mut code = ch.ok_or(unknown)?.0;
                 // A pair of UTF-16.
-                let low = rest[at..].strip_prefix("\\u").and_then(|low| u32::from_str_radix(low.get(..4)?, 16).ok());
+                let low = rest[at..]
+                    .strip_prefix("\\u")
+                    .and_then(|low| u32::from_str_radix(low.get(..4)?, 16).ok());
                 if let (0xD800..0xDC00, Some(low @ 0xDC00..0xE000)) = (code, low) {
                     code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
                     at += 6;

@@ -8,7 +8,8 @@ use super::options::{OptionTarget, OptionValidator};
 use super::{CheckResult, LEGACY_JSON_OPTION, first_broken, is_set};
 use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::prost_types::{
-    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, UninterpretedOption,
+    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
+    UninterpretedOption,
 };
 use prost_reflect::{DescriptorPool, Kind};
 use std::collections::{HashMap, HashSet};
@@ -42,30 +43,50 @@ struct DeclarationValidator<'a> {
 ///
 /// # Errors
 /// The first rule or limit that it breaks.
-pub(super) fn check_file(file: &FileDescriptorProto, is_proto2: bool, builder: &ProtoPoolBuilder) -> CheckResult {
+pub(super) fn check_file(
+    file: &FileDescriptorProto,
+    is_proto2: bool,
+    builder: &ProtoPoolBuilder,
+) -> CheckResult {
     let pool = builder.pool();
-    let mut validator = DeclarationValidator { pool, builder, options: OptionValidator::new(builder) };
-    let features = InheritedFeatures { is_implicit: false, is_legacy_json: is_proto2 }.with(options!(file));
+    let mut validator =
+        DeclarationValidator { pool, builder, options: OptionValidator::new(builder) };
+    let features =
+        InheritedFeatures { is_implicit: false, is_legacy_json: is_proto2 }.with(options!(file));
     let package = file.package();
     validator.options.check(package, OptionTarget::File, options!(file))?;
-    file.message_type.iter().try_for_each(|message| validator.check_message(package, message, features))?;
+    file.message_type
+        .iter()
+        .try_for_each(|message| validator.check_message(package, message, features))?;
     file.enum_type.iter().try_for_each(|declared| validator.check_enum(package, declared))?;
     file.extension.iter().try_for_each(|field| validator.check_extension(package, field))?;
     for service in &file.service {
         let name = qualified_name(package, service.name());
         validator.options.check(&name, OptionTarget::Service, options!(service))?;
         for method in &service.method {
-            validator.options.check(&qualified_name(&name, method.name()), OptionTarget::Method, options!(method))?;
+            validator.options.check(
+                &qualified_name(&name, method.name()),
+                OptionTarget::Method,
+                options!(method),
+            )?;
         }
     }
     Ok(())
 }
 
 impl DeclarationValidator<'_> {
-    fn check_message(&mut self, scope: &str, message: &DescriptorProto, features: InheritedFeatures) -> CheckResult {
+    fn check_message(
+        &mut self,
+        scope: &str,
+        message: &DescriptorProto,
+        features: InheritedFeatures,
+    ) -> CheckResult {
         let name = qualified_name(scope, message.name());
         let features = features.with(options!(message));
-        let resolved = self.pool.get_message_by_name(&name).ok_or_else(|| format!("{name} is not resolved"))?;
+        let resolved = self
+            .pool
+            .get_message_by_name(&name)
+            .ok_or_else(|| format!("{name} is not resolved"))?;
         self.options.check(&name, OptionTarget::Message, options!(message))?;
         if !is_set(&resolved.options(), LEGACY_JSON_OPTION) {
             check_json_names(&name, &message.field, features.is_legacy_json)?;
@@ -76,29 +97,47 @@ impl DeclarationValidator<'_> {
             let is_single = field.label() != Label::Repeated && field.oneof_index.is_none();
             let is_closed = kind.as_enum().is_some_and(|it| self.builder.is_closed_enum(it));
             let is_implicit = is_single && features.with(options!(field)).is_implicit;
-            first_broken(known.full_name(), [(is_implicit && is_closed, "a closed enum has no implicit presence")])?;
+            first_broken(
+                known.full_name(),
+                [(is_implicit && is_closed, "a closed enum has no implicit presence")],
+            )?;
             if !resolved.is_map_entry() {
                 self.check_field(known.full_name(), field, &kind)?;
             }
         }
         for oneof in &message.oneof_decl {
-            self.options.check(&qualified_name(&name, oneof.name()), OptionTarget::Oneof, options!(oneof))?;
+            self.options.check(
+                &qualified_name(&name, oneof.name()),
+                OptionTarget::Oneof,
+                options!(oneof),
+            )?;
         }
         for range in &message.extension_range {
             self.options.check(&name, OptionTarget::ExtensionRange, options!(range))?;
         }
-        message.nested_type.iter().try_for_each(|nested| self.check_message(&name, nested, features))?;
+        message
+            .nested_type
+            .iter()
+            .try_for_each(|nested| self.check_message(&name, nested, features))?;
         message.enum_type.iter().try_for_each(|declared| self.check_enum(&name, declared))?;
         message.extension.iter().try_for_each(|field| self.check_extension(&name, field))
     }
 
     fn check_extension(&mut self, scope: &str, field: &FieldDescriptorProto) -> CheckResult {
         let name = qualified_name(scope, field.name());
-        let resolved = self.pool.get_extension_by_name(&name).ok_or_else(|| format!("{name} is not resolved"))?;
+        let resolved = self
+            .pool
+            .get_extension_by_name(&name)
+            .ok_or_else(|| format!("{name} is not resolved"))?;
         self.check_field(&name, field, &resolved.kind())
     }
 
-    fn check_field(&mut self, name: &str, field: &FieldDescriptorProto, kind: &Kind) -> CheckResult {
+    fn check_field(
+        &mut self,
+        name: &str,
+        field: &FieldDescriptorProto,
+        kind: &Kind,
+    ) -> CheckResult {
         self.options.check(name, OptionTarget::Field, options!(field))?;
         let is_message = kind.as_message().is_some();
         let is_packable = !matches!(kind, Kind::String | Kind::Bytes | Kind::Message(_));
@@ -111,9 +150,18 @@ impl DeclarationValidator<'_> {
                 name,
                 [
                     (value == "IMPLICIT" && is_message, "a message has no implicit presence"),
-                    (value == "PACKED" && !is_packable, "only numbers, enums and truth values can be PACKED"),
-                    (feature == "message_encoding" && !is_message, "only a message has features.message_encoding"),
-                    (feature == "utf8_validation" && !has_text, "only strings have features.utf8_validation"),
+                    (
+                        value == "PACKED" && !is_packable,
+                        "only numbers, enums and truth values can be PACKED",
+                    ),
+                    (
+                        feature == "message_encoding" && !is_message,
+                        "only a message has features.message_encoding",
+                    ),
+                    (
+                        feature == "utf8_validation" && !has_text,
+                        "only strings have features.utf8_validation",
+                    ),
                 ],
             )?;
         }
@@ -121,28 +169,42 @@ impl DeclarationValidator<'_> {
     }
 
     fn check_enum(&mut self, scope: &str, declared: &EnumDescriptorProto) -> CheckResult {
-        self.options.check(&qualified_name(scope, declared.name()), OptionTarget::Enum, options!(declared))?;
+        self.options.check(
+            &qualified_name(scope, declared.name()),
+            OptionTarget::Enum,
+            options!(declared),
+        )?;
         declared.value.iter().try_for_each(|value| {
-            self.options.check(&qualified_name(scope, value.name()), OptionTarget::EnumValue, options!(value))
+            self.options.check(
+                &qualified_name(scope, value.name()),
+                OptionTarget::EnumValue,
+                options!(value),
+            )
         })
     }
 }
 
 /// Checks the names of a message's fields in JSON (`DescriptorBuilder::CheckFieldJsonNameUniqueness`). With `is_legacy`, only two equal
 /// `json_name` options are an error.
-fn check_json_names(message: &str, fields: &[FieldDescriptorProto], is_legacy: bool) -> CheckResult {
+fn check_json_names(
+    message: &str,
+    fields: &[FieldDescriptorProto],
+    is_legacy: bool,
+) -> CheckResult {
     let mut defaults = HashSet::new();
     let mut is_custom_by_name = HashMap::new();
     for field in fields {
         let default = default_json_name(field.name());
         let custom = field.json_name.clone().filter(|name| *name != default);
         let is_custom = custom.is_some();
-        let has_brackets = custom.as_ref().is_some_and(|name| name.starts_with('[') && name.ends_with(']'));
+        let has_brackets =
+            custom.as_ref().is_some_and(|name| name.starts_with('[') && name.ends_with(']'));
         let name = custom.unwrap_or_else(|| default.clone());
         let is_other_custom = is_custom_by_name.get(&name).copied();
         is_custom_by_name.entry(name).or_insert(is_custom);
         let is_taken = !defaults.insert(default) || is_other_custom.is_some();
-        let is_conflict = if is_legacy { is_custom && is_other_custom == Some(true) } else { is_taken };
+        let is_conflict =
+            if is_legacy { is_custom && is_other_custom == Some(true) } else { is_taken };
         first_broken(
             &qualified_name(message, field.name()),
             [

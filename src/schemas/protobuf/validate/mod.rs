@@ -12,7 +12,9 @@ use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::field_options::JsType;
 use prost_reflect::prost_types::file_options::OptimizeMode;
 use prost_reflect::prost_types::{FieldDescriptorProto, FieldOptions};
-use prost_reflect::{DynamicMessage, EnumDescriptor, ExtensionDescriptor, FileDescriptor, Kind, MessageDescriptor};
+use prost_reflect::{
+    DynamicMessage, EnumDescriptor, ExtensionDescriptor, FileDescriptor, Kind, MessageDescriptor,
+};
 use std::collections::{HashMap, HashSet};
 
 /// The option that allows names that are equal in JSON.
@@ -33,16 +35,27 @@ struct ProtoValidator<'a> {
 ///
 /// # Errors
 /// The first rule or limit that it breaks.
-pub(super) fn validate(file: &FileDescriptor, source: &UnresolvedFile, pool: &ProtoPoolBuilder) -> CheckResult {
+pub(super) fn validate(
+    file: &FileDescriptor,
+    source: &UnresolvedFile,
+    pool: &ProtoPoolBuilder,
+) -> CheckResult {
     let is_edition = source.edition_source.is_some();
     let is_proto3 = source.proto.syntax() == "proto3" && !is_edition;
-    let mut validator = ProtoValidator { pool, is_proto3, is_edition, types: 0, extensions: HashSet::new() };
+    let mut validator =
+        ProtoValidator { pool, is_proto3, is_edition, types: 0, extensions: HashSet::new() };
     let is_lite = |file: &FileDescriptor| {
-        file.file_descriptor_proto().options.as_ref().is_some_and(|it| it.optimize_for() == OptimizeMode::LiteRuntime)
+        file.file_descriptor_proto()
+            .options
+            .as_ref()
+            .is_some_and(|it| it.optimize_for() == OptimizeMode::LiteRuntime)
     };
     let mut imports = file.dependencies().take(source.proto.dependency.len());
     if let Some(lite) = imports.find(|imported| is_lite(imported) && !is_lite(file)) {
-        return Err(format!("only a file with optimize_for = LITE_RUNTIME can import {}", lite.name()));
+        return Err(format!(
+            "only a file with optimize_for = LITE_RUNTIME can import {}",
+            lite.name()
+        ));
     }
     file.messages().try_for_each(|message| validator.check_message(&message))?;
     file.enums().try_for_each(|it| validator.check_enum(&it))?;
@@ -53,7 +66,10 @@ pub(super) fn validate(file: &FileDescriptor, source: &UnresolvedFile, pool: &Pr
 
 /// Fails with the first rule that is broken.
 fn first_broken<const N: usize>(name: &str, rules: [(bool, &str); N]) -> CheckResult {
-    rules.iter().find(|(is_broken, _)| *is_broken).map_or(Ok(()), |(_, rule)| Err(format!("{name}: {rule}")))
+    rules
+        .iter()
+        .find(|(is_broken, _)| *is_broken)
+        .map_or(Ok(()), |(_, rule)| Err(format!("{name}: {rule}")))
 }
 
 /// Whether an option is true. `prost-types` lacks the newer ones.
@@ -62,7 +78,11 @@ fn is_set(options: &DynamicMessage, name: &str) -> bool {
 }
 
 fn is_message_set(message: &MessageDescriptor) -> bool {
-    message.descriptor_proto().options.as_ref().is_some_and(|options| options.message_set_wire_format())
+    message
+        .descriptor_proto()
+        .options
+        .as_ref()
+        .is_some_and(|options| options.message_set_wire_format())
 }
 
 /// Whether two ranges share a number. Each has its first and last number.
@@ -72,10 +92,15 @@ fn ranges_overlap(ranges: impl Iterator<Item = (i32, i32)>) -> bool {
     ranges.windows(2).any(|pair| pair[1].0 <= pair[0].1)
 }
 
-fn check_reserved_names<'a>(owner: &str, reserved: &[String], mut used: impl Iterator<Item = &'a str>) -> CheckResult {
+fn check_reserved_names<'a>(
+    owner: &str,
+    reserved: &[String],
+    mut used: impl Iterator<Item = &'a str>,
+) -> CheckResult {
     let names: HashSet<&str> = reserved.iter().map(String::as_str).collect();
     first_broken(owner, [(names.len() < reserved.len(), "a name is reserved twice")])?;
-    used.find(|name| names.contains(name)).map_or(Ok(()), |name| Err(format!("{owner}: the name {name} is reserved")))
+    used.find(|name| names.contains(name))
+        .map_or(Ok(()), |name| Err(format!("{owner}: the name {name} is reserved")))
 }
 
 /// The name of an enum's value in generated code: in PascalCase, and without the enum's name at its start.
@@ -102,32 +127,48 @@ impl ProtoValidator<'_> {
         self.count_type()?;
         let proto = message.descriptor_proto();
         let name = message.full_name();
-        let reserved = proto.reserved_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
-        let extensions = proto.extension_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
+        let reserved =
+            proto.reserved_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
+        let extensions = proto
+            .extension_range
+            .iter()
+            .map(|range| (range.start(), range.end().saturating_sub(1)));
         let is_message_set = is_message_set(message);
         let is_beyond_fields = proto.extension_range.iter().any(|range| range.end() > 1 << 29);
         first_broken(
             name,
             [
-                (ranges_overlap(reserved.chain(extensions)), "its reserved numbers and extension ranges overlap"),
-                (self.is_proto3 && !proto.extension_range.is_empty(), "proto3 has no extension ranges"),
+                (
+                    ranges_overlap(reserved.chain(extensions)),
+                    "its reserved numbers and extension ranges overlap",
+                ),
+                (
+                    self.is_proto3 && !proto.extension_range.is_empty(),
+                    "proto3 has no extension ranges",
+                ),
                 (is_beyond_fields && !is_message_set, "an extension has a number up to 536870911"),
                 (self.is_proto3 && is_message_set, "proto3 has no message sets"),
                 (is_message_set && !proto.field.is_empty(), "a message set has only extensions"),
             ],
         )?;
-        check_reserved_names(name, &proto.reserved_name, proto.field.iter().map(FieldDescriptorProto::name))?;
+        check_reserved_names(
+            name,
+            &proto.reserved_name,
+            proto.field.iter().map(FieldDescriptorProto::name),
+        )?;
         for field in message.fields() {
             let kind = field.kind();
             self.check_field(field.full_name(), field.field_descriptor_proto(), &kind)?;
-            let is_other_entry = kind.as_message().filter(|it| it.is_map_entry()).is_some_and(|entry| {
-                let name = field.name().split('_').map(capitalize).collect::<String>() + "Entry";
-                !field.is_map() || entry.name() != name
-            });
-            let is_lazy =
-                field.field_descriptor_proto().options.is_some() && is_set(&field.options(), "unverified_lazy");
-            let is_map_of_enums =
-                message.is_map_entry() && kind.as_enum().is_some_and(|it| it.default_value().number() != 0);
+            let is_other_entry =
+                kind.as_message().filter(|it| it.is_map_entry()).is_some_and(|entry| {
+                    let name =
+                        field.name().split('_').map(capitalize).collect::<String>() + "Entry";
+                    !field.is_map() || entry.name() != name
+                });
+            let is_lazy = field.field_descriptor_proto().options.is_some()
+                && is_set(&field.options(), "unverified_lazy");
+            let is_map_of_enums = message.is_map_entry()
+                && kind.as_enum().is_some_and(|it| it.default_value().number() != 0);
             first_broken(
                 field.full_name(),
                 [
@@ -146,18 +187,31 @@ impl ProtoValidator<'_> {
         let none = FieldOptions::default();
         let options = field.options.as_ref().unwrap_or(&none);
         let is_repeated = field.label() == Label::Repeated;
-        let is_packable = is_repeated && !matches!(kind, Kind::String | Kind::Bytes | Kind::Message(_));
-        let is_64_bits = matches!(kind, Kind::Int64 | Kind::Uint64 | Kind::Sint64 | Kind::Fixed64 | Kind::Sfixed64);
+        let is_packable =
+            is_repeated && !matches!(kind, Kind::String | Kind::Bytes | Kind::Message(_));
+        let is_64_bits = matches!(
+            kind,
+            Kind::Int64 | Kind::Uint64 | Kind::Sint64 | Kind::Fixed64 | Kind::Sfixed64
+        );
         let is_closed_enum = kind.as_enum().is_some_and(|it| self.pool.is_closed_enum(it));
         first_broken(
             name,
             [
-                (options.packed() && !is_packable, "only repeated numbers, enums and truth values can be packed"),
+                (
+                    options.packed() && !is_packable,
+                    "only repeated numbers, enums and truth values can be packed",
+                ),
                 (options.lazy() && field.r#type() != Type::Message, "only a message can be lazy"),
-                (options.jstype() != JsType::JsNormal && !is_64_bits, "only integers of 64 bits have a jstype"),
+                (
+                    options.jstype() != JsType::JsNormal && !is_64_bits,
+                    "only integers of 64 bits have a jstype",
+                ),
                 (is_repeated && field.default_value.is_some(), "a repeated field has no default"),
                 (self.is_proto3 && field.default_value.is_some(), "proto3 has no defaults"),
-                (self.is_proto3 && field.label() == Label::Required, "proto3 has no required fields"),
+                (
+                    self.is_proto3 && field.label() == Label::Required,
+                    "proto3 has no required fields",
+                ),
                 (
                     self.is_proto3 && is_closed_enum && field.extendee.is_none(),
                     "proto3 cannot use a closed enum, such as one of proto2",
@@ -170,16 +224,22 @@ impl ProtoValidator<'_> {
         let field = extension.field_descriptor_proto();
         let extended = extension.containing_message();
         self.check_field(extension.full_name(), field, &extension.kind())?;
-        let is_option = extended.package_name() == "google.protobuf" && extended.name().ends_with("Options");
-        let is_taken = !self.extensions.insert((extended.full_name().to_owned(), extension.number()));
+        let is_option =
+            extended.package_name() == "google.protobuf" && extended.name().ends_with("Options");
+        let is_taken =
+            !self.extensions.insert((extended.full_name().to_owned(), extension.number()));
         first_broken(
             extension.full_name(),
             [
                 (field.label() == Label::Required, "an extension cannot be required"),
-                (field.json_name() != default_json_name(field.name()), "an extension has no json_name"),
+                (
+                    field.json_name() != default_json_name(field.name()),
+                    "an extension has no json_name",
+                ),
                 (self.is_proto3 && !is_option, "proto3 extends only options"),
                 (
-                    is_message_set(&extended) && (field.r#type() != Type::Message || extension.is_list()),
+                    is_message_set(&extended)
+                        && (field.r#type() != Type::Message || extension.is_list()),
                     "a message set has only single messages",
                 ),
                 (is_taken, "another extension has its number"),
@@ -191,13 +251,18 @@ impl ProtoValidator<'_> {
         self.count_type()?;
         let proto = declared.enum_descriptor_proto();
         let name = declared.full_name();
-        let has_aliases = proto.value.iter().map(|it| it.number()).collect::<HashSet<_>>().len() < proto.value.len();
+        let has_aliases = proto.value.iter().map(|it| it.number()).collect::<HashSet<_>>().len()
+            < proto.value.len();
         let allows_alias = proto.options.as_ref().and_then(|options| options.allow_alias);
         let mut numbers = HashMap::new();
         let has_similar_names = proto.value.iter().any(|value| {
-            *numbers.entry(generated_value_name(proto.name(), value.name())).or_insert(value.number()) != value.number()
+            *numbers
+                .entry(generated_value_name(proto.name(), value.name()))
+                .or_insert(value.number())
+                != value.number()
         });
-        let is_legacy = is_set(&declared.options(), LEGACY_JSON_OPTION) && !self.is_proto3 && !self.is_edition;
+        let is_legacy =
+            is_set(&declared.options(), LEGACY_JSON_OPTION) && !self.is_proto3 && !self.is_edition;
         first_broken(
             name,
             [
@@ -213,9 +278,16 @@ impl ProtoValidator<'_> {
                     has_similar_names && !is_legacy,
                     "two values differ only in case, underscores or the enum's name as a prefix",
                 ),
-                (self.is_proto3 && declared.default_value().number() != 0, "the first value of an enum is 0 in proto3"),
+                (
+                    self.is_proto3 && declared.default_value().number() != 0,
+                    "the first value of an enum is 0 in proto3",
+                ),
             ],
         )?;
-        check_reserved_names(name, &proto.reserved_name, proto.value.iter().map(|value| value.name()))
+        check_reserved_names(
+            name,
+            &proto.reserved_name,
+            proto.value.iter().map(|value| value.name()),
+        )
     }
 }

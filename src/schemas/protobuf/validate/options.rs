@@ -13,7 +13,9 @@ use crate::limits;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::UninterpretedOption;
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
-use prost_reflect::{Cardinality, DynamicMessage, ExtensionDescriptor, FieldDescriptor, Kind, MessageDescriptor};
+use prost_reflect::{
+    Cardinality, DynamicMessage, ExtensionDescriptor, FieldDescriptor, Kind, MessageDescriptor,
+};
 use std::collections::HashMap;
 use std::iter::{self, Peekable};
 use std::vec;
@@ -132,14 +134,22 @@ impl<'a> OptionValidator<'a> {
     ///
     /// # Errors
     /// The first rule or limit that they break.
-    pub(crate) fn check(&mut self, owner: &str, target: OptionTarget, options: &[UninterpretedOption]) -> CheckResult {
+    pub(crate) fn check(
+        &mut self,
+        owner: &str,
+        target: OptionTarget,
+        options: &[UninterpretedOption],
+    ) -> CheckResult {
         self.target = target;
         // The parser checks features.
         let is_feature = |part: &NamePart| !part.is_extension && part.name_part == "features";
         for option in options.iter().filter(|option| !option.name.first().is_some_and(is_feature)) {
             self.check_option(owner, option).map_err(|reason| {
                 let name = option.name.first().map_or("", |part| part.name_part.as_str());
-                format!("the option {name} of {}: {reason}", if owner.is_empty() { "the file" } else { owner })
+                format!(
+                    "the option {name} of {}: {reason}",
+                    if owner.is_empty() { "the file" } else { owner }
+                )
             })?;
         }
         Ok(())
@@ -147,8 +157,11 @@ impl<'a> OptionValidator<'a> {
 
     fn check_option(&mut self, owner: &str, option: &UninterpretedOption) -> CheckResult {
         let name = format!("google.protobuf.{:?}Options", self.target);
-        let mut message =
-            self.builder.pool().get_message_by_name(&name).or_else(|| well_known_pool().get_message_by_name(&name));
+        let mut message = self
+            .builder
+            .pool()
+            .get_message_by_name(&name)
+            .or_else(|| well_known_pool().get_message_by_name(&name));
         for part in &option.name {
             let Some(parent) = message else { return Ok(()) };
             let field = match part.is_extension {
@@ -159,9 +172,17 @@ impl<'a> OptionValidator<'a> {
             self.check_targets(&field)?;
             message = field.kind.as_message().cloned();
         }
-        let Some((message, text)) = message.zip(option.aggregate_value.as_deref()) else { return Ok(()) };
-        let tokens: Vec<ProtoToken> = tokenize(text)?.0.into_iter().map(|(token, _)| token).collect();
-        self.check_fields(&mut TextFormatTokens(tokens.into_iter().peekable()), &message, &ProtoToken::End, 1)
+        let Some((message, text)) = message.zip(option.aggregate_value.as_deref()) else {
+            return Ok(());
+        };
+        let tokens: Vec<ProtoToken> =
+            tokenize(text)?.0.into_iter().map(|(token, _)| token).collect();
+        self.check_fields(
+            &mut TextFormatTokens(tokens.into_iter().peekable()),
+            &message,
+            &ProtoToken::End,
+            1,
+        )
     }
 
     /// Searches an extension of a message in a scope, and then in those around it.
@@ -178,11 +199,17 @@ impl<'a> OptionValidator<'a> {
             let name = qualified_name(scope, name);
             let mut found = self.builder.pool().get_extension_by_name(&name);
             // An item of a message set has the name of its type, which declares the extension.
-            if let Some(item) = self.builder.pool().get_message_by_name(&name).filter(|_| is_message_set(message)) {
+            if let Some(item) =
+                self.builder.pool().get_message_by_name(&name).filter(|_| is_message_set(message))
+            {
                 self.work.add(STEPS_PER_LOOKUP * item.child_extensions().len())?;
-                found = item.child_extensions().find(|extension| extension.containing_message() == *message);
+                found = item
+                    .child_extensions()
+                    .find(|extension| extension.containing_message() == *message);
             }
-            if let Some(extension) = found.filter(|extension| extension.containing_message() == *message) {
+            if let Some(extension) =
+                found.filter(|extension| extension.containing_message() == *message)
+            {
                 return Ok(Some(extension.into()));
             }
         }
@@ -193,7 +220,9 @@ impl<'a> OptionValidator<'a> {
         self.work.add(STEPS_PER_LOOKUP * (1 + field.options.encoded_len()) + field.name.len())?;
         let targets = field.options.get_field_by_name("targets");
         let targets = targets.as_deref().and_then(|targets| targets.as_list()).unwrap_or_default();
-        if targets.is_empty() || targets.iter().any(|target| target.as_enum_number() == Some(self.target as i32)) {
+        if targets.is_empty()
+            || targets.iter().any(|target| target.as_enum_number() == Some(self.target as i32))
+        {
             return Ok(());
         }
         Err(format!("the targets of {} do not include this kind of declaration", field.name))
@@ -220,9 +249,16 @@ impl<'a> OptionValidator<'a> {
                 None => tokens.skip_value(),
                 Some(field) => {
                     self.check_targets(&field)?;
-                    let is_twice = field.has_presence && !field.is_repeated && seen.contains_key(&field.number);
-                    if is_twice || field.oneof.is_some() && seen.values().any(|oneof| *oneof == field.oneof) {
-                        return Err(format!("{} is set twice", field.oneof.as_ref().unwrap_or(&field.name)));
+                    let is_twice = field.has_presence
+                        && !field.is_repeated
+                        && seen.contains_key(&field.number);
+                    if is_twice
+                        || field.oneof.is_some() && seen.values().any(|oneof| *oneof == field.oneof)
+                    {
+                        return Err(format!(
+                            "{} is set twice",
+                            field.oneof.as_ref().unwrap_or(&field.name)
+                        ));
                     }
                     self.work.add(seen.len())?;
                     self.check_values(tokens, &field, depth)?;
@@ -231,9 +267,12 @@ impl<'a> OptionValidator<'a> {
             }
             let _ = tokens.consume(',') || tokens.consume(';');
         }
-        let mut required = message.fields().filter(|field| field.cardinality() == Cardinality::Required);
+        let mut required =
+            message.fields().filter(|field| field.cardinality() == Cardinality::Required);
         let missing = required.find(|field| !seen.contains_key(&field.number()));
-        missing.map_or(Ok(()), |field| Err(format!("the required field {} is missing", field.full_name())))
+        missing.map_or(Ok(()), |field| {
+            Err(format!("the required field {} is missing", field.full_name()))
+        })
     }
 
     /// The field whose name begins with `first`; `None` if the name is reserved.
@@ -247,20 +286,38 @@ impl<'a> OptionValidator<'a> {
         match first {
             ProtoToken::Ident(name) => {
                 // A group can have the name of its type.
-                let group = || message.get_field_by_name(&name.to_ascii_lowercase()).filter(FieldDescriptor::is_group);
+                let group = || {
+                    message
+                        .get_field_by_name(&name.to_ascii_lowercase())
+                        .filter(FieldDescriptor::is_group)
+                };
                 if let Some(field) = message.get_field_by_name(name).or_else(group) {
                     return Ok(Some(field.into()));
                 }
                 let reserved = &message.descriptor_proto().reserved_name;
                 self.work.add(STEPS_PER_LOOKUP * reserved.len())?;
-                if reserved.iter().any(|other| other == name) { Ok(None) } else { Err(unknown(name)) }
+                if reserved.iter().any(|other| other == name) {
+                    Ok(None)
+                } else {
+                    Err(unknown(name))
+                }
             }
             ProtoToken::Symbol('[') => {
                 let name = tokens.bracketed_name()?;
-                let found = match name.rsplit_once('/').filter(|_| message.full_name() == "google.protobuf.Any") {
+                let found = match name
+                    .rsplit_once('/')
+                    .filter(|_| message.full_name() == "google.protobuf.Any")
+                {
                     Some((_, packed)) => {
-                        let both = self.builder.pool().get_message_by_name(packed).zip(message.get_field(2));
-                        both.map(|(packed, value)| OptionField { kind: Kind::Message(packed), ..value.into() })
+                        let both = self
+                            .builder
+                            .pool()
+                            .get_message_by_name(packed)
+                            .zip(message.get_field(2));
+                        both.map(|(packed, value)| OptionField {
+                            kind: Kind::Message(packed),
+                            ..value.into()
+                        })
                     }
                     None => self.find_extension(message.full_name(), &name, message)?,
                 };
@@ -271,7 +328,12 @@ impl<'a> OptionValidator<'a> {
     }
 
     /// Checks what follows the name of a field: a value, or a list of them.
-    fn check_values(&mut self, tokens: &mut TextFormatTokens, field: &OptionField, depth: usize) -> CheckResult {
+    fn check_values(
+        &mut self,
+        tokens: &mut TextFormatTokens,
+        field: &OptionField,
+        depth: usize,
+    ) -> CheckResult {
         if !tokens.consume(':') && field.kind.as_message().is_none() {
             return Err(format!("expected `:` after {}", field.name));
         }
@@ -289,11 +351,18 @@ impl<'a> OptionValidator<'a> {
         Ok(())
     }
 
-    fn check_value(&mut self, tokens: &mut TextFormatTokens, field: &OptionField, depth: usize) -> CheckResult {
+    fn check_value(
+        &mut self,
+        tokens: &mut TextFormatTokens,
+        field: &OptionField,
+        depth: usize,
+    ) -> CheckResult {
         let is_negative = tokens.consume('-');
         let token = tokens.next();
         let integer = match token {
-            ProtoToken::Integer(number) => Some(if is_negative { -i128::from(number) } else { i128::from(number) }),
+            ProtoToken::Integer(number) => {
+                Some(if is_negative { -i128::from(number) } else { i128::from(number) })
+            }
             _ => None,
         };
         let as_i32 = integer.and_then(|number| i32::try_from(number).ok());
@@ -301,15 +370,24 @@ impl<'a> OptionValidator<'a> {
             (Kind::Double | Kind::Float, ProtoToken::Integer(_) | ProtoToken::Float(_)) => true,
             (Kind::Double | Kind::Float, ProtoToken::Ident(word)) => word.parse::<f64>().is_ok(),
             (Kind::Int32 | Kind::Sint32 | Kind::Sfixed32, _) => as_i32.is_some(),
-            (Kind::Int64 | Kind::Sint64 | Kind::Sfixed64, _) => integer.is_some_and(|it| i64::try_from(it).is_ok()),
-            (Kind::Enum(values), ProtoToken::Integer(_)) => {
-                as_i32.is_some_and(|it| values.get_value(it).is_some() || !self.builder.is_closed_enum(values))
+            (Kind::Int64 | Kind::Sint64 | Kind::Sfixed64, _) => {
+                integer.is_some_and(|it| i64::try_from(it).is_ok())
             }
+            (Kind::Enum(values), ProtoToken::Integer(_)) => as_i32.is_some_and(|it| {
+                values.get_value(it).is_some() || !self.builder.is_closed_enum(values)
+            }),
             _ if is_negative => false,
-            (Kind::Uint32 | Kind::Fixed32, ProtoToken::Integer(number)) => u32::try_from(*number).is_ok(),
-            (Kind::Uint64 | Kind::Fixed64, ProtoToken::Integer(_)) | (Kind::Bool, ProtoToken::Integer(0 | 1)) => true,
-            (Kind::Bool, ProtoToken::Ident(word)) => matches!(*word, "true" | "True" | "t" | "false" | "False" | "f"),
-            (Kind::Enum(values), ProtoToken::Ident(name)) => values.get_value_by_name(name).is_some(),
+            (Kind::Uint32 | Kind::Fixed32, ProtoToken::Integer(number)) => {
+                u32::try_from(*number).is_ok()
+            }
+            (Kind::Uint64 | Kind::Fixed64, ProtoToken::Integer(_))
+            | (Kind::Bool, ProtoToken::Integer(0 | 1)) => true,
+            (Kind::Bool, ProtoToken::Ident(word)) => {
+                matches!(*word, "true" | "True" | "t" | "false" | "False" | "f")
+            }
+            (Kind::Enum(values), ProtoToken::Ident(name)) => {
+                values.get_value_by_name(name).is_some()
+            }
             (Kind::String | Kind::Bytes, ProtoToken::Text(_)) => {
                 while tokens.0.next_if(|token| matches!(token, ProtoToken::Text(_))).is_some() {}
                 true

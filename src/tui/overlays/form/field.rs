@@ -59,7 +59,11 @@ impl Field {
         }
     }
 
-    pub(crate) fn text(label: &'static str, default: impl Into<String>, help: &'static str) -> Field {
+    pub(crate) fn text(
+        label: &'static str,
+        default: impl Into<String>,
+        help: &'static str,
+    ) -> Field {
         Field::new(label, FieldValue::Text(Input::new(default.into())), help)
     }
 
@@ -209,8 +213,12 @@ impl Validation {
         match self {
             Validation::Valid => (glyphs::DONE.to_owned(), ColorRole::Sync),
             Validation::Info(message) => (format!("{} {message}", glyphs::DONE), ColorRole::Sync),
-            Validation::Warning(message) => (format!("{} {message}", glyphs::ATTENTION), ColorRole::Lag),
-            Validation::Invalid(message) => (format!("{} {message}", glyphs::DEAD), ColorRole::Dead),
+            Validation::Warning(message) => {
+                (format!("{} {message}", glyphs::ATTENTION), ColorRole::Lag)
+            }
+            Validation::Invalid(message) => {
+                (format!("{} {message}", glyphs::DEAD), ColorRole::Dead)
+            }
         }
     }
 }

@@ -60,11 +60,20 @@ pub(crate) trait FormContent: Debug + Send + Sync {
 
     /// Sends a form whose fields are valid.
     fn submit(&self, form: &Form) -> DialogResponse {
-        DialogResponse { close: true, cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect() }
+        DialogResponse {
+            close: true,
+            cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect(),
+        }
     }
 
     /// Rows of at most `cells` cells below the commands.
-    fn details(&self, _form: &Form, _view: &ClusterView, _theme: &Theme, _cells: u16) -> Vec<StyledLine> {
+    fn details(
+        &self,
+        _form: &Form,
+        _view: &ClusterView,
+        _theme: &Theme,
+        _cells: u16,
+    ) -> Vec<StyledLine> {
         Vec::new()
     }
 
@@ -155,7 +164,11 @@ impl Form {
 
     /// The commands that it shows and runs; none while a field is invalid.
     pub fn command_lines(&self) -> Vec<String> {
-        if self.first_invalid_field().is_some() { Vec::new() } else { self.content.command_lines(self) }
+        if self.first_invalid_field().is_some() {
+            Vec::new()
+        } else {
+            self.content.command_lines(self)
+        }
     }
 
     pub(crate) fn requests(&self) -> Vec<Cmd> {
@@ -198,7 +211,10 @@ impl Form {
 
     /// The indexes of the fields that have a row.
     fn shown_fields(&self) -> Vec<usize> {
-        let closed = self.fields.iter().position(|field| matches!(field.value, FieldValue::More { is_open: false }));
+        let closed = self
+            .fields
+            .iter()
+            .position(|field| matches!(field.value, FieldValue::More { is_open: false }));
         (0..closed.map_or(self.fields.len(), |index| index + 1))
             .filter(|index| self.exists(&self.fields[*index]))
             .collect()
@@ -209,7 +225,8 @@ impl Form {
     }
 
     fn first_invalid_field(&self) -> Option<usize> {
-        (0..self.fields.len()).find(|index| self.exists(&self.fields[*index]) && self.validate(*index).is_invalid())
+        (0..self.fields.len())
+            .find(|index| self.exists(&self.fields[*index]) && self.validate(*index).is_invalid())
     }
 
     fn set_focus(&mut self, index: usize) {
@@ -281,8 +298,14 @@ impl Form {
         }
         match self.fields[self.focus].value {
             FieldValue::Choice(..) => keys.push(("← →", "choose")),
-            FieldValue::More { is_open } => keys.push(("Space", if is_open { "hide" } else { "show" })),
-            _ if self.suggestions().iter().any(|suggestion| suggestion != self.fields[self.focus].raw_value()) => {
+            FieldValue::More { is_open } => {
+                keys.push(("Space", if is_open { "hide" } else { "show" }))
+            }
+            _ if self
+                .suggestions()
+                .iter()
+                .any(|suggestion| suggestion != self.fields[self.focus].raw_value()) =>
+            {
                 keys.push(("→", "next suggestion"));
             }
             _ => {}
@@ -307,7 +330,9 @@ impl Form {
         if let Some(suggestion) = self.suggestion_for_key(key) {
             return self.accept_suggestion(&suggestion);
         }
-        if let (KeyCode::Char('0'..='9'), Some((index, option))) = (key.code, self.number_field_of_choice()) {
+        if let (KeyCode::Char('0'..='9'), Some((index, option))) =
+            (key.code, self.number_field_of_choice())
+        {
             self.fields[self.focus].choose(|_, _| option);
             self.set_focus(index);
         }
@@ -315,7 +340,11 @@ impl Form {
     }
 
     pub(crate) fn on_paste(&mut self, text: &str) -> DialogResponse {
-        let text = if self.fields[self.focus].is_multiline { normalize_newlines(text) } else { join_lines(text) };
+        let text = if self.fields[self.focus].is_multiline {
+            normalize_newlines(text)
+        } else {
+            join_lines(text)
+        };
         self.edit(|form| form.fields[form.focus].on_paste(&text))
     }
 

@@ -34,14 +34,22 @@ const USUAL_TEXT_ROWS: u16 = 12;
 impl Form {
     pub(crate) fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let cells = FORM_CELLS_MAX.min(area.width.saturating_sub(2));
-        let label_cells = self.fields.iter().map(|field| width(field.label) + 2).fold(LABEL_CELLS_MIN, u16::max);
+        let label_cells =
+            self.fields.iter().map(|field| width(field.label) + 2).fold(LABEL_CELLS_MIN, u16::max);
         let shown = self.shown_fields();
         let lines = self.text_lines(pen.theme, view, cells.saturating_sub(4), label_cells);
 
         // The border, the row of the suggestions and that of the buttons take four rows.
         let placed = dialog_rect(area, cells, self.fields.len() as u16 + USUAL_TEXT_ROWS + 4);
-        let height = u16::try_from(shown.len() + lines.len() + 4).unwrap_or(u16::MAX).min(area.bottom() - placed.y);
-        let inside = draw_dialog_frame(pen, Rect { height, ..placed }, ColorRole::Focus, &self.content.title(self));
+        let height = u16::try_from(shown.len() + lines.len() + 4)
+            .unwrap_or(u16::MAX)
+            .min(area.bottom() - placed.y);
+        let inside = draw_dialog_frame(
+            pen,
+            Rect { height, ..placed },
+            ColorRole::Focus,
+            &self.content.title(self),
+        );
         if inside.height < 2 {
             return;
         }
@@ -56,7 +64,10 @@ impl Form {
         let y = inside.y + visible.len() as u16;
         if y < buttons_y {
             let x = inside.x + label_cells;
-            self.draw_suggestions(pen, Rect { x, y, width: inside.right().saturating_sub(x), height: 1 });
+            self.draw_suggestions(
+                pen,
+                Rect { x, y, width: inside.right().saturating_sub(x), height: 1 },
+            );
         }
         let text_rows = y + 1..buttons_y;
         for (line, y) in lines.iter().zip(text_rows.clone()) {
@@ -64,38 +75,57 @@ impl Form {
         }
 
         let verb = capitalize(self.content.verb(self));
-        let role = if self.first_invalid_field().is_some() { ColorRole::Dim } else { ColorRole::Focus };
+        let role =
+            if self.first_invalid_field().is_some() { ColorRole::Dim } else { ColorRole::Focus };
         let buttons = [Button { key: glyphs::ENTER, label: &verb, role }, Button::safe("Cancel")];
         let x = draw_buttons(pen, Rect { y: buttons_y, height: 1, ..inside }, &buttons);
-        if let hidden @ 1.. = shown.len() - visible.len() + lines.len().saturating_sub(text_rows.len()) {
-            pen.draw_text(inside.x, buttons_y, x - inside.x, &format!("… {hidden} more"), pen.theme.fg(ColorRole::Dim));
+        if let hidden @ 1.. =
+            shown.len() - visible.len() + lines.len().saturating_sub(text_rows.len())
+        {
+            pen.draw_text(
+                inside.x,
+                buttons_y,
+                x - inside.x,
+                &format!("… {hidden} more"),
+                pen.theme.fg(ColorRole::Dim),
+            );
         }
     }
 
     /// The validation of a field, once the user has edited it or has tried to send the form.
     fn mark(&self, index: usize) -> Option<Validation> {
         let field = &self.fields[index];
-        let validation = (field.is_edited || self.is_submit_refused).then(|| self.validate(index))?;
+        let validation =
+            (field.is_edited || self.is_submit_refused).then(|| self.validate(index))?;
         let is_trivial = validation == Validation::Valid && !(field.is_text() && field.is_edited);
         (!is_trivial).then_some(validation)
     }
 
     /// The rows below the fields, the most important first.
-    fn text_lines(&self, theme: &Theme, view: &ClusterView, cells: u16, label_cells: u16) -> Vec<StyledLine> {
+    fn text_lines(
+        &self,
+        theme: &Theme,
+        view: &ClusterView,
+        cells: u16,
+        label_cells: u16,
+    ) -> Vec<StyledLine> {
         let row = |text: String, role| vec![styled(text, theme.fg(role))];
         let (help, role) = match self.mark(self.focus) {
             // There may be no room for it beside the field.
             Some(mark @ (Validation::Warning(_) | Validation::Invalid(_))) => mark.mark(),
             _ => (self.fields[self.focus].help.to_owned(), ColorRole::Dim),
         };
-        let mut lines: Vec<StyledLine> = wrap(&help, cells).into_iter().map(|text| row(text, role)).collect();
+        let mut lines: Vec<StyledLine> =
+            wrap(&help, cells).into_iter().map(|text| row(text, role)).collect();
 
         let commands = self.command_lines();
         let server = view.host.kafka_tool_options();
         // Kafka's tools cannot connect to a simulated cluster.
         let has_tools = !server.is_empty() && self.first_invalid_field().is_none();
-        let of_kafka = if has_tools { self.content.kafka_commands(self, &server) } else { Vec::new() };
-        let own = commands.iter().map(|line| (format!(":{}", to_single_line(line)), ColorRole::Text));
+        let of_kafka =
+            if has_tools { self.content.kafka_commands(self, &server) } else { Vec::new() };
+        let own =
+            commands.iter().map(|line| (format!(":{}", to_single_line(line)), ColorRole::Text));
 
         let mut label = "Same as";
         for (command, role) in own.chain(of_kafka.into_iter().map(|line| (line, ColorRole::Dim))) {
@@ -110,8 +140,11 @@ impl Form {
             }
         }
 
-        let forecast = self.forecast.as_ref().filter(|forecast| commands.last() == Some(&forecast.line));
-        lines.extend(forecast.map(|forecast| effect_lines(theme, forecast, cells)).unwrap_or_default());
+        let forecast =
+            self.forecast.as_ref().filter(|forecast| commands.last() == Some(&forecast.line));
+        lines.extend(
+            forecast.map(|forecast| effect_lines(theme, forecast, cells)).unwrap_or_default(),
+        );
         lines.extend(self.content.details(self, view, theme, cells));
         lines
     }
@@ -132,25 +165,43 @@ impl Form {
         }
         pen.record(row, || Target::Form(FormPart::Field(index)));
 
-        let area = Rect { x: row.x + label_cells, width: row.width.saturating_sub(label_cells), ..row };
+        let area =
+            Rect { x: row.x + label_cells, width: row.width.saturating_sub(label_cells), ..row };
         let end = match &field.value {
             FieldValue::Text(input) => self.draw_text_field(pen, index, input, area),
             FieldValue::Secret(input) => {
-                let masked = Input::new("*".repeat(input.value().chars().count())).with_cursor(input.cursor());
+                let masked = Input::new("*".repeat(input.value().chars().count()))
+                    .with_cursor(input.cursor());
                 self.draw_text_field(pen, index, &masked, area)
             }
-            FieldValue::Choice(..) if field.is_folded && !has_focus => {
-                pen.draw_text(area.x, area.y, area.width, field.raw_value(), theme.bold(ColorRole::Text))
+            FieldValue::Choice(..) if field.is_folded && !has_focus => pen.draw_text(
+                area.x,
+                area.y,
+                area.width,
+                field.raw_value(),
+                theme.bold(ColorRole::Text),
+            ),
+            FieldValue::Choice(options, chosen) => {
+                draw_choice(pen, index, (options, *chosen), area, has_focus)
             }
-            FieldValue::Choice(options, chosen) => draw_choice(pen, index, (options, *chosen), area, has_focus),
             FieldValue::More { is_open: true } => area.x,
-            FieldValue::More { is_open: false } => {
-                pen.draw_text(area.x, area.y, area.width, &self.summary_after(index), theme.fg(ColorRole::Dim))
-            }
+            FieldValue::More { is_open: false } => pen.draw_text(
+                area.x,
+                area.y,
+                area.width,
+                &self.summary_after(index),
+                theme.fg(ColorRole::Dim),
+            ),
         };
 
         if let Some((text, role)) = self.mark(index).as_ref().map(Validation::mark) {
-            pen.draw_text(end + 1, row.y, row.right().saturating_sub(end + 1), &text, theme.fg(role));
+            pen.draw_text(
+                end + 1,
+                row.y,
+                row.right().saturating_sub(end + 1),
+                &text,
+                theme.fg(role),
+            );
         }
     }
 
@@ -175,8 +226,12 @@ impl Form {
             let x = area.x + u16::from(has_focus);
             pen.draw_text(x, area.y, cells, field.placeholder, pen.theme.fg(ColorRole::Faint));
         } else if has_focus && field.is_selected {
-            let text = Rect { width: width(input.value()).min(cells), ..area }.intersection(pen.buffer.area);
-            pen.buffer.set_style(text, pen.theme.badge_style(ColorRole::Focus).add_modifier(Modifier::UNDERLINED));
+            let text = Rect { width: width(input.value()).min(cells), ..area }
+                .intersection(pen.buffer.area);
+            pen.buffer.set_style(
+                text,
+                pen.theme.badge_style(ColorRole::Focus).add_modifier(Modifier::UNDERLINED),
+            );
         }
         end
     }
@@ -188,7 +243,8 @@ impl Form {
         const COUNT_CELLS: u16 = 9;
 
         let mut all = self.suggestions();
-        if let Some(present) = all.iter().position(|one| one == self.fields[self.focus].raw_value()) {
+        if let Some(present) = all.iter().position(|one| one == self.fields[self.focus].raw_value())
+        {
             all.rotate_left(present + 1);
             all.pop();
         }
@@ -197,7 +253,9 @@ impl Form {
         let names = all.iter().take(SHOWN_MAX).map(|name| Cow::from(name.as_str())).collect();
         let mut x = row.x;
         let mut hidden = all.len();
-        for (text, suggestion) in shorten_names(names, (cells / 2).saturating_sub(OPTION_GAP)).iter().zip(&all) {
+        for (text, suggestion) in
+            shorten_names(names, (cells / 2).saturating_sub(OPTION_GAP)).iter().zip(&all)
+        {
             let area = Rect { x, width: width(text), ..row };
             if area.right() > row.x + cells {
                 break;
@@ -210,7 +268,13 @@ impl Form {
 
         if hidden > 0 {
             let text = format!("{hidden} more");
-            pen.draw_text_right(row.x + cells, row.right(), row.y, &text, pen.theme.fg(ColorRole::Dim));
+            pen.draw_text_right(
+                row.x + cells,
+                row.right(),
+                row.y,
+                &text,
+                pen.theme.fg(ColorRole::Dim),
+            );
         }
     }
 }
@@ -232,7 +296,8 @@ fn draw_choice(
         let count = options.len();
         let arrow = |step: usize, glyph: &str| ((chosen + step) % count, glyph.to_owned());
         let position = format!("›  {} of {count}", chosen + 1);
-        parts = vec![arrow(count - 1, "‹"), (chosen, options[chosen].to_owned()), arrow(1, &position)];
+        parts =
+            vec![arrow(count - 1, "‹"), (chosen, options[chosen].to_owned()), arrow(1, &position)];
         gap = 1;
     }
 
@@ -242,7 +307,11 @@ fn draw_choice(
         if has_focus && option == chosen {
             pen.set_background(part, ThemeBackgroundRole::Selection);
         }
-        let style = if option == chosen { pen.theme.bold(ColorRole::Text) } else { pen.theme.fg(ColorRole::Dim) };
+        let style = if option == chosen {
+            pen.theme.bold(ColorRole::Text)
+        } else {
+            pen.theme.fg(ColorRole::Dim)
+        };
         pen.draw_text(x, area.y, part.width, &text, style);
         pen.record(part, || Target::Form(FormPart::Option(field, option)));
         x = part.right() + gap;

@@ -10,18 +10,21 @@ use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::{
-    AclChangeArgs, AclOperations, AclResource, AclResourceFilter, QuotaTarget, parse_principal, resource_type_name,
+    AclChangeArgs, AclOperations, AclResource, AclResourceFilter, QuotaTarget, parse_principal,
+    resource_type_name,
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{AclCommand, Command, QUOTA_KEYS, QuotaCommand};
 
-const KINDS: &[&str] = &["topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
+const KINDS: &[&str] =
+    &["topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
 const PATTERNS: &[&str] = &["exactly this name", "every name with this prefix"];
 const PERMISSIONS: &[&str] = &["allow", "deny"];
 const MECHANISMS: &[&str] = &["SCRAM-SHA-512", "SCRAM-SHA-256"];
 
 const USER_HELP: &str = "The user: app, or User:app. User:* is everyone.";
-const OPERATION_HELP: &str = "Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs, All …";
+const OPERATION_HELP: &str =
+    "Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs, All …";
 const NAME_HELP: &str = "The resource's name, or * for all. The cluster has no name.";
 
 /// The subject of a form.
@@ -68,8 +71,13 @@ impl FormContent for AccessForm {
     }
 
     fn kafka_commands(&self, form: &Form, server: &str) -> Vec<String> {
-        let Some(Command::Acl(AclCommand::Add(change))) = build_command(form, *self) else { return Vec::new() };
-        vec![format!("kafka-acls.sh --bootstrap-server {server} {}", change.format_kafka_acls_flags("add"))]
+        let Some(Command::Acl(AclCommand::Add(change))) = build_command(form, *self) else {
+            return Vec::new();
+        };
+        vec![format!(
+            "kafka-acls.sh --bootstrap-server {server} {}",
+            change.format_kafka_acls_flags("add")
+        )]
     }
 
     fn suggestions(&self, _: &Form, label: &str) -> Vec<String> {
@@ -81,7 +89,10 @@ impl FormContent for AccessForm {
         if *self == AccessForm::Password {
             return DialogResponse::close_with(Cmd::SetPassword(build_password_change(form)));
         }
-        DialogResponse { close: true, cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect() }
+        DialogResponse {
+            close: true,
+            cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect(),
+        }
     }
 
     fn changes_cluster(&self, _: &Form) -> bool {
@@ -93,26 +104,43 @@ impl FormContent for AccessForm {
 fn build_fields(subject: AccessForm, acl: Option<&Acl>) -> Vec<Field> {
     let of_acl = |of: fn(&Acl) -> String| acl.map(of).unwrap_or_default();
     let user = Field::text("user", of_acl(|acl| acl.principal.clone()), USER_HELP);
-    let operation = Field::text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
-    let kind = acl.and_then(|acl| KINDS.iter().position(|kind| *kind == resource_type_name(acl.resource))).unwrap_or(0);
+    let operation =
+        Field::text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
+    let kind = acl
+        .and_then(|acl| KINDS.iter().position(|kind| *kind == resource_type_name(acl.resource)))
+        .unwrap_or(0);
     let resource = Field::choice("resource", KINDS, kind, "The type of the resource.");
     let name = Field::text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
     match subject {
         AccessForm::Explain => {
-            let host = Field::text("from host", "", "The client's address. Empty: any that no ACL names.");
+            let host =
+                Field::text("from host", "", "The client's address. Empty: any that no ACL names.");
             vec![user, operation, resource, name, host]
         }
         AccessForm::Quota => vec![
             Field::text("user", "", "A user, or * for every user without a quota of its own."),
-            Field::text("client", "", "A client by its client.id, or *; alone or together with a user."),
+            Field::text(
+                "client",
+                "",
+                "A client by its client.id, or *; alone or together with a user.",
+            ),
             Field::text("address", "", "Only for connection_creation_rate: an address, or *."),
             Field::choice("quota", &QUOTA_KEYS, 0, "What is limited."),
             Field::text("limit", "", "Bytes a second, percent of a thread, or how many a second."),
         ],
         AccessForm::Password => vec![
-            Field::text("user", "", "The name that the user logs in with, without User: before it."),
+            Field::text(
+                "user",
+                "",
+                "The name that the user logs in with, without User: before it.",
+            ),
             Field::secret("password", "Only a salted hash of it is sent."),
-            Field::choice("logs in by", MECHANISMS, 0, "The SCRAM mechanism that the client is set to."),
+            Field::choice(
+                "logs in by",
+                MECHANISMS,
+                0,
+                "The SCRAM mechanism that the client is set to.",
+            ),
         ],
         AccessForm::Acl => {
             let pattern = usize::from(acl.is_some_and(|acl| acl.pattern == PatternType::Prefixed));
@@ -151,12 +179,15 @@ fn validate_field(form: &Form, subject: AccessForm, label: &str) -> Validation {
         }
         (AccessForm::Password, _) => Validation::Valid,
         (_, "user") => to_validation(parse_principal(value)),
-        (AccessForm::Explain, "operation") => {
-            to_validation(value.parse::<Operation>().map(|_| String::new()).map_err(invalid_operation_message))
-        }
-        (_, "operation") => {
-            to_validation(value.parse::<AclOperations>().map(|_| String::new()).map_err(invalid_operation_message))
-        }
+        (AccessForm::Explain, "operation") => to_validation(
+            value.parse::<Operation>().map(|_| String::new()).map_err(invalid_operation_message),
+        ),
+        (_, "operation") => to_validation(
+            value
+                .parse::<AclOperations>()
+                .map(|_| String::new())
+                .map_err(invalid_operation_message),
+        ),
         (_, "name") if form.value("resource") == "cluster" => Validation::Valid,
         (_, "name") if value.is_empty() => Validation::Invalid("a name, or * for all".to_owned()),
         _ => Validation::Valid,
@@ -172,14 +203,24 @@ fn validate_quota(form: &Form, label: &str) -> Validation {
     let is_of_address = form.value("quota") == "connection_creation_rate";
     let has = |label: &str| !form.value(label).is_empty();
     match label {
-        "address" if is_of_address && !has("address") => Validation::Invalid("a name, or * for all others".to_owned()),
-        "address" if !is_of_address && has("address") => Validation::Invalid("not with this quota".to_owned()),
-        "user" | "client" if is_of_address && has(label) => Validation::Invalid("not with this quota".to_owned()),
+        "address" if is_of_address && !has("address") => {
+            Validation::Invalid("a name, or * for all others".to_owned())
+        }
+        "address" if !is_of_address && has("address") => {
+            Validation::Invalid("not with this quota".to_owned())
+        }
+        "user" | "client" if is_of_address && has(label) => {
+            Validation::Invalid("not with this quota".to_owned())
+        }
         "user" if !is_of_address && !has("user") && !has("client") => {
             Validation::Invalid("a user or a client".to_owned())
         }
         "limit" => match form.value("limit").parse::<f64>() {
-            Ok(limit) if limit.is_finite() && limit > 0.0 && form.value("quota").ends_with("byte_rate") => {
+            Ok(limit)
+                if limit.is_finite()
+                    && limit > 0.0
+                    && form.value("quota").ends_with("byte_rate") =>
+            {
                 Validation::Info(format!("{}/s", format_bytes(limit as u64)))
             }
             Ok(limit) if limit.is_finite() && limit > 0.0 => Validation::Valid,
@@ -218,9 +259,14 @@ fn build_command(form: &Form, subject: AccessForm) -> Option<Command> {
             deny: form.value("permission") == "deny",
         }))),
         AccessForm::Quota => {
-            let every_other = |label| given(label).map(|name| if name == WILDCARD { String::new() } else { name });
-            let entity =
-                QuotaTarget { user: every_other("user"), client: every_other("client"), ip: every_other("address") };
+            let every_other = |label| {
+                given(label).map(|name| if name == WILDCARD { String::new() } else { name })
+            };
+            let entity = QuotaTarget {
+                user: every_other("user"),
+                client: every_other("client"),
+                ip: every_other("address"),
+            };
             let quota = KeyValueArg { key: form.value("quota").to_owned(), value: given("limit")? };
             Some(Command::Quota(QuotaCommand::Set { whose: entity, quotas: vec![quota] }))
         }

@@ -22,14 +22,24 @@ struct BrokerFaultForm {
 pub(crate) fn broker_fault_form(fault: BrokerFault, broker: BrokerId) -> Form {
     let fields = match fault {
         BrokerFault::SlowDisk => {
-            vec![Field::text("each write", "200ms", "The extra time of each write: 200ms, 2s. 0s: none.")]
+            vec![Field::text(
+                "each write",
+                "200ms",
+                "The extra time of each write: 200ms, 2s. 0s: none.",
+            )]
         }
         BrokerFault::Corruption => vec![
-            Field::text("partition", "", "The partition: orders-0.").with_placeholder("the largest one"),
-            Field::text("offset", "", "The batch that holds this offset.").with_placeholder("the last one"),
+            Field::text("partition", "", "The partition: orders-0.")
+                .with_placeholder("the largest one"),
+            Field::text("offset", "", "The batch that holds this offset.")
+                .with_placeholder("the last one"),
         ],
         BrokerFault::ClockSkew => {
-            vec![Field::text("ahead by", "+5s", "How far its clock is ahead (+5s) or behind (-500ms). +0s: correct.")]
+            vec![Field::text(
+                "ahead by",
+                "+5s",
+                "How far its clock is ahead (+5s) or behind (-500ms). +0s: correct.",
+            )]
         }
     };
     Form::new(BrokerFaultForm { fault, broker }, fields)
@@ -67,7 +77,9 @@ impl FormContent for BrokerFaultForm {
             }
             _ => match parse_line(&self.command_lines(form).concat()) {
                 Ok(_) => Validation::Valid,
-                Err(error) => Validation::from_parse_error(error.to_string().lines().next().unwrap_or_default()),
+                Err(error) => Validation::from_parse_error(
+                    error.to_string().lines().next().unwrap_or_default(),
+                ),
             },
         }
     }
@@ -80,11 +92,15 @@ impl FormContent for BrokerFaultForm {
         };
 
         vec![match self.fault {
-            BrokerFault::SlowDisk if parse_duration(form.value("each write")).is_ok_and(|time| time.is_zero()) => {
+            BrokerFault::SlowDisk
+                if parse_duration(form.value("each write")).is_ok_and(|time| time.is_zero()) =>
+            {
                 format!("disk heal {id}")
             }
             BrokerFault::SlowDisk => format!("disk slow {id} {}", form.value("each write")),
-            BrokerFault::Corruption => format!("disk corrupt {id}{}{}", option("partition"), option("offset")),
+            BrokerFault::Corruption => {
+                format!("disk corrupt {id}{}{}", option("partition"), option("offset"))
+            }
             BrokerFault::ClockSkew => format!("clock skew {id} {}", form.value("ahead by")),
         }]
     }
@@ -92,6 +108,9 @@ impl FormContent for BrokerFaultForm {
     fn submit(&self, form: &Form) -> DialogResponse {
         // The form has shown the effect, so there is no second question about damage that cannot be undone.
         let to_cmd = if self.fault == BrokerFault::Corruption { Cmd::Submit } else { Cmd::Run };
-        DialogResponse { close: true, cmds: self.command_lines(form).into_iter().map(to_cmd).collect() }
+        DialogResponse {
+            close: true,
+            cmds: self.command_lines(form).into_iter().map(to_cmd).collect(),
+        }
     }
 }

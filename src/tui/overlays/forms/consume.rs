@@ -23,17 +23,26 @@ struct ConsumeForm {
 /// The form for a topic, which is empty if there is none.
 pub(crate) fn consume_form(topic: &str, view: &ClusterView) -> Form {
     let mut fields = vec![topic_field(topic)];
-    let from = Field::choice("from", &[START, LAST, NEW], 1, "Where to start reading in each partition.");
+    let from =
+        Field::choice("from", &[START, LAST, NEW], 1, "Where to start reading in each partition.");
 
     // Members commit offsets, which changes the cluster.
     if view.host.may_change_cluster() {
-        let group = if topic.is_empty() { "readers".to_owned() } else { format!("{topic}-readers") };
+        let group =
+            if topic.is_empty() { "readers".to_owned() } else { format!("{topic}-readers") };
         let reset_help = "Where the group starts in a partition without a committed offset.";
         fields.extend([
-            Field::choice("as", &[WATCH, MEMBERS], 0, "Members share the partitions, and commit their offsets."),
+            Field::choice(
+                "as",
+                &[WATCH, MEMBERS],
+                0,
+                "Members share the partitions, and commit their offsets.",
+            ),
             from.only_if("as", WATCH),
-            Field::text("group", group, "A new group, or one that they join.").only_if("as", MEMBERS),
-            Field::text("members", "2", "Each has a row on the first screen.").only_if("as", MEMBERS),
+            Field::text("group", group, "A new group, or one that they join.")
+                .only_if("as", MEMBERS),
+            Field::text("members", "2", "Each has a row on the first screen.")
+                .only_if("as", MEMBERS),
             Field::choice("start at", &[START, NEW], 0, reset_help).only_if("as", MEMBERS),
         ]);
     } else {
@@ -83,18 +92,27 @@ impl FormContent for ConsumeForm {
         let free = names.filter(|name| self.running.iter().all(|running| **running != **name));
         free.take(form.value("members").parse().unwrap_or(0))
             .map(|name| {
-                format!("consume {topic} --group {} --reset {reset} --name {}", quote_word(group), quote_word(&name))
+                format!(
+                    "consume {topic} --group {} --reset {reset} --name {}",
+                    quote_word(group),
+                    quote_word(&name)
+                )
             })
             .collect()
     }
 
     fn kafka_commands(&self, form: &Form, server: &str) -> Vec<String> {
         let topic = form.value(TOPIC);
-        let group =
-            if is_group(form) { format!(" --group {}", quote_word(form.value("group"))) } else { String::new() };
+        let group = if is_group(form) {
+            format!(" --group {}", quote_word(form.value("group")))
+        } else {
+            String::new()
+        };
         let from = form.value(if is_group(form) { "start at" } else { "from" });
         let from = if from == START { " --from-beginning" } else { "" };
-        vec![format!("kafka-console-consumer.sh --bootstrap-server {server} --topic {topic}{group}{from}")]
+        vec![format!(
+            "kafka-console-consumer.sh --bootstrap-server {server} --topic {topic}{group}{from}"
+        )]
     }
 
     fn suggestions(&self, form: &Form, label: &str) -> Vec<String> {
@@ -107,7 +125,10 @@ impl FormContent for ConsumeForm {
 
     fn submit(&self, form: &Form) -> DialogResponse {
         if is_group(form) {
-            return DialogResponse { close: true, cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect() };
+            return DialogResponse {
+                close: true,
+                cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect(),
+            };
         }
 
         // The command cannot name a topic such as `stop`.
@@ -117,7 +138,11 @@ impl FormContent for ConsumeForm {
             _ => TailStart::Last(20),
         };
         let topic = form.value(TOPIC).to_owned();
-        DialogResponse::close_with(Cmd::OpenRecords(TopicTailRequest { topic, from, ..TopicTailRequest::default() }))
+        DialogResponse::close_with(Cmd::OpenRecords(TopicTailRequest {
+            topic,
+            from,
+            ..TopicTailRequest::default()
+        }))
     }
 
     fn changes_cluster(&self, form: &Form) -> bool {

@@ -28,7 +28,8 @@ pub(crate) fn group_reset_form(group: &str, topics: Vec<Arc<str>>, target: &str)
     let help = "earliest, latest, an offset, +1 (skip), -10 (last), 5m (ago), a timestamp.";
     let fields = vec![topic_field(target), Field::text("to", POSITIONS[0], help)];
 
-    let focus = if topics.len() == 1 || target.parse::<PartitionArg>().is_ok() { "to" } else { TOPIC };
+    let focus =
+        if topics.len() == 1 || target.parse::<PartitionArg>().is_ok() { "to" } else { TOPIC };
     Form::new(GroupResetForm { group: group.to_owned(), topics }, fields).with_focus(focus)
 }
 
@@ -37,8 +38,14 @@ impl GroupResetForm {
         let topic = Some(form.value(TOPIC).to_owned()).filter(|topic| !topic.is_empty())?;
         let to = form.value("to").parse().ok()?;
         Some(
-            Command::Group(GroupCommand::Reset { name: self.group.clone(), topic, partition: None, to, execute })
-                .to_string(),
+            Command::Group(GroupCommand::Reset {
+                name: self.group.clone(),
+                topic,
+                partition: None,
+                to,
+                execute,
+            })
+            .to_string(),
         )
     }
 
@@ -65,7 +72,11 @@ impl FormContent for GroupResetForm {
         match label {
             TOPIC if value.is_empty() => Validation::Invalid("needs a topic".to_owned()),
             TOPIC if self.reads(value) => Validation::Info("the group reads it".to_owned()),
-            TOPIC if value.parse::<PartitionArg>().is_ok_and(|partition| self.reads(&partition.topic)) => {
+            TOPIC
+                if value
+                    .parse::<PartitionArg>()
+                    .is_ok_and(|partition| self.reads(&partition.topic)) =>
+            {
                 Validation::Info("only this partition".to_owned())
             }
             TOPIC => Validation::Warning("the group has not read it".to_owned()),
@@ -88,7 +99,10 @@ impl FormContent for GroupResetForm {
     }
 
     fn requests(&self, form: &Form) -> Vec<Cmd> {
-        topic_requests(form).into_iter().chain(self.command_line(form, false).map(Cmd::Query)).collect()
+        topic_requests(form)
+            .into_iter()
+            .chain(self.command_line(form, false).map(Cmd::Query))
+            .collect()
     }
 
     fn submit(&self, form: &Form) -> DialogResponse {

@@ -1,7 +1,9 @@
 //! The form for the faults of a link. It sends commands only for the fields that were changed.
 
 use crate::overlays::form::{Field, Form, FormContent, Validation};
-use kafkarium_command::values::{ByteRate, ByteSize, Percentage, format_duration_arg, format_link_end, parse_duration};
+use kafkarium_command::values::{
+    ByteRate, ByteSize, Percentage, format_duration_arg, format_link_end, parse_duration,
+};
 use kafkarium_faults::LinkFaults;
 use kafkarium_view::{BrokerId, ClusterView};
 use std::time::Duration;
@@ -23,15 +25,24 @@ pub(crate) fn link_form(from: BrokerId, to: BrokerId, view: &ClusterView) -> For
     let link = view.link.as_deref().filter(|link| link.ends == (from, to));
     let before = link.map_or(LinkFaults::default(), |link| link.faults);
 
-    let time = |time: Duration| if time.is_zero() { String::new() } else { format_duration_arg(time) };
-    let share =
-        |per_million: u32| if per_million == 0 { String::new() } else { Percentage { per_million }.to_string() };
-    let rate = before.bytes_per_s.map(|rate| ByteRate(ByteSize(rate)).to_string()).unwrap_or_default();
+    let time =
+        |time: Duration| if time.is_zero() { String::new() } else { format_duration_arg(time) };
+    let share = |per_million: u32| {
+        if per_million == 0 { String::new() } else { Percentage { per_million }.to_string() }
+    };
+    let rate =
+        before.bytes_per_s.map(|rate| ByteRate(ByteSize(rate)).to_string()).unwrap_or_default();
     let traffic = if before.is_cut { 1 } else { usize::from(before.is_held) * 2 };
-    let optional = |label, value: String, help| Field::text(label, value, help).with_placeholder("none");
+    let optional =
+        |label, value: String, help| Field::text(label, value, help).with_placeholder("none");
 
     let fields = vec![
-        Field::choice("applies to", &["this direction", BOTH_DIRECTIONS], 0, "One direction, or both."),
+        Field::choice(
+            "applies to",
+            &["this direction", BOTH_DIRECTIONS],
+            0,
+            "One direction, or both.",
+        ),
         Field::choice(
             "traffic",
             &["deliver", "cut", "hold"],
@@ -39,8 +50,16 @@ pub(crate) fn link_form(from: BrokerId, to: BrokerId, view: &ClusterView) -> For
             "cut: messages are lost. hold: they wait until released.",
         ),
         optional("delay", time(before.delay), "The delay of each message: 120ms, 2s."),
-        optional("jitter", time(before.jitter), "A random delay on top, for each message: up to 40ms."),
-        optional("loss", share(before.loss_per_million), "The share of messages that are lost: 5%, 0.5%."),
+        optional(
+            "jitter",
+            time(before.jitter),
+            "A random delay on top, for each message: up to 40ms.",
+        ),
+        optional(
+            "loss",
+            share(before.loss_per_million),
+            "The share of messages that are lost: 5%, 0.5%.",
+        ),
         optional(
             "reorder",
             share(before.reordered_per_million),
@@ -48,12 +67,17 @@ pub(crate) fn link_form(from: BrokerId, to: BrokerId, view: &ClusterView) -> For
         ),
         Field::text("rate", rate, "The bandwidth: 64KiB/s.").with_placeholder("no limit"),
     ];
-    Form::new(LinkForm { from, to, before, lag_time_max_ms: link.map(|link| link.lag_time_max_ms) }, fields)
+    Form::new(
+        LinkForm { from, to, before, lag_time_max_ms: link.map(|link| link.lag_time_max_ms) },
+        fields,
+    )
 }
 
 /// A share, with or without its `%`, in millionths.
 fn parse_per_million(text: &str) -> Result<u32, String> {
-    format!("{}%", text.strip_suffix('%').unwrap_or(text)).parse().map(|share: Percentage| share.per_million)
+    format!("{}%", text.strip_suffix('%').unwrap_or(text))
+        .parse()
+        .map(|share: Percentage| share.per_million)
 }
 
 impl LinkForm {
@@ -95,7 +119,9 @@ impl FormContent for LinkForm {
                 _ => Validation::Valid,
             }),
             "loss" | "reorder" => parse_per_million(value).map(|share| match share {
-                1_000_000 if label == "loss" => Validation::Warning("all of them: like a cut".to_owned()),
+                1_000_000 if label == "loss" => {
+                    Validation::Warning("all of them: like a cut".to_owned())
+                }
                 0 => Validation::Valid,
                 share => Validation::Info(format!("one of {}", (1_000_000 + share / 2) / share)),
             }),
@@ -114,7 +140,9 @@ impl FormContent for LinkForm {
         let mut lines = Vec::new();
 
         // Only `link heal` ends a cut and a limit, so the other faults are set again after it.
-        if (before.is_cut && !after.is_cut) || (before.bytes_per_s.is_some() && after.bytes_per_s.is_none()) {
+        if (before.is_cut && !after.is_cut)
+            || (before.bytes_per_s.is_some() && after.bytes_per_s.is_none())
+        {
             lines.push(format!("link heal {link}"));
             before = LinkFaults::default();
         } else if before.is_held && !after.is_held {
@@ -138,10 +166,14 @@ impl FormContent for LinkForm {
                 lines.push(format!("link {verb} {link} {}", Percentage { per_million }));
             }
         }
-        if let Some(rate) = after.bytes_per_s.filter(|rate| is_new(before.bytes_per_s != Some(*rate), true)) {
+        if let Some(rate) =
+            after.bytes_per_s.filter(|rate| is_new(before.bytes_per_s != Some(*rate), true))
+        {
             lines.push(format!("link throttle {link} {}", ByteRate(ByteSize(rate))));
         }
-        for (verb, was_set, is_set) in [("cut", before.is_cut, after.is_cut), ("hold", before.is_held, after.is_held)] {
+        for (verb, was_set, is_set) in
+            [("cut", before.is_cut, after.is_cut), ("hold", before.is_held, after.is_held)]
+        {
             if is_set && is_new(!was_set, true) {
                 lines.push(format!("link {verb} {link}"));
             }

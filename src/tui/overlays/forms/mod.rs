@@ -39,7 +39,8 @@ fn topic_suggestions(form: &Form) -> Vec<String> {
 fn validate_existing_topic(form: &Form) -> Validation {
     let name = form.value(TOPIC);
     // If the response for this name may have been cut, the cluster has to check it.
-    let is_incomplete = || form.topics().keys().filter(|known| known.contains(name)).count() >= TOPICS_MAX;
+    let is_incomplete =
+        || form.topics().keys().filter(|known| known.contains(name)).count() >= TOPICS_MAX;
     if name.is_empty() {
         Validation::Invalid("needs a topic".into())
     } else if form.topics().contains_key(name) || form.topics().is_empty() || is_incomplete() {

@@ -8,7 +8,8 @@ use crate::overlays::form::{Field, Form, FormContent, Validation};
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
-    Acks, Command, DisplayRecord, ProduceFormInput, ProduceOrStopCommand, ProduceRecordsCommandArgs, RawRecordFields,
+    Acks, Command, DisplayRecord, ProduceFormInput, ProduceOrStopCommand,
+    ProduceRecordsCommandArgs, RawRecordFields,
 };
 
 const ONCE: &str = "once";
@@ -24,21 +25,29 @@ struct ProduceForm {
 }
 
 /// The form for a topic, which is empty if there is none. With a record, it sends a copy that the user can edit.
-pub(crate) fn produce_form(topic: &str, record: Option<&DisplayRecord>, schema_files: &SchemaFileTopics) -> Form {
+pub(crate) fn produce_form(
+    topic: &str,
+    record: Option<&DisplayRecord>,
+    schema_files: &SchemaFileTopics,
+) -> Form {
     let resend = record.map(ResendFormRecord::new);
     let copy = resend.clone().unwrap_or_default();
     // A negative partition means: by the key.
-    let partition = record.filter(|record| record.partition >= 0).map(|record| record.partition.to_string());
+    let partition =
+        record.filter(|record| record.partition >= 0).map(|record| record.partition.to_string());
     let is_tombstone = record.is_some() && copy.value.bytes.is_none();
 
     let value_help = "The content of the record. A load without one writes numbered records.";
     let key_help = "Records with the same key go to the same partition, in order.";
-    let acks_help = "all: every in-sync replica has it. 1: the leader has it. 0: no acknowledgement.";
+    let acks_help =
+        "all: every in-sync replica has it. 1: the leader has it. 0: no acknowledgement.";
     let tombstone_help = "yes: a null value, which deletes its key in a compacted topic.";
     let fields = vec![
         topic_field(topic),
         Field::text("value", &copy.value.text, value_help).multiline().continuing(record.is_some()),
-        Field::text("key", &copy.key.text, key_help).with_placeholder("none").continuing(record.is_some()),
+        Field::text("key", &copy.key.text, key_help)
+            .with_placeholder("none")
+            .continuing(record.is_some()),
         Field::choice(
             "send",
             &[ONCE, SEVERAL_TIMES, STEADILY],
@@ -46,10 +55,15 @@ pub(crate) fn produce_form(topic: &str, record: Option<&DisplayRecord>, schema_f
             "A load has a row on the first screen, where it is stopped.",
         ),
         Field::text("times", "1000", "How many times to send it.").only_if("send", SEVERAL_TIMES),
-        Field::text("rate", "20", "Records a second, or with a unit: 5/m.").only_if("send", STEADILY),
+        Field::text("rate", "20", "Records a second, or with a unit: 5/m.")
+            .only_if("send", STEADILY),
         Field::more(record.is_some()),
-        Field::text("partition", partition.unwrap_or_default(), "Empty: by the key's hash; without a key, in turn.")
-            .with_placeholder("any"),
+        Field::text(
+            "partition",
+            partition.unwrap_or_default(),
+            "Empty: by the key's hash; without a key, in turn.",
+        )
+        .with_placeholder("any"),
         Field::choice("acks", &["all", "1", "0"], 0, acks_help),
         Field::text("headers", copy.headers_text(), "Names and values: trace=7f3a source=web")
             .with_placeholder("none")
@@ -98,7 +112,11 @@ impl ProduceForm {
             is_key_typed: !resend.key.is_unchanged(form.value("key")),
             is_value_typed: !resend.value.is_unchanged(form.value("value")),
             partition: form.value("partition").parse().ok(),
-            count: if form.value("send") == SEVERAL_TIMES { form.value("times").parse().unwrap_or(1) } else { 1 },
+            count: if form.value("send") == SEVERAL_TIMES {
+                form.value("times").parse().unwrap_or(1)
+            } else {
+                1
+            },
             acks: match form.value("acks") {
                 "0" => Acks::None,
                 "1" => Acks::Leader,
@@ -111,10 +129,14 @@ impl ProduceForm {
     fn is_encoded(&self, form: &Form, label: &str) -> bool {
         let topic = form.value(TOPIC);
         let typed = form.value(label);
-        let patterns = if label == "key" { &self.schema_files.keys } else { &self.schema_files.values };
-        let matches = |pattern: &String| pattern.strip_suffix('*').map_or(pattern == topic, |it| topic.starts_with(it));
+        let patterns =
+            if label == "key" { &self.schema_files.keys } else { &self.schema_files.values };
+        let matches = |pattern: &String| {
+            pattern.strip_suffix('*').map_or(pattern == topic, |it| topic.starts_with(it))
+        };
 
-        let is_typed = !typed.is_empty() && !self.original(label).is_some_and(|before| before.is_unchanged(typed));
+        let is_typed = !typed.is_empty()
+            && !self.original(label).is_some_and(|before| before.is_unchanged(typed));
         is_typed && patterns.iter().any(matches)
     }
 
@@ -125,25 +147,38 @@ impl ProduceForm {
         let is_unchanged = original.is_some_and(|original| original.is_unchanged(typed));
 
         match (label, typed.is_empty(), is_tombstone(form)) {
-            ("key", true, true) if was_null => Validation::Invalid("a tombstone needs a key".into()),
+            ("key", true, true) if was_null => {
+                Validation::Invalid("a tombstone needs a key".into())
+            }
             ("value", true, true) => Validation::Warning("null: a tombstone".into()),
             ("value", false, true) => Validation::Invalid("a tombstone has no value".into()),
             ("value", true, false) if is_load(form) => Validation::Valid,
-            ("value", true, false) if is_unchanged && !was_null => Validation::Info("empty, as it was".into()),
+            ("value", true, false) if is_unchanged && !was_null => {
+                Validation::Info("empty, as it was".into())
+            }
             ("value", true, false) => Validation::Invalid("needs a value".into()),
             _ if self.is_encoded(form, label) && is_load(form) => {
                 Validation::Warning("a load sends it as text, without the schema".into())
             }
             _ if self.is_encoded(form, label) => Validation::Info("encoded when it is sent".into()),
-            _ if original.is_some_and(EditableResendKeyOrValue::is_binary) => match (is_unchanged, typed.is_empty()) {
-                (true, _) => Validation::Info("the same bytes".into()),
-                (false, true) => Validation::Warning("null".into()),
-                (false, false) => Validation::Warning("was binary, and is now sent as text".into()),
-            },
-            ("key", false, _) if form.value("partition").is_empty() => match partition_count(form) {
-                Some(count) => Validation::Info(format!("partition {}", partition_for_key(typed.as_bytes(), count))),
-                None => Validation::Valid,
-            },
+            _ if original.is_some_and(EditableResendKeyOrValue::is_binary) => {
+                match (is_unchanged, typed.is_empty()) {
+                    (true, _) => Validation::Info("the same bytes".into()),
+                    (false, true) => Validation::Warning("null".into()),
+                    (false, false) => {
+                        Validation::Warning("was binary, and is now sent as text".into())
+                    }
+                }
+            }
+            ("key", false, _) if form.value("partition").is_empty() => {
+                match partition_count(form) {
+                    Some(count) => Validation::Info(format!(
+                        "partition {}",
+                        partition_for_key(typed.as_bytes(), count)
+                    )),
+                    None => Validation::Valid,
+                }
+            }
             ("key", ..) => Validation::Valid,
             _ => describe_value(typed),
         }
@@ -186,7 +221,9 @@ impl FormContent for ProduceForm {
                 let last = partition_count(form).map_or(i32::MAX, |count| count - 1);
                 Validation::of_number(value, 0, last.unsigned_abs().into())
             }
-            "acks" if value != "all" => Validation::Warning("may be lost when a broker dies".into()),
+            "acks" if value != "all" => {
+                Validation::Warning("may be lost when a broker dies".into())
+            }
             "headers" => match self.resend.clone().unwrap_or_default().parse_headers(value) {
                 Err(word) => Validation::Invalid(format!("{word}: write NAME=VALUE")),
                 Ok(_) => Validation::Valid,
@@ -234,7 +271,10 @@ impl FormContent for ProduceForm {
 
     fn submit(&self, form: &Form) -> DialogResponse {
         if is_load(form) {
-            return DialogResponse { close: true, cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect() };
+            return DialogResponse {
+                close: true,
+                cmds: self.command_lines(form).into_iter().map(Cmd::Run).collect(),
+            };
         }
 
         // It stays open for the next record, unless it has sent a copy.

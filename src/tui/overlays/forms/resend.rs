@@ -19,9 +19,14 @@ pub(super) struct EditableResendKeyOrValue {
 impl EditableResendKeyOrValue {
     fn new(text: Option<&str>, bytes: Option<Vec<u8>>) -> EditableResendKeyOrValue {
         let text = text.unwrap_or_default();
-        let has_only_whitespace_controls = text.split(['\t', '\r']).all(|part| escape_unprintable(part) == part);
+        let has_only_whitespace_controls =
+            text.split(['\t', '\r']).all(|part| escape_unprintable(part) == part);
         EditableResendKeyOrValue {
-            text: if has_only_whitespace_controls { text.to_owned() } else { escape_unprintable(text) },
+            text: if has_only_whitespace_controls {
+                text.to_owned()
+            } else {
+                escape_unprintable(text)
+            },
             bytes,
         }
     }
@@ -76,13 +81,17 @@ impl ResendFormRecord {
         let mut rest = typed;
         let mut headers = Vec::new();
         while let Some(word) = rest.split_whitespace().next() {
-            let is_next =
-                |text: &str| rest.strip_prefix(text).is_some_and(|after| after.is_empty() || after.starts_with(' '));
+            let is_next = |text: &str| {
+                rest.strip_prefix(text)
+                    .is_some_and(|after| after.is_empty() || after.starts_with(' '))
+            };
             let (length, header) = match unused.iter().position(|(text, _)| is_next(text)) {
                 Some(index) => (unused[index].0.len(), unused.remove(index).1),
                 None => (
                     word.len(),
-                    word.split_once('=').map(|(name, value)| (name.into(), Some(value.into()))).ok_or(word)?,
+                    word.split_once('=')
+                        .map(|(name, value)| (name.into(), Some(value.into())))
+                        .ok_or(word)?,
                 ),
             };
             headers.push(header);
@@ -103,11 +112,17 @@ mod tests {
             ("none".into(), None),
             ("try".into(), Some("1".into())),
         ];
-        let texts =
-            [("trace id", "\\xff \0"), ("none", ""), ("try", "1")].map(|(name, text)| (name.into(), text.into()));
-        let original = Some(Box::new(RawRecordFields { headers: headers.clone(), ..RawRecordFields::default() }));
-        let resend =
-            ResendFormRecord::new(&DisplayRecord { headers: texts.to_vec(), original, ..DisplayRecord::default() });
+        let texts = [("trace id", "\\xff \0"), ("none", ""), ("try", "1")]
+            .map(|(name, text)| (name.into(), text.into()));
+        let original = Some(Box::new(RawRecordFields {
+            headers: headers.clone(),
+            ..RawRecordFields::default()
+        }));
+        let resend = ResendFormRecord::new(&DisplayRecord {
+            headers: texts.to_vec(),
+            original,
+            ..DisplayRecord::default()
+        });
         assert_eq!(resend.headers_text(), r"trace id=\xff \x00 none try=1");
         let edited = [&headers[..2], &[("try".into(), Some("2".into()))]].concat();
         assert_eq!(resend.parse_headers(r"trace id=\xff \x00 none try=2"), Ok(edited));

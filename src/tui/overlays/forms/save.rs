@@ -13,7 +13,11 @@ struct SaveLessonForm;
 
 pub(crate) fn save_lesson_form() -> Form {
     let fields = vec![
-        Field::text("name", "faults", "Writes NAME.md in this folder; kafkarium play NAME.md --check checks it."),
+        Field::text(
+            "name",
+            "faults",
+            "Writes NAME.md in this folder; kafkarium play NAME.md --check checks it.",
+        ),
         Field::choice(
             "file",
             &["keep a file that exists", OVERWRITE],
@@ -100,9 +104,17 @@ impl FormContent for SaveRecordsForm {
     }
 
     fn submit(&self, form: &Form) -> DialogResponse {
-        let format = if form.value("format") == JSON { RecordFileFormat::Json } else { RecordFileFormat::Text };
+        let format = if form.value("format") == JSON {
+            RecordFileFormat::Json
+        } else {
+            RecordFileFormat::Text
+        };
         let path = form.value("file").into();
-        DialogResponse::close_with(Cmd::SaveRecords(SaveRecordsRequest { records: self.0.clone(), format, path }))
+        DialogResponse::close_with(Cmd::SaveRecords(SaveRecordsRequest {
+            records: self.0.clone(),
+            format,
+            path,
+        }))
     }
 
     fn changes_cluster(&self, _: &Form) -> bool {

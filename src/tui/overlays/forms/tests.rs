@@ -75,8 +75,7 @@ fn typing_replaces_a_default_but_not_what_was_typed() {
     type_text(&mut form, "er");
     fill(&mut form, &[("retention.ms", "1h 30m"), ("settings", "segment.bytes=1048576")]);
 
-    let line =
-        "topic create fresher --partitions 3 --replicas 1 --config retention.ms=5400000 --config segment.bytes=1048576";
+    let line = "topic create fresher --partitions 3 --replicas 1 --config retention.ms=5400000 --config segment.bytes=1048576";
     assert_eq!(submit(&mut form), [Cmd::Run(line.into())]);
 }
 
@@ -121,8 +120,12 @@ fn a_form_that_alters_names_what_it_changes_and_nothing_else() {
 #[test]
 fn an_unknown_topic_is_invalid_only_if_the_topics_with_its_name_are_complete() {
     let is_sent = |known: usize| {
-        let topic =
-            |number| TopicSummary { name: format!("{number}-v1").into(), partitions: 1, replicas: 1, internal: false };
+        let topic = |number| TopicSummary {
+            name: format!("{number}-v1").into(),
+            partitions: 1,
+            replicas: 1,
+            internal: false,
+        };
         let mut form = consume::consume_form("v1", &ClusterView::default());
         form.add_topics((0..known).map(topic).collect());
         !submit(&mut form).is_empty()
@@ -132,7 +135,12 @@ fn an_unknown_topic_is_invalid_only_if_the_topics_with_its_name_are_complete() {
 
 #[test]
 fn a_topic_is_chosen_by_a_part_of_its_name() {
-    let topic = |name: &str| TopicSummary { name: name.into(), partitions: 1, replicas: 1, internal: false };
+    let topic = |name: &str| TopicSummary {
+        name: name.into(),
+        partitions: 1,
+        replicas: 1,
+        internal: false,
+    };
     let mut form = consume::consume_form("clicks", &ClusterView::default());
     form.add_topics(["clicks", "orders", "payments"].map(topic).to_vec());
 
@@ -178,19 +186,29 @@ fn a_record_is_sent_again_as_it_was() {
     assert_eq!(value_of_copy(&record, "x"), Some(b"{\"a\":1}\nx".to_vec()));
     let tombstone = DisplayRecord { key: Some("k".into()), ..DisplayRecord::default() };
     assert_eq!(value_of_copy(&tombstone, ""), None);
-    assert_eq!(value_of_copy(&DisplayRecord { value: Some(String::new()), ..tombstone }, ""), Some(Vec::new()));
+    assert_eq!(
+        value_of_copy(&DisplayRecord { value: Some(String::new()), ..tombstone }, ""),
+        Some(Vec::new())
+    );
 }
 
 #[test]
 fn a_schema_file_encodes_only_what_is_typed() {
-    let record = DisplayRecord { key: Some("k".into()), value: Some("7".into()), ..DisplayRecord::default() };
+    let record = DisplayRecord {
+        key: Some("k".into()),
+        value: Some("7".into()),
+        ..DisplayRecord::default()
+    };
     let topics = SchemaFileTopics { keys: vec!["orders".into()], values: vec!["ord*".into()] };
     let mut form = produce::produce_form("orders", Some(&record), &topics);
     assert_eq!(form.command_lines().len(), 1);
 
     type_text(&mut form, "1");
     assert!(form.command_lines().is_empty(), "the command would send the text");
-    assert_eq!(produced(&mut form).map(|input| (input.is_key_typed, input.is_value_typed)), Some((false, true)));
+    assert_eq!(
+        produced(&mut form).map(|input| (input.is_key_typed, input.is_value_typed)),
+        Some((false, true))
+    );
 }
 
 #[test]
@@ -213,14 +231,24 @@ fn a_tombstone_has_to_be_chosen() {
 
 #[test]
 fn a_group_is_reset_only_after_the_preview_of_the_same_values() {
-    let mut form = group_reset::group_reset_form("billing eu", vec!["orders".into(), "payments".into()], "orders");
+    let mut form = group_reset::group_reset_form(
+        "billing eu",
+        vec!["orders".into(), "payments".into()],
+        "orders",
+    );
     let line = "group reset 'billing eu' payments --to earliest";
     assert!(press(&mut form, KeyCode::Right).cmds.contains(&Cmd::Query(line.to_owned())));
 
-    form.set_reply("group reset 'billing eu' orders --to earliest", Reply::success("table\nNothing has changed"));
+    form.set_reply(
+        "group reset 'billing eu' orders --to earliest",
+        Reply::success("table\nNothing has changed"),
+    );
     assert!(!press(&mut form, KeyCode::Enter).close);
     form.set_reply(line, Reply::failed("billing eu has 1 member"));
     assert!(!press(&mut form, KeyCode::Enter).close);
     form.set_reply(line, Reply::success("table\nNothing has changed"));
-    assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::close_with(Cmd::Run(format!("{line} --execute"))));
+    assert_eq!(
+        press(&mut form, KeyCode::Enter),
+        DialogResponse::close_with(Cmd::Run(format!("{line} --execute")))
+    );
 }

@@ -53,7 +53,11 @@ pub(crate) fn new_topic_form(view: &ClusterView) -> Form {
     let replicas = view.brokers.len().clamp(1, 3).to_string();
     let mut fields = vec![
         Field::text("name", "", "Letters, digits, dot, dash, underscore."),
-        Field::text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
+        Field::text(
+            "partitions",
+            "6",
+            "The number of partitions. It can grow later, never shrink.",
+        ),
         Field::text("replicas", replicas, "How many brokers have a replica of each partition."),
     ];
     fields.extend(setting_fields(&ExistingTopic::default()));
@@ -61,7 +65,11 @@ pub(crate) fn new_topic_form(view: &ClusterView) -> Form {
 }
 
 /// The form that alters a topic. With a setting (`segment.bytes=…`), the cursor is there.
-pub(crate) fn alter_topic_form(detail: &TopicDetail, setting: Option<String>, view: &ClusterView) -> Form {
+pub(crate) fn alter_topic_form(
+    detail: &TopicDetail,
+    setting: Option<String>,
+    view: &ClusterView,
+) -> Form {
     let known = |text: String| if detail.row.has_settings { text } else { String::new() };
     let retention = detail.setting_value(RETENTION).unwrap_or_default().parse();
     let existing = ExistingTopic {
@@ -88,7 +96,11 @@ fn format_retention(ms: u64) -> String {
 }
 
 pub(super) fn form_for_existing(existing: ExistingTopic, view: &ClusterView) -> Form {
-    let mut fields = vec![Field::text("partitions", existing.partitions.to_string(), "It can grow, never shrink.")];
+    let mut fields = vec![Field::text(
+        "partitions",
+        existing.partitions.to_string(),
+        "It can grow, never shrink.",
+    )];
     fields.extend(setting_fields(&existing));
 
     let focus = if existing.setting.is_empty() { "partitions" } else { "settings" };
@@ -100,12 +112,21 @@ fn setting_fields(topic: &ExistingTopic) -> [Field; 4] {
     [
         Field::text(MIN_ISR, &topic.min_isr, "The in-sync replicas that acks=all needs.")
             .with_placeholder("the cluster's"),
-        Field::choice(POLICY, CLEANUP, cleanup, "delete removes old records, compact keeps the newest of each key.")
-            .folded(),
+        Field::choice(
+            POLICY,
+            CLEANUP,
+            cleanup,
+            "delete removes old records, compact keeps the newest of each key.",
+        )
+        .folded(),
         Field::text(RETENTION, &topic.retention, "How long records are kept: 90m, 7d, forever.")
             .with_placeholder("the cluster's"),
-        Field::text("settings", &topic.setting, "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …")
-            .continuing(true),
+        Field::text(
+            "settings",
+            &topic.setting,
+            "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …",
+        )
+        .continuing(true),
     ]
 }
 
@@ -140,11 +161,14 @@ impl TopicForm {
             }
         }
         if is_changed(RETENTION, &before.retention) {
-            settings.extend(parse_retention_ms(form.value(RETENTION)).map(|ms| format!("{RETENTION}={ms}")));
+            settings.extend(
+                parse_retention_ms(form.value(RETENTION)).map(|ms| format!("{RETENTION}={ms}")),
+            );
         }
 
         // A setting that the form only showed is not sent.
-        let typed = form.value("settings").split_whitespace().filter(|setting| *setting != before.setting);
+        let typed =
+            form.value("settings").split_whitespace().filter(|setting| *setting != before.setting);
         settings.extend(typed.map(str::to_owned));
         settings
     }
@@ -155,7 +179,10 @@ impl TopicForm {
 
         // A field that was empty at first had an unknown value.
         let fields = [(MIN_ISR, &existing.min_isr), (RETENTION, &existing.retention)].into_iter();
-        fields.filter(|(key, before)| !before.is_empty() && form.value(key).is_empty()).map(|(key, _)| key).collect()
+        fields
+            .filter(|(key, before)| !before.is_empty() && form.value(key).is_empty())
+            .map(|(key, _)| key)
+            .collect()
     }
 
     fn partitions_before(&self) -> u32 {
@@ -168,12 +195,18 @@ impl TopicForm {
     }
 
     fn replicas(&self, form: &Form) -> Option<u32> {
-        self.existing.as_ref().map(|existing| existing.replicas).or_else(|| form.value("replicas").parse().ok())
+        self.existing
+            .as_ref()
+            .map(|existing| existing.replicas)
+            .or_else(|| form.value("replicas").parse().ok())
     }
 
     fn validate_partitions(&self, value: &str) -> Validation {
         let before = self.partitions_before();
-        match (Validation::of_number(value, 1, PARTITIONS_MAX.max(before).into()), value.parse::<u32>()) {
+        match (
+            Validation::of_number(value, 1, PARTITIONS_MAX.max(before).into()),
+            value.parse::<u32>(),
+        ) {
             (Validation::Valid, Ok(count)) if count < before => {
                 Validation::Invalid(format!("it has {before}: partitions cannot be removed"))
             }
@@ -186,11 +219,14 @@ impl TopicForm {
 
     fn validate_replicas(&self, value: &str) -> Validation {
         match value.parse::<usize>() {
-            Ok(1) if self.brokers > 1 => Validation::Warning("no other replica: a dead broker stops it".into()),
-            Ok(count) if !(1..=self.brokers.max(1)).contains(&count) => self.invalid_replicas(),
-            Ok(count) if count > self.alive_brokers => {
-                Validation::Warning(format!("{} alive: under-replicated at first", self.alive_brokers))
+            Ok(1) if self.brokers > 1 => {
+                Validation::Warning("no other replica: a dead broker stops it".into())
             }
+            Ok(count) if !(1..=self.brokers.max(1)).contains(&count) => self.invalid_replicas(),
+            Ok(count) if count > self.alive_brokers => Validation::Warning(format!(
+                "{} alive: under-replicated at first",
+                self.alive_brokers
+            )),
             Ok(_) => Validation::Valid,
             Err(_) => self.invalid_replicas(),
         }
@@ -202,11 +238,12 @@ impl TopicForm {
 
     fn validate_min_isr(&self, form: &Form) -> Validation {
         let replicas = self.replicas(form).unwrap_or(1);
-        let under_replicated = self.existing.as_ref().map_or(0, |existing| existing.under_replicated);
+        let under_replicated =
+            self.existing.as_ref().map_or(0, |existing| existing.under_replicated);
         match form.value(MIN_ISR).parse::<u32>() {
-            Ok(count) if count == replicas && under_replicated > 0 => {
-                Validation::Warning(format!("stops acks=all at once: {under_replicated} under-replicated"))
-            }
+            Ok(count) if count == replicas && under_replicated > 0 => Validation::Warning(format!(
+                "stops acks=all at once: {under_replicated} under-replicated"
+            )),
             Ok(count) if count == replicas && replicas > 1 => {
                 Validation::Warning("one dead broker stops acks=all".into())
             }
@@ -217,7 +254,8 @@ impl TopicForm {
 }
 
 fn validate_name(form: &Form, name: &str) -> Validation {
-    let is_legal = |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');
+    let is_legal =
+        |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');
     if name.is_empty() {
         Validation::Invalid("needs a name".into())
     } else if form.topics().contains_key(name) {
@@ -252,7 +290,9 @@ fn validate_settings(text: &str) -> Validation {
 
 impl FormContent for TopicForm {
     fn title(&self, _: &Form) -> String {
-        self.existing.as_ref().map_or("New topic".to_owned(), |existing| format!("Alter {}", existing.name))
+        self.existing
+            .as_ref()
+            .map_or("New topic".to_owned(), |existing| format!("Alter {}", existing.name))
     }
 
     fn verb(&self, _: &Form) -> &'static str {
@@ -261,18 +301,21 @@ impl FormContent for TopicForm {
 
     fn validate(&self, form: &Form, label: &str) -> Validation {
         let value = form.value(label);
-        let is_as_before = |before: fn(&ExistingTopic) -> &str| self.existing.as_ref().map(before) == Some(value);
+        let is_as_before =
+            |before: fn(&ExistingTopic) -> &str| self.existing.as_ref().map(before) == Some(value);
         match label {
             "name" => validate_name(form, value),
             "partitions" => self.validate_partitions(value),
             "replicas" => self.validate_replicas(value),
             // The cluster's default may exceed the replicas, which must not prevent other changes.
-            MIN_ISR if !value.is_empty() && !is_as_before(|topic| &topic.min_isr) => self.validate_min_isr(form),
+            MIN_ISR if !value.is_empty() && !is_as_before(|topic| &topic.min_isr) => {
+                self.validate_min_isr(form)
+            }
             RETENTION if !value.is_empty() => match parse_retention_ms(value) {
                 Some(0) => Validation::Invalid("at least 1ms".into()),
-                Some(ms) => {
-                    Validation::Info(u64::try_from(ms).map_or("no limit".to_owned(), format_duration_with_days))
-                }
+                Some(ms) => Validation::Info(
+                    u64::try_from(ms).map_or("no limit".to_owned(), format_duration_with_days),
+                ),
                 None => Validation::Invalid("90m, 7d, 1h 30m or forever".into()),
             },
             "settings" => validate_settings(value),
@@ -282,7 +325,8 @@ impl FormContent for TopicForm {
 
     fn command_lines(&self, form: &Form) -> Vec<String> {
         let settings = self.changed_settings(form);
-        let mut options: String = settings.iter().map(|setting| format!(" --config {}", quote_word(setting))).collect();
+        let mut options: String =
+            settings.iter().map(|setting| format!(" --config {}", quote_word(setting))).collect();
         let Some(existing) = &self.existing else {
             let name = quote_word(form.value("name"));
             let partitions = form.value("partitions");
@@ -295,7 +339,8 @@ impl FormContent for TopicForm {
         if let Some(count) = self.grown_partition_count(form) {
             options.insert_str(0, &format!(" --partitions {count}"));
         }
-        let deletions: String = self.deleted_settings(form).iter().map(|key| format!(" --delete {key}")).collect();
+        let deletions: String =
+            self.deleted_settings(form).iter().map(|key| format!(" --delete {key}")).collect();
         let commands = [("topic alter", options), ("config alter topic", deletions)].into_iter();
         let needed = commands.filter(|(_, options)| !options.is_empty());
         needed.map(|(command, options)| format!("{command} {}{options}", existing.name)).collect()
@@ -305,7 +350,8 @@ impl FormContent for TopicForm {
         let settings = self.changed_settings(form);
         let partitions = form.value("partitions");
         let Some(ExistingTopic { name, .. }) = &self.existing else {
-            let options: String = settings.iter().map(|setting| format!(" --config {setting}")).collect();
+            let options: String =
+                settings.iter().map(|setting| format!(" --config {setting}")).collect();
             return vec![format!(
                 "kafka-topics.sh --bootstrap-server {server} --create --topic {} --partitions {partitions} \
                  --replication-factor {}{options}",
@@ -320,29 +366,47 @@ impl FormContent for TopicForm {
                 "kafka-topics.sh --bootstrap-server {server} --alter --topic {name} --partitions {partitions}"
             ));
         }
-        let changes = [("add", settings.join(",")), ("delete", self.deleted_settings(form).join(","))];
+        let changes =
+            [("add", settings.join(",")), ("delete", self.deleted_settings(form).join(","))];
         let changes = changes.into_iter().filter(|(_, settings)| !settings.is_empty());
-        let options: String = changes.map(|(verb, settings)| format!(" --{verb}-config {settings}")).collect();
+        let options: String =
+            changes.map(|(verb, settings)| format!(" --{verb}-config {settings}")).collect();
         if !options.is_empty() {
-            commands.push(format!("kafka-configs.sh --bootstrap-server {server} --alter --topic {name}{options}"));
+            commands.push(format!(
+                "kafka-configs.sh --bootstrap-server {server} --alter --topic {name}{options}"
+            ));
         }
         commands
     }
 
     fn requests(&self, form: &Form) -> Vec<Cmd> {
-        if self.existing.is_some() { Vec::new() } else { vec![Cmd::RequestTopics(form.value("name").to_owned())] }
+        if self.existing.is_some() {
+            Vec::new()
+        } else {
+            vec![Cmd::RequestTopics(form.value("name").to_owned())]
+        }
     }
 
     fn placement_request(&self, form: &Form) -> Option<PlacementPreviewRequest> {
         let count = self.grown_partition_count(form).filter(|count| *count <= PARTITIONS_MAX)?;
         let replicas = self.replicas(form).filter(|replicas| *replicas > 0)?;
-        Some(PlacementPreviewRequest { partitions: (count - self.partitions_before()).min(PREVIEW_MAX), replicas })
+        Some(PlacementPreviewRequest {
+            partitions: (count - self.partitions_before()).min(PREVIEW_MAX),
+            replicas,
+        })
     }
 
     /// The planned replicas: a row for each new partition.
-    fn details(&self, form: &Form, view: &ClusterView, theme: &Theme, cells: u16) -> Vec<StyledLine> {
+    fn details(
+        &self,
+        form: &Form,
+        view: &ClusterView,
+        theme: &Theme,
+        cells: u16,
+    ) -> Vec<StyledLine> {
         let request = self.placement_request(form);
-        let Some(placement) = view.placement.as_ref().filter(|planned| Some(&planned.request) == request.as_ref())
+        let Some(placement) =
+            view.placement.as_ref().filter(|planned| Some(&planned.request) == request.as_ref())
         else {
             return Vec::new();
         };
@@ -353,12 +417,17 @@ impl FormContent for TopicForm {
         ]];
         if !placement.problem.is_empty() {
             let rows = wrap(&format!("{} {}", glyphs::DEAD, placement.problem), cells);
-            lines.extend(rows.into_iter().map(|text| vec![styled(text, theme.fg(ColorRole::Dead))]));
+            lines
+                .extend(rows.into_iter().map(|text| vec![styled(text, theme.fg(ColorRole::Dead))]));
             return lines;
         }
 
         let first = self.partitions_before();
-        lines.extend((first..).zip(&placement.rows).map(|(number, replicas)| placement_row(theme, number, replicas)));
+        lines.extend(
+            (first..)
+                .zip(&placement.rows)
+                .map(|(number, replicas)| placement_row(theme, number, replicas)),
+        );
         let added = self.grown_partition_count(form).unwrap_or(first) - first;
         if let hidden @ 1.. = (added as usize).saturating_sub(placement.rows.len()) {
             lines.push(vec![styled(format!("… {hidden} more"), theme.fg(ColorRole::Dim))]);
@@ -371,8 +440,11 @@ impl FormContent for TopicForm {
 fn placement_row(theme: &Theme, number: u32, replicas: &[BrokerId]) -> StyledLine {
     let mut row = vec![styled(format!("partition {number:<5}"), theme.fg(ColorRole::Dim))];
     for (index, broker) in replicas.iter().enumerate() {
-        let (glyph, role) =
-            if index == 0 { (glyphs::LEADER, ColorRole::Lead) } else { (glyphs::ALIVE, ColorRole::Sync) };
+        let (glyph, role) = if index == 0 {
+            (glyphs::LEADER, ColorRole::Lead)
+        } else {
+            (glyphs::ALIVE, ColorRole::Sync)
+        };
         row.push(styled(glyph, theme.bold(role)));
         row.push(styled(format!(" broker {:<4}", broker.to_string()), theme.fg(ColorRole::Text)));
     }

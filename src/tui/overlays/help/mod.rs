@@ -9,7 +9,8 @@ pub mod pages;
 mod terms;
 
 use super::{
-    DialogContext, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_dialog_frame, draw_scrolled_lines, scroll_for_key,
+    DialogContext, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_dialog_frame, draw_scrolled_lines,
+    scroll_for_key,
 };
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
@@ -80,7 +81,13 @@ impl HelpDialog {
         let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
         let terms = lesson.map(terms::lesson_terms).unwrap_or_default();
         let commands = Arc::clone(&model.commands);
-        HelpDialog { spec: model.screen_spec(), terms, commands, search: Input::default(), scroll: 0 }
+        HelpDialog {
+            spec: model.screen_spec(),
+            terms,
+            commands,
+            search: Input::default(),
+            scroll: 0,
+        }
     }
 
     pub(crate) fn keys(&self) -> Vec<KeyLabel<'static>> {
@@ -95,8 +102,13 @@ impl HelpDialog {
     pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
         // The search takes one row.
         let rect = help_rect(context.area);
-        let lines = self.build_page(context.theme, context.view, rect.width.saturating_sub(FRAME_COLUMNS)).lines.len();
-        if let Some(to) = scroll_for_key(self.scroll, key, lines, rect.height.saturating_sub(FRAME_ROWS + 1)) {
+        let lines = self
+            .build_page(context.theme, context.view, rect.width.saturating_sub(FRAME_COLUMNS))
+            .lines
+            .len();
+        if let Some(to) =
+            scroll_for_key(self.scroll, key, lines, rect.height.saturating_sub(FRAME_ROWS + 1))
+        {
             self.scroll = to;
             return DialogResponse::stay_open();
         }
@@ -123,21 +135,39 @@ impl HelpDialog {
     /// Draws the help.
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let theme = pen.theme;
-        let inside = draw_dialog_frame(pen, help_rect(area), ColorRole::Focus, &format!("Keys on {}", self.spec.name));
-        let x = pen.draw_text(inside.x, inside.y, inside.width, "search ", theme.fg(ColorRole::Dim));
+        let inside = draw_dialog_frame(
+            pen,
+            help_rect(area),
+            ColorRole::Focus,
+            &format!("Keys on {}", self.spec.name),
+        );
+        let x =
+            pen.draw_text(inside.x, inside.y, inside.width, "search ", theme.fg(ColorRole::Dim));
         draw_input(pen, x, inside.y, inside.right() - x, &self.search, true);
         if self.search.value().is_empty() {
             let hint = "type to search keys, terms, lessons and commands";
-            pen.draw_text(x + 1, inside.y, inside.right().saturating_sub(x + 1), hint, theme.fg(ColorRole::Faint));
+            pen.draw_text(
+                x + 1,
+                inside.y,
+                inside.right().saturating_sub(x + 1),
+                hint,
+                theme.fg(ColorRole::Faint),
+            );
         }
 
         let page = self.build_page(theme, view, inside.width);
         let text = Rect { y: inside.y + 1, height: inside.height.saturating_sub(1), ..inside };
         let visible = draw_scrolled_lines(pen, text, &page.lines, self.scroll);
-        for (line, column, cells, keys) in page.entries.into_iter().filter(|(line, ..)| visible.contains(line)) {
+        for (line, column, cells, keys) in
+            page.entries.into_iter().filter(|(line, ..)| visible.contains(line))
+        {
             let y = text.y + (line - visible.start) as u16;
-            if let Some(name) = keys.split(' ').next().filter(|name| key_event_for_name(name).is_some()) {
-                pen.record(Rect { x: text.x + column, y, width: cells, height: 1 }, || Target::ScreenKey(name));
+            if let Some(name) =
+                keys.split(' ').next().filter(|name| key_event_for_name(name).is_some())
+            {
+                pen.record(Rect { x: text.x + column, y, width: cells, height: 1 }, || {
+                    Target::ScreenKey(name)
+                });
             }
         }
     }
@@ -148,21 +178,26 @@ impl HelpDialog {
         let key = |shown: &'static str| (shown, theme.bold(ColorRole::Focus));
         let is_found = |shown: &str, help: &str| matches_search(typed, &[shown, help]);
         let of_sheet = |sheet: &ScreenSpec| -> Vec<HelpListRow> {
-            let matching = sheet
-                .keys
-                .help_rows()
-                .filter(|(need, shown, help)| need.is_available(&view.host) && is_found(shown, help));
+            let matching = sheet.keys.help_rows().filter(|(need, shown, help)| {
+                need.is_available(&view.host) && is_found(shown, help)
+            });
             matching.map(|(_, shown, help)| (key(shown), help)).collect()
         };
         // The help lists a key that this screen replaces above.
-        let is_replaced = |shown: &str| self.spec.keys.0.iter().any(|row| row.is_override && row.has_key(shown));
+        let is_replaced =
+            |shown: &str| self.spec.keys.0.iter().any(|row| row.is_override && row.has_key(shown));
         let of_group = |group: HelpSection| -> Vec<HelpListRow> {
-            let rows = KEYMAP.iter().filter(|row| row.group == group && row.requirement.is_available(&view.host));
+            let rows = KEYMAP
+                .iter()
+                .filter(|row| row.group == group && row.requirement.is_available(&view.host));
             // A key that has an effect only on some screens is listed only there.
             let is_bound = |row: &KeyBinding| {
-                row.action.is_some() || row.keys.split(' ').any(|key| find_binding(self.spec, key).is_some())
+                row.action.is_some()
+                    || row.keys.split(' ').any(|key| find_binding(self.spec, key).is_some())
             };
-            let rows = rows.filter(|row| is_bound(row) && !is_replaced(row.keys) && is_found(row.keys, row.help));
+            let rows = rows.filter(|row| {
+                is_bound(row) && !is_replaced(row.keys) && is_found(row.keys, row.help)
+            });
             rows.map(|row| (key(row.keys), row.help)).collect()
         };
         let mut lines = Vec::new();
@@ -171,14 +206,26 @@ impl HelpDialog {
             "" => ("Terms on this page", self.terms.clone()),
             typed => ("Terms", terms::search(typed)),
         };
-        push_definitions(&mut lines, theme, title, terms.iter().map(|term| terms::describe_term(term)), cells);
+        push_definitions(
+            &mut lines,
+            theme,
+            title,
+            terms.iter().map(|term| terms::describe_term(term)),
+            cells,
+        );
         if !typed.is_empty() {
             let found = lessons().iter().filter(|lesson| lesson_matches(lesson, typed));
-            let entries = found
-                .map(|lesson| (lesson.title.clone(), format!("You learn {}. :learn {}", lesson.teaches, lesson.name)));
+            let entries = found.map(|lesson| {
+                (
+                    lesson.title.clone(),
+                    format!("You learn {}. :learn {}", lesson.teaches, lesson.name),
+                )
+            });
             push_definitions(&mut lines, theme, "Lessons", entries, cells);
-            let found =
-                self.commands.iter().filter(|doc| matches_search(typed, &[&doc.name, &doc.summary, &doc.description]));
+            let found = self
+                .commands
+                .iter()
+                .filter(|doc| matches_search(typed, &[&doc.name, &doc.summary, &doc.description]));
             push_definitions(
                 &mut lines,
                 theme,
@@ -194,18 +241,38 @@ impl HelpDialog {
                 lines.extend(rows.map(|text| vec![styled(text, theme.fg(ColorRole::Text))]));
                 lines.push(Vec::new());
             }
-            let sign = |&(glyph, role, word): &(&'static str, ColorRole, &'static str)| ((glyph, theme.fg(role)), word);
-            push_list(&mut lines, theme, "What you see", &GLYPH_LEGEND.iter().map(sign).collect::<Vec<_>>(), cells);
+            let sign = |&(glyph, role, word): &(&'static str, ColorRole, &'static str)| {
+                ((glyph, theme.fg(role)), word)
+            };
+            push_list(
+                &mut lines,
+                theme,
+                "What you see",
+                &GLYPH_LEGEND.iter().map(sign).collect::<Vec<_>>(),
+                cells,
+            );
         } else {
             for sheet in pages::ALL.into_iter().filter(|sheet| sheet.name != self.spec.name) {
                 push_list(&mut lines, theme, sheet.name, &of_sheet(sheet), cells);
             }
         }
-        entries.extend(push_list(&mut lines, theme, "Everywhere", &of_group(HelpSection::Everywhere), cells));
+        entries.extend(push_list(
+            &mut lines,
+            theme,
+            "Everywhere",
+            &of_group(HelpSection::Everywhere),
+            cells,
+        ));
         entries.extend(push_list(&mut lines, theme, "Time", &of_group(HelpSection::Time), cells));
         if lines.is_empty() {
-            let text = format!("Nothing here is about “{typed}”: no key, no term, no lesson and no command.");
-            lines.extend(wrap(&text, cells).into_iter().map(|row| vec![styled(row, theme.fg(ColorRole::Text))]));
+            let text = format!(
+                "Nothing here is about “{typed}”: no key, no term, no lesson and no command."
+            );
+            lines.extend(
+                wrap(&text, cells)
+                    .into_iter()
+                    .map(|row| vec![styled(row, theme.fg(ColorRole::Text))]),
+            );
         }
         HelpPage { lines, entries }
     }
@@ -268,8 +335,9 @@ fn push_list(
     let each = key_cells + entries.iter().map(|(_, help)| width(help)).max().unwrap_or(0) + 2;
     let across = usize::from(((cells + 2) / each).clamp(1, 4));
     let rows = entries.len().div_ceil(across);
-    let padded =
-        |text: &str, cells: u16| format!("{text}{}", " ".repeat(usize::from(cells.saturating_sub(width(text)))));
+    let padded = |text: &str, cells: u16| {
+        format!("{text}{}", " ".repeat(usize::from(cells.saturating_sub(width(text)))))
+    };
     for row in 0..rows {
         let mut line = Vec::new();
         for (column, ((key, style), help)) in (0..).zip(entries.iter().skip(row).step_by(rows)) {
@@ -301,8 +369,12 @@ mod tests {
             scroll: 0,
         };
         let lines = help.build_page(&theme, &ClusterView::default(), 74).lines;
-        let text: Vec<String> = lines.iter().map(|line| line.iter().map(|(text, _)| &text[..]).collect()).collect();
-        let found = text.iter().position(|line| line.starts_with("high watermark: A mark in the log")).expect("a term");
+        let text: Vec<String> =
+            lines.iter().map(|line| line.iter().map(|(text, _)| &text[..]).collect()).collect();
+        let found = text
+            .iter()
+            .position(|line| line.starts_with("high watermark: A mark in the log"))
+            .expect("a term");
         assert!(text[found..].join(" ").contains("Lesson: Follow one record"), "{text:?}");
     }
 
@@ -322,7 +394,13 @@ mod tests {
         let theme = Theme::new(ThemeName::Dark);
         for spec in pages::ALL {
             let terms = GLOSSARY.iter().collect();
-            let help = HelpDialog { spec, terms, commands: [].into(), search: Input::default(), scroll: 0 };
+            let help = HelpDialog {
+                spec,
+                terms,
+                commands: [].into(),
+                search: Input::default(),
+                scroll: 0,
+            };
             // Inside a dialog on 80, 120 and 160 columns.
             for cells in [74, 114, 132] {
                 for line in help.build_page(&theme, &view, cells).lines {

@@ -11,9 +11,10 @@ use kafkarium_view::lesson_model::ShownLessonPart;
 pub(super) fn lesson_terms(lesson: &LessonView) -> Vec<&'static GlossaryTerm> {
     let text = |passage: &ShownLessonPart| match passage {
         ShownLessonPart::Text(paragraph) => paragraph.text(),
-        ShownLessonPart::Question(question) => {
-            question.choices.iter().fold(question.text.clone(), |text, choice| text + "\n" + &choice.text)
-        }
+        ShownLessonPart::Question(question) => question
+            .choices
+            .iter()
+            .fold(question.text.clone(), |text, choice| text + "\n" + &choice.text),
         ShownLessonPart::LessonScene(title) => title.clone(),
         ShownLessonPart::Command { .. } => String::new(),
     };

@@ -62,7 +62,10 @@ pub(super) struct CommandPaletteMatch {
 }
 
 /// The values for the end of a line.
-pub(super) fn completion_matches(line: &str, completion: &LineCompletion) -> Vec<CommandPaletteMatch> {
+pub(super) fn completion_matches(
+    line: &str,
+    completion: &LineCompletion,
+) -> Vec<CommandPaletteMatch> {
     let Some(head) = line.get(..completion.from.min(line.len())) else { return Vec::new() };
     let value = |value: &CompletionCandidate| CommandPaletteMatch {
         text: value.text.clone(),
@@ -77,30 +80,51 @@ pub(super) fn completion_matches(line: &str, completion: &LineCompletion) -> Vec
     completion.values.iter().map(value).collect()
 }
 
-fn build_command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatchRank) -> CommandPaletteMatch {
+fn build_command_match(
+    doc: &CommandDoc,
+    highlights: Vec<u32>,
+    rank: PaletteMatchRank,
+) -> CommandPaletteMatch {
     CommandPaletteMatch {
         text: doc.name.clone(),
         highlights,
         note: doc.summary.clone(),
         key: keymap::key_for_command(&doc.name).unwrap_or(""),
-        target: PaletteAction::Line(if doc.arguments.is_empty() { doc.name.clone() } else { format!("{} ", doc.name) }),
+        target: PaletteAction::Line(if doc.arguments.is_empty() {
+            doc.name.clone()
+        } else {
+            format!("{} ", doc.name)
+        }),
         refused: false,
         rank,
         is_read_only: doc.is_read_only,
     }
 }
 
-fn build_synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMatchRank) -> CommandPaletteMatch {
+fn build_synonym_match(
+    word: &str,
+    synonym: PaletteAliasTarget,
+    rank: PaletteMatchRank,
+) -> CommandPaletteMatch {
     let (key, note, target) = match synonym {
         PaletteAliasTarget::Screen(screen) => {
             let tab = screen.spec().tab;
-            (screen.tab_key(), format!("{}: {}", screen.name(), tab.help), PaletteAction::Screen(screen))
+            (
+                screen.tab_key(),
+                format!("{}: {}", screen.name(), tab.help),
+                PaletteAction::Screen(screen),
+            )
         }
         PaletteAliasTarget::Lesson(name) => {
-            let title = lessons().iter().find(|lesson| lesson.name == name).map_or("", |lesson| lesson.title.as_str());
+            let title = lessons()
+                .iter()
+                .find(|lesson| lesson.name == name)
+                .map_or("", |lesson| lesson.title.as_str());
             ("", format!("lesson: {title}"), PaletteAction::Line(format!("learn {name}")))
         }
-        PaletteAliasTarget::Line(line) => ("", format!(":{line}"), PaletteAction::Line(line.to_owned())),
+        PaletteAliasTarget::Line(line) => {
+            ("", format!(":{line}"), PaletteAction::Line(line.to_owned()))
+        }
     };
     CommandPaletteMatch {
         text: word.to_owned(),
@@ -122,14 +146,20 @@ fn rank_name_match(name: &str, typed: &str, is_ended: bool) -> Option<PaletteMat
         Some(rest) if !is_ended || rest.starts_with(' ') => return Some(PaletteMatchRank::Prefix),
         _ => {}
     }
-    name.split(' ').skip(1).any(|word| word.starts_with(typed)).then_some(PaletteMatchRank::WordPrefix)
+    name.split(' ')
+        .skip(1)
+        .any(|word| word.starts_with(typed))
+        .then_some(PaletteMatchRank::WordPrefix)
 }
 
 /// The commands, screens and lessons for a text; all commands for none.
 pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPaletteMatch> {
     let typed = line.trim();
     if typed.is_empty() {
-        return commands.iter().map(|doc| build_command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)).collect();
+        return commands
+            .iter()
+            .map(|doc| build_command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy))
+            .collect();
     }
     // No command has such a long name, and the comparison would be slow.
     if typed.len() > NAME_MAX {
@@ -144,13 +174,15 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPal
     let mut found: Vec<(u32, CommandPaletteMatch)> = Vec::new();
     for doc in commands {
         let mut letters = Vec::new();
-        let score = pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
+        let score =
+            pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
         letters.sort();
         match (rank_name_match(&doc.name, &lower, is_ended), score) {
-            (Some(rank), _) => found.push((score.unwrap_or(0), build_command_match(doc, letters, rank))),
-            (None, Some(score)) => {
-                found.push((score + 1_000, build_command_match(doc, letters, PaletteMatchRank::Fuzzy)))
+            (Some(rank), _) => {
+                found.push((score.unwrap_or(0), build_command_match(doc, letters, rank)))
             }
+            (None, Some(score)) => found
+                .push((score + 1_000, build_command_match(doc, letters, PaletteMatchRank::Fuzzy))),
             (None, None) if doc.summary.to_lowercase().contains(&lower) => {
                 found.push((0, build_command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)));
             }
@@ -178,8 +210,10 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPal
 
 /// The common beginning of the names that begin with the text: `broker ` for `bro`.
 pub(super) fn common_prefix(found: &[CommandPaletteMatch]) -> String {
-    let mut names =
-        found.iter().filter(|found| found.rank == PaletteMatchRank::Prefix).map(|found| found.text.as_str());
+    let mut names = found
+        .iter()
+        .filter(|found| found.rank == PaletteMatchRank::Prefix)
+        .map(|found| found.text.as_str());
     let Some(first) = names.next() else { return String::new() };
     let shared = |left: usize, name: &str| {
         let same = first[..left].char_indices().zip(name.chars()).find(|((_, a), b)| a != b);

@@ -101,7 +101,9 @@ impl CommandPalette {
     /// The command at the beginning of the line: the longest that matches.
     fn typed_command(&self) -> Option<&CommandDoc> {
         let line = self.line().trim_start();
-        let starts = |name: &str| line.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
+        let starts = |name: &str| {
+            line.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+        };
         self.commands.iter().filter(|doc| starts(&doc.name)).max_by_key(|doc| doc.name.len())
     }
 
@@ -163,7 +165,8 @@ impl CommandPalette {
         self.masked_line = masking::mask_secrets(self.line());
         self.error = None;
         self.forecast = None;
-        self.completion = commands::complete_arguments(self.line().trim_start()).unwrap_or_default();
+        self.completion =
+            commands::complete_arguments(self.line().trim_start()).unwrap_or_default();
         self.parse_error = find_syntax_error(self.line());
         self.list = ListCursor::default();
         self.is_chosen = false;
@@ -223,7 +226,11 @@ impl CommandPalette {
             KeyCode::Backspace if self.line().is_empty() => DialogResponse::close(),
             _ => {
                 self.history_index = None;
-                if apply_key(&mut self.input, key) { self.on_line_changed() } else { DialogResponse::stay_open() }
+                if apply_key(&mut self.input, key) {
+                    self.on_line_changed()
+                } else {
+                    DialogResponse::stay_open()
+                }
             }
         }
     }
@@ -245,10 +252,15 @@ impl CommandPalette {
             _ if line.is_empty() => DialogResponse::stay_open(),
             None => DialogResponse::stay_open_with(Cmd::Run(line)),
             Some(_) if self.line().ends_with(' ') && !self.completion.argument.is_empty() => self
-                .reject_line(format!("{} is missing: type it, or choose it with ↑ and ↓.", self.completion.argument)),
+                .reject_line(format!(
+                    "{} is missing: type it, or choose it with ↑ and ↓.",
+                    self.completion.argument
+                )),
             Some(reason) if self.is_typing_args() => self.reject_line(reason),
             // The command is complete, and its arguments follow.
-            Some(_) if self.typed_command().is_some_and(|doc| doc.name == line) => self.set_line(format!("{line} ")),
+            Some(_) if self.typed_command().is_some_and(|doc| doc.name == line) => {
+                self.set_line(format!("{line} "))
+            }
             Some(reason) => self.complete_or_reject(reason),
         }
     }
@@ -259,14 +271,19 @@ impl CommandPalette {
         let of_rank = self.matches.iter().filter(|found| found.rank == first.rank).count();
         let common = matching::common_prefix(&self.matches);
         match first.rank {
-            PaletteMatchRank::Prefix if of_rank > 1 && common.len() > self.line().trim_start().len() => {
+            PaletteMatchRank::Prefix
+                if of_rank > 1 && common.len() > self.line().trim_start().len() =>
+            {
                 self.set_line(common)
             }
-            PaletteMatchRank::Fuzzy => self.reject_line(format!("{reason} Tab takes `{}`.", first.text)),
-            _ if of_rank == 1 || first.is_read_only => self.accept_match(),
-            _ => {
-                self.reject_line(format!("`{}` is not complete: {of_rank} commands begin with it.", self.line().trim()))
+            PaletteMatchRank::Fuzzy => {
+                self.reject_line(format!("{reason} Tab takes `{}`.", first.text))
             }
+            _ if of_rank == 1 || first.is_read_only => self.accept_match(),
+            _ => self.reject_line(format!(
+                "`{}` is not complete: {of_rank} commands begin with it.",
+                self.line().trim()
+            )),
         }
     }
 
@@ -278,7 +295,10 @@ impl CommandPalette {
     /// Whether the last word is an incomplete beginning of the highlighted value.
     fn has_partial_value(&self) -> bool {
         let line = self.line().trim_start();
-        let Some(found) = self.matches.get(self.list.index).filter(|_| self.is_typing_args()) else { return false };
+        let Some(found) = self.matches.get(self.list.index).filter(|_| self.is_typing_args())
+        else {
+            return false;
+        };
         let typed = line.get(self.completion.from..).unwrap_or_default().trim_end();
         (!self.completion.argument.is_empty() || typed.starts_with('-'))
             && !self.completion.allows_other
@@ -329,9 +349,16 @@ impl CommandPalette {
         let two = inside.width >= 80;
         let list_cells = if two { inside.width * 48 / 100 } else { inside.width };
         let list_rows = if two { body.height } else { body.height / 2 };
-        self.draw_list(pen, Rect { x: body.x - 1, width: list_cells + 2, height: list_rows, ..body });
+        self.draw_list(
+            pen,
+            Rect { x: body.x - 1, width: list_cells + 2, height: list_rows, ..body },
+        );
         let doc = if two {
-            Rect { x: body.x + list_cells + 3, width: body.width.saturating_sub(list_cells + 3), ..body }
+            Rect {
+                x: body.x + list_cells + 3,
+                width: body.width.saturating_sub(list_cells + 3),
+                ..body
+            }
         } else {
             Rect { y: body.y + list_rows, height: body.height - list_rows, ..body }
         };
@@ -357,14 +384,18 @@ impl CommandPalette {
             "" => ("Values", "type a value"),
             argument => (argument, "type a value"),
         };
-        let key = |found: &&CommandPaletteMatch| Cell::new(found.key, ColorRole::Focus).bold_if(true);
+        let key =
+            |found: &&CommandPaletteMatch| Cell::new(found.key, ColorRole::Focus).bold_if(true);
         let columns = vec![
             Column::name("", |found: &&CommandPaletteMatch| {
                 Cell::new(found.text.as_str(), ColorRole::Text).with_highlights(&found.highlights)
             }),
             Column::word("", key).at_least(1),
             Column::text("", 1, |found: &&CommandPaletteMatch| {
-                Cell::new(found.note.as_str(), if found.refused { ColorRole::Dead } else { ColorRole::Dim })
+                Cell::new(
+                    found.note.as_str(),
+                    if found.refused { ColorRole::Dead } else { ColorRole::Dim },
+                )
             })
             .preferring(1),
         ];
@@ -388,7 +419,10 @@ impl CommandPalette {
         };
         if let Some(error) = &self.error {
             for text in wrap(error, area.width.saturating_sub(2)) {
-                line(pen, &[styled(format!("{} {text}", glyphs::DEAD), theme.bold(ColorRole::Dead))]);
+                line(
+                    pen,
+                    &[styled(format!("{} {text}", glyphs::DEAD), theme.bold(ColorRole::Dead))],
+                );
             }
             line(pen, &[]);
         }
@@ -403,7 +437,9 @@ impl CommandPalette {
             line(pen, &[]);
         }
         for argument in doc.arguments.iter().take(6) {
-            for (row, text) in wrap(&argument.help, area.width.saturating_sub(12)).into_iter().enumerate() {
+            for (row, text) in
+                wrap(&argument.help, area.width.saturating_sub(12)).into_iter().enumerate()
+            {
                 let name = if row == 0 { argument.name.as_str() } else { "" };
                 line(pen, &[label(name), styled(text, theme.fg(ColorRole::Text))]);
             }
@@ -430,15 +466,24 @@ impl CommandPalette {
 }
 
 /// The effect of a line with its symbol, in rows of at most `cells` cells.
-pub(crate) fn effect_lines(theme: &Theme, forecast: &CommandEffectPreview, cells: u16) -> Vec<StyledLine> {
+pub(crate) fn effect_lines(
+    theme: &Theme,
+    forecast: &CommandEffectPreview,
+    cells: u16,
+) -> Vec<StyledLine> {
     let Some(effect) = &forecast.effect else { return Vec::new() };
     let (role, mut glyph) = severity_color_and_glyph(effect.severity);
     let rows = wrap(&effect.text, cells.saturating_sub(2)).into_iter();
-    rows.map(|text| vec![styled(format!("{} {text}", std::mem::replace(&mut glyph, " ")), theme.fg(role))]).collect()
+    rows.map(|text| {
+        vec![styled(format!("{} {text}", std::mem::replace(&mut glyph, " ")), theme.fg(role))]
+    })
+    .collect()
 }
 
 /// The role and symbol of an effect.
-pub(crate) fn severity_color_and_glyph(severity: CommandEffectSeverity) -> (ColorRole, &'static str) {
+pub(crate) fn severity_color_and_glyph(
+    severity: CommandEffectSeverity,
+) -> (ColorRole, &'static str) {
     match severity {
         CommandEffectSeverity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
         CommandEffectSeverity::Notice => (ColorRole::Lag, glyphs::ATTENTION),
@@ -455,7 +500,11 @@ fn find_syntax_error(line: &str) -> Option<String> {
         None => match parse_line(line) {
             Ok(_) => None,
             // The user has requested the help, so this is no error.
-            Err(CommandParseError::Help(_)) if line.split(' ').any(|word| ["--help", "-h"].contains(&word)) => None,
+            Err(CommandParseError::Help(_))
+                if line.split(' ').any(|word| ["--help", "-h"].contains(&word)) =>
+            {
+                None
+            }
             Err(CommandParseError::Help(_)) => Some(format!("`{line}` is not a complete command.")),
             Err(error) => Some(format!("{error}.")),
         },

@@ -103,11 +103,19 @@ mod tests {
         for (word, target) in SYNONYMS {
             assert!(seen.insert(*word), "{word} stands there twice");
             assert!(parse_line(word).is_err(), "{word} is a command");
-            assert!(command_docs().iter().all(|doc| doc.name.split(' ').all(|part| part != *word)), "{word}");
+            assert!(
+                command_docs().iter().all(|doc| doc.name.split(' ').all(|part| part != *word)),
+                "{word}"
+            );
             match target {
                 PaletteAliasTarget::Screen(_) => {}
-                Lesson(name) => assert!(lessons().iter().any(|lesson| lesson.name == *name), "{word}: {name}"),
-                Line(line) => assert!(parse_line(line).is_ok_and(|command| command.is_read_only()), "{word}: {line}"),
+                Lesson(name) => {
+                    assert!(lessons().iter().any(|lesson| lesson.name == *name), "{word}: {name}")
+                }
+                Line(line) => assert!(
+                    parse_line(line).is_ok_and(|command| command.is_read_only()),
+                    "{word}: {line}"
+                ),
             }
         }
     }

@@ -11,7 +11,11 @@ use crate::model::Model;
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("j k ↓ ↑", "ACL, user, quota"),
-    key_binding("Tab", "next list", |model| update::cycle_focus(model, true)).with_hint(2, "Tab", |_| "list"),
+    key_binding("Tab", "next list", |model| update::cycle_focus(model, true)).with_hint(
+        2,
+        "Tab",
+        |_| "list",
+    ),
     key_binding("⇧Tab", "", |model| update::cycle_focus(model, false)),
     key_binding("e", "check a user's right", update::open_explain_acl_form)
         .with_requirement(KeyBindingRequirement::Cluster)
@@ -31,10 +35,16 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .live_only()
         .with_hint(5, "D", |model| label_if(has_row(model), "remove"))
         .in_menu_if(has_row),
-    key_binding("/", "filter", |model| filter_focused(model, &update::LISTS[0])).with_hint(6, "/", |_| "filter"),
+    key_binding("/", "filter", |model| filter_focused(model, &update::LISTS[0])).with_hint(
+        6,
+        "/",
+        |_| "filter",
+    ),
     SORT.with_hint(7, "s", |model| label_if(has_row(model), "sort")),
     REVERSE,
-    key_binding("r", "refresh", update::refresh).with_requirement(KeyBindingRequirement::Cluster).overriding_global(),
+    key_binding("r", "refresh", update::refresh)
+        .with_requirement(KeyBindingRequirement::Cluster)
+        .overriding_global(),
     pause_hint_binding(8),
     key_binding("Esc", "", update::go_back),
 ];

@@ -6,7 +6,9 @@ use kafkarium_base::acl::ResourceType;
 use kafkarium_command::access::{
     AclChangeArgs, AclJson, QuotaJson, QuotaTarget, ScramCredentialJson, resource_type_name,
 };
-use kafkarium_command::{AclCommand, Command, QuotaCommand, Reply, ScramUserCommand, UserLoginFaultCommand};
+use kafkarium_command::{
+    AclCommand, Command, QuotaCommand, Reply, ScramUserCommand, UserLoginFaultCommand,
+};
 use serde::de::DeserializeOwned;
 
 /// The list that gets the keys.
@@ -26,10 +28,14 @@ impl AccessPane {
     /// The line of the command language that lists it.
     pub(crate) fn list_command(self) -> Command {
         match self {
-            AccessPane::Acls => {
-                Command::Acl(AclCommand::List { resource: Default::default(), principal: None, operation: None })
+            AccessPane::Acls => Command::Acl(AclCommand::List {
+                resource: Default::default(),
+                principal: None,
+                operation: None,
+            }),
+            AccessPane::Users => {
+                Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::List))
             }
-            AccessPane::Users => Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::List)),
             AccessPane::Quotas => Command::Quota(QuotaCommand::List),
         }
     }
@@ -99,8 +105,9 @@ fn parse_rows<T: DeserializeOwned>(
 }
 
 fn build_acl_row(acl: AclJson) -> AccessTableRow {
-    let remove_command =
-        acl.to_acl().map(|acl| Command::Acl(AclCommand::Remove(AclChangeArgs::from_acl(&acl))).to_string());
+    let remove_command = acl
+        .to_acl()
+        .map(|acl| Command::Acl(AclCommand::Remove(AclChangeArgs::from_acl(&acl))).to_string());
     let rest = if acl.pattern_type == "Prefixed" { "…" } else { "" };
     let on = match acl.resource_type.parse() {
         Ok(ResourceType::Cluster) => "the cluster".to_owned(),
@@ -117,8 +124,10 @@ fn build_acl_row(acl: AclJson) -> AccessTableRow {
 }
 
 fn build_user_row(one: ScramCredentialJson) -> AccessTableRow {
-    let remove_command =
-        Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name: one.user.clone() })).to_string();
+    let remove_command = Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove {
+        name: one.user.clone(),
+    }))
+    .to_string();
     let times = u64::try_from(one.iterations).unwrap_or(0);
     AccessTableRow {
         cells: vec![one.user, one.mechanism, format_count(times)],
@@ -137,6 +146,7 @@ fn build_quota_row(one: QuotaJson) -> AccessTableRow {
         None => format!("{}/s", one.value),
     };
     let cells = vec![entity.to_string(), one.key.clone(), value];
-    let remove_command = Command::Quota(QuotaCommand::Remove { whose: entity, keys: vec![one.key] }).to_string();
+    let remove_command =
+        Command::Quota(QuotaCommand::Remove { whose: entity, keys: vec![one.key] }).to_string();
     AccessTableRow { cells, remove_command, denies: false, acl: None }
 }

@@ -48,10 +48,13 @@ pub(super) fn selected_row(model: &Model) -> Option<&AccessTableRow> {
 pub(crate) fn request_lists_if_due(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
     let host = &model.view.host;
-    let is_reached = host.attached.as_ref().is_none_or(|attached| attached.last_response_age_ms.is_some());
-    let is_open = model.screen == Screen::Access && model.past.is_none() && !host.is_replay() && is_reached;
+    let is_reached =
+        host.attached.as_ref().is_none_or(|attached| attached.last_response_age_ms.is_some());
+    let is_open =
+        model.screen == Screen::Access && model.past.is_none() && !host.is_replay() && is_reached;
     let access = &mut model.access;
-    let is_pending = access.pending.is_some_and(|(_, since_ms)| now_ms < since_ms + REQUEST_TIMEOUT_MS);
+    let is_pending =
+        access.pending.is_some_and(|(_, since_ms)| now_ms < since_ms + REQUEST_TIMEOUT_MS);
     if !is_open || is_pending || now_ms < access.due_ms {
         return Vec::new();
     }
@@ -79,7 +82,8 @@ pub(crate) fn on_list_response(model: &mut Model, line: &str, reply: Reply) -> V
 
 /// After a command that changes the lists, they are requested again.
 pub(crate) fn on_command_reply(model: &mut Model, line: &str) {
-    let is_about = matches!(parse_line(line), Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)));
+    let is_about =
+        matches!(parse_line(line), Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)));
     // A new password has no command: its reply has the line `user NAME`.
     if is_about || line.starts_with("user ") {
         model.access.due_ms = model.now_ms + AFTER_CHANGE_MS;
@@ -102,7 +106,9 @@ pub(super) fn cycle_focus(model: &mut Model, is_next: bool) -> Vec<Cmd> {
 
 /// One step up: removes the filter, then opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if !dismiss_notices(model) && !model.access.tables[model.access.pane as usize].list.clear_filter() {
+    if !dismiss_notices(model)
+        && !model.access.tables[model.access.pane as usize].list.clear_filter()
+    {
         model.screen = Screen::Cluster;
     }
     Vec::new()
@@ -130,6 +136,7 @@ pub(super) fn open_add_form(model: &mut Model) -> Vec<Cmd> {
 
 /// Removes the selected row, after a confirmation.
 pub(super) fn remove_selected(model: &mut Model) -> Vec<Cmd> {
-    let removal = selected_row(model).map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
+    let removal =
+        selected_row(model).map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
     removal.map(Cmd::Run).into_iter().collect()
 }

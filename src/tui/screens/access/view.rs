@@ -26,7 +26,10 @@ const ROWS_MIN: u16 = 3;
 pub(super) fn access_list<'a>(model: &'a Model, pane: AccessPane) -> List<'a, &'a AccessTableRow> {
     let cell = |index: usize| {
         move |row: &&'a AccessTableRow| {
-            Cell::new(&*row.cells[index], if row.denies { ColorRole::Dead } else { ColorRole::Text })
+            Cell::new(
+                &*row.cells[index],
+                if row.denies { ColorRole::Dead } else { ColorRole::Text },
+            )
         }
     };
     let name = |heading: &'static str, index| Column::name(heading, cell(index)).sortable();
@@ -35,20 +38,34 @@ pub(super) fn access_list<'a>(model: &'a Model, pane: AccessPane) -> List<'a, &'
         AccessPane::Acls => {
             let permission = word("PERMISSION", 1).sortable();
             let operation = word("OPERATION", 2).sortable();
-            ("ACLs", vec![name("PRINCIPAL", 0), permission, operation, name("RESOURCE", 3), word("HOST", 4)])
+            (
+                "ACLs",
+                vec![
+                    name("PRINCIPAL", 0),
+                    permission,
+                    operation,
+                    name("RESOURCE", 3),
+                    word("HOST", 4),
+                ],
+            )
         }
-        AccessPane::Users => {
-            ("Users", vec![name("USER", 0), word("MECHANISM", 1), Column::number("ITERATIONS", cell(2))])
-        }
-        AccessPane::Quotas => {
-            ("Quotas", vec![name("ENTITY", 0), word("QUOTA", 1).sortable(), Column::number("LIMIT", cell(2))])
-        }
+        AccessPane::Users => (
+            "Users",
+            vec![name("USER", 0), word("MECHANISM", 1), Column::number("ITERATIONS", cell(2))],
+        ),
+        AccessPane::Quotas => (
+            "Quotas",
+            vec![name("ENTITY", 0), word("QUOTA", 1).sortable(), Column::number("LIMIT", cell(2))],
+        ),
     };
 
     let table = model.access.table(pane);
     List::new(columns, table.response.iter().flatten().flatten())
         .arranged(&table.list, |row| row.cells.clone())
-        .interactive(&LISTS[pane as usize], ListFocus::focused_or(model.access.pane == pane, ListFocus::Unfocused))
+        .interactive(
+            &LISTS[pane as usize],
+            ListFocus::focused_or(model.access.pane == pane, ListFocus::Unfocused),
+        )
         .titled(Panel::new(title))
 }
 
@@ -70,7 +87,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The text of a list without rows.
-fn empty_list_text<'a>(model: &'a Model, view: &ClusterView, pane: AccessPane) -> (&'a str, ColorRole) {
+fn empty_list_text<'a>(
+    model: &'a Model,
+    view: &ClusterView,
+    pane: AccessPane,
+) -> (&'a str, ColorRole) {
     let text = match (&model.access.table(pane).response, pane) {
         _ if view.host.is_replay() => "A recording does not include this list.",
         (None, _) => "Waiting for the cluster.",

@@ -16,8 +16,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("Tab", "partitions, settings", update::switch_focus)
         .with_hint(3, "Tab", |model| label_if(has_lists(model), "pane")),
     key_binding("⇧Tab", "", update::switch_focus),
-    key_binding("/", "filter", |model| filter_focused(model, &update::SETTINGS))
-        .with_hint(4, "/", |model| label_if(has_lists(model), "filter")),
+    key_binding("/", "filter", |model| filter_focused(model, &update::SETTINGS)).with_hint(
+        4,
+        "/",
+        |model| label_if(has_lists(model), "filter"),
+    ),
     KILL.with_hint(5, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
     RESTART.with_hint(5, "R", |model| label_if(is_selected_broker_dead(model), "start")),
     SUSPEND.with_hint(7, "S", changes::suspend_hint),

@@ -54,7 +54,10 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();
     }
-    model.cluster.broker_page.take_if(|page| !page.leads.clear_filter() && !page.settings.clear_filter());
+    model
+        .cluster
+        .broker_page
+        .take_if(|page| !page.leads.clear_filter() && !page.settings.clear_filter());
     Vec::new()
 }
 
@@ -91,7 +94,8 @@ pub(crate) fn request_if_due(model: &mut Model) -> Option<Cmd> {
     match page.requested {
         Some((id, leaders, at_ms)) if id == card.id => {
             let is_settled = leaders == card.leaders && !matches!(page.description, Some(Err(_)));
-            if model.now_ms < at_ms + if is_settled { REFRESH_INTERVAL_MS } else { AFTER_CHANGE_MS } {
+            if model.now_ms < at_ms + if is_settled { REFRESH_INTERVAL_MS } else { AFTER_CHANGE_MS }
+            {
                 return None;
             }
         }
@@ -102,8 +106,11 @@ pub(crate) fn request_if_due(model: &mut Model) -> Option<Cmd> {
 }
 
 pub(crate) fn on_description(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
-    let is_requested = |page: &&mut BrokerPage| page.requested.is_some_and(|(id, ..)| describe_line(id) == line);
-    let Some(page) = model.cluster.broker_page.as_mut().filter(is_requested) else { return Vec::new() };
+    let is_requested =
+        |page: &&mut BrokerPage| page.requested.is_some_and(|(id, ..)| describe_line(id) == line);
+    let Some(page) = model.cluster.broker_page.as_mut().filter(is_requested) else {
+        return Vec::new();
+    };
 
     let mut description = match reply {
         Reply::Done { data, .. } => {

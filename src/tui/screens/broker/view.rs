@@ -34,13 +34,19 @@ fn description(page: &BrokerPage) -> Option<&BrokerDescription> {
 pub(super) fn lead_list(page: &BrokerPage) -> List<'_, &LedTopic> {
     let columns = vec![
         Column::name("TOPIC", |led: &&LedTopic| {
-            Cell::new(led.topic.clone(), if is_internal(&led.topic) { ColorRole::Dim } else { ColorRole::Text })
+            Cell::new(
+                led.topic.clone(),
+                if is_internal(&led.topic) { ColorRole::Dim } else { ColorRole::Text },
+            )
         }),
         Column::number("LEADS", |led: &&LedTopic| {
             Cell::new(format_count(led.partitions.len() as u64), ColorRole::Text)
         }),
         Column::text("PARTITIONS", 10, |led: &&LedTopic| {
-            Cell::new(Vec::from_iter(led.partitions.iter().map(i32::to_string)).join(", "), ColorRole::Dim)
+            Cell::new(
+                Vec::from_iter(led.partitions.iter().map(i32::to_string)).join(", "),
+                ColorRole::Dim,
+            )
         })
         .preferring(10),
     ];
@@ -49,15 +55,21 @@ pub(super) fn lead_list(page: &BrokerPage) -> List<'_, &LedTopic> {
 }
 
 pub(super) fn setting_list(page: &BrokerPage) -> List<'_, &BrokerSetting> {
-    let role = |setting: &BrokerSetting| if setting.source == "default" { ColorRole::Dim } else { ColorRole::Text };
+    let role = |setting: &BrokerSetting| {
+        if setting.source == "default" { ColorRole::Dim } else { ColorRole::Text }
+    };
     let columns = vec![
-        Column::name("SETTING", move |setting: &&BrokerSetting| Cell::new(setting.name.clone(), role(setting))),
+        Column::name("SETTING", move |setting: &&BrokerSetting| {
+            Cell::new(setting.name.clone(), role(setting))
+        }),
         Column::text("VALUE", 14, move |setting: &&BrokerSetting| {
             let absent = if setting.sensitive { "hidden" } else { UNKNOWN };
             Cell::new(setting.value.clone().unwrap_or_else(|| absent.to_owned()), role(setting))
         })
         .preferring(20),
-        Column::word("SET BY", |setting: &&BrokerSetting| Cell::new(setting.source.clone(), ColorRole::Dim)),
+        Column::word("SET BY", |setting: &&BrokerSetting| {
+            Cell::new(setting.source.clone(), ColorRole::Dim)
+        }),
     ];
     let rows = description(page).into_iter().flat_map(|description| &description.settings);
     List::new(columns, rows).arranged(&page.settings, |setting| setting.name.clone())
@@ -93,10 +105,17 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
             _ if view.node_name(card.id).is_dedicated_controller => {
                 "Clients cannot ask a dedicated controller for more."
             }
-            _ if card.state == BrokerState::Running => "Its log directories and settings are not recorded.",
+            _ if card.state == BrokerState::Running => {
+                "Its log directories and settings are not recorded."
+            }
             _ => "Its log directories and settings are unknown while it does not serve clients.",
         };
-        pen.draw_paragraph(rest.inner(Margin::new(1, 0)), rest.y, text, pen.theme.fg(ColorRole::Dim));
+        pen.draw_paragraph(
+            rest.inner(Margin::new(1, 0)),
+            rest.y,
+            text,
+            pen.theme.fg(ColorRole::Dim),
+        );
         return;
     };
 
@@ -109,12 +128,20 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let settings = setting_list(page)
         .interactive(&SETTINGS, focus(page.is_settings_focused))
         .titled(Panel::new("Settings"))
-        .if_empty(format!("Its settings are unknown. {}", description.settings_error), ColorRole::Dim);
+        .if_empty(
+            format!("Its settings are unknown. {}", description.settings_error),
+            ColorRole::Dim,
+        );
 
     // The list that has the focus gets the height.
-    let lead_rows = if page.is_settings_focused { leads.full_height().min(FEW_ROWS) } else { leads.full_height() };
+    let lead_rows = if page.is_settings_focused {
+        leads.full_height().min(FEW_ROWS)
+    } else {
+        leads.full_height()
+    };
     let dir_rows = log_dirs.full_height().min((rest.height / 3).max(FEW_ROWS));
-    let steps = [(0, dir_rows), (1, lead_rows.min(FEW_ROWS)), (2, FEW_ROWS), (1, lead_rows), (2, u16::MAX)];
+    let steps =
+        [(0, dir_rows), (1, lead_rows.min(FEW_ROWS)), (2, FEW_ROWS), (1, lead_rows), (2, u16::MAX)];
     let [dirs_area, leads_area, settings_area] = stack(rest, steps);
     log_dirs.draw(pen, dirs_area);
     leads.draw(pen, leads_area);
@@ -146,7 +173,11 @@ fn draw_facts(
         (false, QuorumRoleView::Voter | QuorumRoleView::Candidate) => "broker and voter",
         (false, QuorumRoleView::Observer) => "broker",
     };
-    let leads = format!("{} of its {} replicas", format_count(card.leaders.into()), format_count(card.replicas.into()));
+    let leads = format!(
+        "{} of its {} replicas",
+        format_count(card.leaders.into()),
+        format_count(card.replicas.into())
+    );
     let facts = [
         [("address ", address), ("rack ", card.rack.clone().unwrap_or_else(|| "none".to_owned()))],
         [("role    ", role.to_owned()), ("leads ", leads)],
@@ -154,7 +185,10 @@ fn draw_facts(
 
     for (facts, y) in facts.into_iter().zip(rows.y..rows.bottom()) {
         let pieces = facts.map(|(label, value)| {
-            [styled(label, theme.fg(ColorRole::Dim)), styled(format!("{value}   "), theme.fg(ColorRole::Text))]
+            [
+                styled(label, theme.fg(ColorRole::Dim)),
+                styled(format!("{value}   "), theme.fg(ColorRole::Text)),
+            ]
         });
         pen.draw_styled(rows.x, y, rows.width, pieces.as_flattened());
     }

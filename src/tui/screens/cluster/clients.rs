@@ -20,8 +20,8 @@ use crate::screens::groups::state_glyph;
 use crate::theme::ColorRole;
 use crate::widgets::sparkline;
 use kafkarium_view::{
-    AttachedClusterDataKind, ClientError, ClusterView, DiagnosisCause, GroupLagTrend, GroupState, GroupSummary,
-    short_client_id,
+    AttachedClusterDataKind, ClientError, ClusterView, DiagnosisCause, GroupLagTrend, GroupState,
+    GroupSummary, short_client_id,
 };
 use ratatui::layout::Rect;
 
@@ -33,35 +33,67 @@ fn groups(view: &ClusterView) -> &[GroupSummary] {
 pub(super) fn selectable_rows(layout: &ClusterLayout, view: &ClusterView) -> Vec<ClientRow> {
     let group_rows = layout.groups.height.saturating_sub(1);
     let error_rows = layout.errors.height - u16::from(layout.errors.height > 1);
-    let groups = groups(view).iter().take(group_rows.into()).map(|group| ClientRow::Group(group.row.name.clone()));
+    let groups = groups(view)
+        .iter()
+        .take(group_rows.into())
+        .map(|group| ClientRow::Group(group.row.name.clone()));
     let errors = view.health.client_errors.iter().take(error_rows.into());
-    let own = view.own_clients.iter().filter(|_| !layout.own_clients.is_empty()).map(ClientRow::of_own_client);
+    let own = view
+        .own_clients
+        .iter()
+        .filter(|_| !layout.own_clients.is_empty())
+        .map(ClientRow::of_own_client);
     own.chain(groups).chain(errors.map(|error| ClientRow::Error(error.key.clone()))).collect()
 }
 
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout: &ClusterLayout) {
     let (selected_group, selected_error) = match model.cluster.focused_client_row() {
-        Some(ClientRow::Group(name)) => (groups(view).iter().position(|group| group.row.name == *name), None),
-        Some(ClientRow::Error(key)) => (None, view.health.client_errors.iter().position(|error| error.key == *key)),
+        Some(ClientRow::Group(name)) => {
+            (groups(view).iter().position(|group| group.row.name == *name), None)
+        }
+        Some(ClientRow::Error(key)) => {
+            (None, view.health.client_errors.iter().position(|error| error.key == *key))
+        }
         Some(ClientRow::Load(_) | ClientRow::Consumer(_)) | None => (None, None),
     };
 
-    let is_selected = |client: &_| Some(&ClientRow::of_own_client(client)) == model.cluster.focused_client_row();
+    let is_selected =
+        |client: &_| Some(&ClientRow::of_own_client(client)) == model.cluster.focused_client_row();
     let list = List::new(own_clients::columns(view), &view.own_clients);
-    draw_list(pen, list, &OWN_CLIENTS, view.own_clients.iter().position(is_selected), layout.own_clients);
+    draw_list(
+        pen,
+        list,
+        &OWN_CLIENTS,
+        view.own_clients.iter().position(is_selected),
+        layout.own_clients,
+    );
 
     let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
     let is_denied = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
-    let empty_text = if is_denied { "The consumer groups are not visible." } else { "No consumer group yet." };
+    let empty_text =
+        if is_denied { "The consumer groups are not visible." } else { "No consumer group yet." };
     let total = view.group_summaries.as_ref().map_or(0, |groups| groups.total);
     let shown = groups(view).iter().take(layout.groups.height.into());
-    let list = List::new(group_columns(), shown).window(0, total).if_empty(empty_text, ColorRole::Faint);
+    let list =
+        List::new(group_columns(), shown).window(0, total).if_empty(empty_text, ColorRole::Faint);
     draw_list(pen, list, &GROUPS, selected_group, layout.groups);
 
-    draw_list(pen, List::new(error_columns(view), &view.health.client_errors), &ERRORS, selected_error, layout.errors);
+    draw_list(
+        pen,
+        List::new(error_columns(view), &view.health.client_errors),
+        &ERRORS,
+        selected_error,
+        layout.errors,
+    );
 }
 
-fn draw_list<T>(pen: &mut Pen<'_>, list: List<'_, T>, spec: &'static ListSpec, selected: Option<usize>, area: Rect) {
+fn draw_list<T>(
+    pen: &mut Pen<'_>,
+    list: List<'_, T>,
+    spec: &'static ListSpec,
+    selected: Option<usize>,
+    area: Rect,
+) {
     let focus = ListFocus::focused_or(selected.is_some(), ListFocus::Unfocused);
     list.with_selection(selected.unwrap_or(0)).interactive(spec, focus).draw(pen, area);
 }
@@ -73,28 +105,40 @@ fn problem_role(group: &GroupSummary) -> Option<ColorRole> {
 
 fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
     let strong = |group: &GroupSummary, text: String| {
-        Cell::new(text, problem_role(group).unwrap_or(ColorRole::Text)).bold_if(problem_role(group).is_some())
+        Cell::new(text, problem_role(group).unwrap_or(ColorRole::Text))
+            .bold_if(problem_role(group).is_some())
     };
 
     vec![
-        Column::name("GROUP", move |group: &&GroupSummary| strong(group, group.row.name.to_string())).preferring(44),
-        Column::word("STATE", |group: &&GroupSummary| Cell::new(state_glyph(group.row.state).2, ColorRole::Dim))
-            .at_least(9)
-            .priority(4),
+        Column::name("GROUP", move |group: &&GroupSummary| {
+            strong(group, group.row.name.to_string())
+        })
+        .preferring(44),
+        Column::word("STATE", |group: &&GroupSummary| {
+            Cell::new(state_glyph(group.row.state).2, ColorRole::Dim)
+        })
+        .at_least(9)
+        .priority(4),
         Column::number("MEMBERS", |group: &&GroupSummary| {
             Cell::measured(group.row.members, format_count, ColorRole::Dim)
         })
         .priority(1),
-        Column::text("READS", 10, |group: &&GroupSummary| Cell::new(format_topics(group), ColorRole::Dim))
-            .preferring(20)
-            .priority(5),
+        Column::text("READS", 10, |group: &&GroupSummary| {
+            Cell::new(format_topics(group), ColorRole::Dim)
+        })
+        .preferring(20)
+        .priority(5),
         Column::picture("", (6, 12), draw_lag_history).preferring(6).priority(3),
         Column::number("LAG IN RECORDS", move |group: &&GroupSummary| {
             strong(group, group.waiting().format(format_count))
         }),
         Column::number("AGE", |group: &&GroupSummary| {
             Cell::new(
-                if group.age_ms.value().is_some() { format_record_age(group.age_ms) } else { String::new() },
+                if group.age_ms.value().is_some() {
+                    format_record_age(group.age_ms)
+                } else {
+                    String::new()
+                },
                 ColorRole::Dim,
             )
         })
@@ -137,9 +181,13 @@ fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
         (GroupLagTrend::Stuck, _) => ("no commits", ColorRole::Lag),
         (GroupLagTrend::NoMember, _) => ("no member", ColorRole::Lag),
         (GroupLagTrend::Idle, _) => ("idle", ColorRole::Dim),
-        (_, GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling) => {
-            ("rebalances", ColorRole::Text)
-        }
+        (
+            _,
+            GroupState::Preparing
+            | GroupState::Completing
+            | GroupState::Assigning
+            | GroupState::Reconciling,
+        ) => ("rebalances", ColorRole::Text),
         (GroupLagTrend::Behind, _) => ("lags", ColorRole::Text),
         (GroupLagTrend::CatchesUp, _) => ("catches up", ColorRole::Text),
         (GroupLagTrend::NoCommitYet, _) => ("no commit yet", ColorRole::Dim),

@@ -1,6 +1,8 @@
 //! The headline of a healthy cluster: its load. A fault without a symptom does not change it.
 
-use crate::headline::sentence::{StatusHeadline, key_hint_span, new_headline, plain_span, strong_span};
+use crate::headline::sentence::{
+    StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
+};
 use crate::numbers::{format_count, pluralize};
 use kafkarium_view::{BrokerId, BrokerState, ClusterView, ExplanationSubject};
 
@@ -9,7 +11,11 @@ const MEASURED_MS: u64 = 10_000;
 
 /// The broker that has just returned and leads nothing yet, while others lead.
 fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
-    let back = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_some() && outage.elected > 0)?;
+    let back = view
+        .health
+        .last_outage
+        .as_ref()
+        .filter(|outage| outage.back_at_ms.is_some() && outage.elected > 0)?;
     let card = view.nodes().find(|card| card.id == back.broker)?;
     (card.leaders == 0 && card.state == BrokerState::Running).then_some(card.id)
 }
@@ -43,11 +49,13 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         // The rate of an attached cluster is known after the second query of the offsets.
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;
         let writes = if is_measured { "No records arrive now." } else { "" };
-        let sentence = vec![strong_span(format!("{partitions}, all replicas in sync. ")), plain_span(writes)];
+        let sentence =
+            vec![strong_span(format!("{partitions}, all replicas in sync. ")), plain_span(writes)];
         return new_headline("HEALTHY", [sentence.clone(), sentence.clone(), sentence]);
     }
 
     let short = vec![plain_span(format!("{partitions} in sync, {rate} records/s in."))];
-    let long = vec![plain_span(format!("{partitions}, all replicas in sync. {rate} records/s in."))];
+    let long =
+        vec![plain_span(format!("{partitions}, all replicas in sync. {rate} records/s in."))];
     new_headline("HEALTHY", [short, long.clone(), long])
 }

@@ -2,17 +2,21 @@
 
 use super::{ClusterPane, own_clients, scene, update};
 use crate::key_binding::{
-    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if, pause_hint_binding,
+    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
+    pause_hint_binding,
 };
-use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
+use crate::keymap::{
+    CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+};
 use crate::list::input::start_filter;
 use crate::model::Model;
 use crate::update::changes::{self, is_selected_broker_dead};
 
 /// The demo workload.
-pub(super) const DEMO: KeyBinding = key_binding("d", "start the demo workload", update::start_demo_workload)
-    .with_requirement(KeyBindingRequirement::Demo)
-    .live_only();
+pub(super) const DEMO: KeyBinding =
+    key_binding("d", "start the demo workload", update::start_demo_workload)
+        .with_requirement(KeyBindingRequirement::Demo)
+        .live_only();
 
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -24,7 +28,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("↵", "open the row", update::open_selected)
         .with_hint(6, "↵", |model| label_if(has_rows(model), "details"))
         .in_menu_if(has_rows),
-    KILL.with_hint(1, "K", |model| label_if(is_on_client(model) || !is_selected_broker_dead(model), "kill")),
+    KILL.with_hint(1, "K", |model| {
+        label_if(is_on_client(model) || !is_selected_broker_dead(model), "kill")
+    }),
     key_binding("Q", "stop the selected client", own_clients::stop_selected)
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
@@ -37,28 +43,38 @@ pub(super) const KEYS: &[KeyBinding] = &[
     RESTART.with_hint(2, "R", |model| label_if(is_selected_broker_dead(model), "start")),
     hint_only_binding("R", 7, |model| label_if(!is_selected_broker_dead(model), "restart"))
         .with_requirement(KeyBindingRequirement::Faults),
-    SUSPEND.with_hint(10, "S", |model| label_if(!is_on_client(model), changes::suspend_hint(model))),
+    SUSPEND
+        .with_hint(10, "S", |model| label_if(!is_on_client(model), changes::suspend_hint(model))),
     POWER_LOSS,
     CUT.with_hint(11, "X", |_| "cut"),
     PRODUCE.with_hint(3, "p", |model| label_if(has_rows(model), "produce")),
     CONSUME.with_hint(4, "c", |model| label_if(has_rows(model), "consume")),
-    NEW_TOPIC.with_hint(5, "n", |model| label_if(model.scene_options().is_none(), "new topic")).in_menu(),
+    NEW_TOPIC
+        .with_hint(5, "n", |model| label_if(model.scene_options().is_none(), "new topic"))
+        .in_menu(),
     key_binding("v", "scene, or table", scene::toggle_scene)
-        .with_hint(5, "v", |model| label_if(has_rows(model), if model.cluster.shows_scene { "table" } else { "scene" }))
+        .with_hint(5, "v", |model| {
+            label_if(has_rows(model), if model.cluster.shows_scene { "table" } else { "scene" })
+        })
         .in_menu_if(has_rows),
     key_binding("L", "next layer of the scene", scene::add_layer)
         .with_hint(5, "L", |model| label_if(model.cluster.shows_scene, "layer")),
     DELETE_TOPIC,
     DEMO.in_menu_if(|model| model.view.own_clients.iter().all(|client| &*client.name != "demo")),
     key_binding("i", "show internal topics", update::toggle_internal_topics),
-    key_binding("s", "sort", update::cycle_sort)
-        .with_commands(&["sort"])
-        .with_hint(12, "s", |model| label_if(has_table(model), "sort")),
+    key_binding("s", "sort", update::cycle_sort).with_commands(&["sort"]).with_hint(
+        12,
+        "s",
+        |model| label_if(has_table(model), "sort"),
+    ),
     key_binding("z", "show all, or fewer", update::toggle_dense_layout),
     hint_only_binding("x", 6, |_| "actions").with_requirement(KeyBindingRequirement::Cluster),
     pause_hint_binding(8),
-    key_binding("/", "", |model| start_filter(model, &update::PARTITIONS))
-        .with_hint(9, "/", |model| label_if(has_table(model), "filter")),
+    key_binding("/", "", |model| start_filter(model, &update::PARTITIONS)).with_hint(
+        9,
+        "/",
+        |model| label_if(has_table(model), "filter"),
+    ),
     key_binding("Tab", "", |model| update::cycle_pane(model, true)),
     key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
     key_binding("Esc", "", update::go_back)

@@ -103,15 +103,25 @@ impl ColumnWidths {
     /// Gives every broker a column for its symbol first, and then widens the columns in the order of [`widening_order`].
     fn new(cells: u16, brokers: &[BrokerId], widest_name: u16) -> ColumnWidths {
         // The heading of the selected broker is its id in brackets.
-        let id_digits = brokers.iter().filter_map(|id| id.0.checked_ilog10()).max().unwrap_or(0) as u16;
+        let id_digits =
+            brokers.iter().filter_map(|id| id.0.checked_ilog10()).max().unwrap_or(0) as u16;
         let name = widest_name.clamp(10, NAME_CELLS_MIN);
-        let mut widths = ColumnWidths { name, rate: 0, broker: SYMBOL_CELLS + id_digits, offsets: 0, broker_count: 0 };
+        let mut widths = ColumnWidths {
+            name,
+            rate: 0,
+            broker: SYMBOL_CELLS + id_digits,
+            offsets: 0,
+            broker_count: 0,
+        };
 
         let available = cells.saturating_sub(widths.before_brokers() + 1);
-        let count = (available / widths.broker).min(u16::try_from(brokers.len()).unwrap_or(u16::MAX)).max(1);
+        let count = (available / widths.broker)
+            .min(u16::try_from(brokers.len()).unwrap_or(u16::MAX))
+            .max(1);
         widths.broker_count = count;
         let is_complete = usize::from(count) >= brokers.len();
-        let mut spare = if is_complete { available.saturating_sub(count * widths.broker) } else { 0 };
+        let mut spare =
+            if is_complete { available.saturating_sub(count * widths.broker) } else { 0 };
 
         for (column, target) in widening_order(widest_name) {
             // The width that grows, by how much in a step, and the cells that a step costs in all.
@@ -179,22 +189,32 @@ impl ClusterLayout {
         let body = frame.body;
         let is_dense = model.cluster.dense;
         let to_rows = |count: usize| u16::try_from(count).unwrap_or(u16::MAX - 1);
-        let widest_name = view.rows.rows.iter().map(name_width).fold(model.cluster.list.widest_name, u16::max);
+        let widest_name =
+            view.rows.rows.iter().map(name_width).fold(model.cluster.list.widest_name, u16::max);
         let ids: Vec<BrokerId> = view.brokers.iter().map(|card| card.id).collect();
         let widths = ColumnWidths::new(body.width, &ids, widest_name);
         let is_tall = body.height >= CARDS_FROM_ROWS && !is_dense;
         let has_cards = is_tall && widths.broker >= CARD_CELLS;
         let gap = u16::from(body.height >= SPACIOUS_FROM_ROWS && !is_dense);
-        let part = |y: u16, height: u16| Rect { y, height: height.min(body.bottom().saturating_sub(y)), ..body };
+        let part = |y: u16, height: u16| Rect {
+            y,
+            height: height.min(body.bottom().saturating_sub(y)),
+            ..body
+        };
 
         let controllers = part(body.y, u16::from(!view.controllers.is_empty()));
         let brokers = part(controllers.bottom(), if has_cards { 6 } else { 2 });
         let table_y = brokers.bottom() + gap;
 
-        let group_count = view.group_summaries.as_ref().map_or(0, |groups| to_rows(groups.rows.len()));
-        let group_rows =
-            if group_count == 0 && frame.is_lesson_view { 0 } else { 1 + group_count.min(reserved_group_rows(frame)) };
-        let own_count = if frame.is_lesson_view || is_dense { 0 } else { to_rows(view.own_clients.len()) };
+        let group_count =
+            view.group_summaries.as_ref().map_or(0, |groups| to_rows(groups.rows.len()));
+        let group_rows = if group_count == 0 && frame.is_lesson_view {
+            0
+        } else {
+            1 + group_count.min(reserved_group_rows(frame))
+        };
+        let own_count =
+            if frame.is_lesson_view || is_dense { 0 } else { to_rows(view.own_clients.len()) };
         let own_reserved = own_count.min((reserved_group_rows(frame) / 2).max(1));
         let own_rows = if own_count == 0 { 0 } else { 1 + own_reserved + gap };
         // A lesson is about its partitions, so the other parts get only the rows that these leave.
@@ -206,7 +226,11 @@ impl ClusterLayout {
         let available = body.bottom().saturating_sub(table_y + reserved);
         let name_rows = u16::from(widest_name > widths.name && available > 1);
         let table_capacity = available - name_rows;
-        let footer_rows = if to_rows(view.rows.total) > table_capacity { u16::from(available > 1) } else { name_rows };
+        let footer_rows = if to_rows(view.rows.total) > table_capacity {
+            u16::from(available > 1)
+        } else {
+            name_rows
+        };
         let table = part(table_y, to_rows(view.rows.total).max(1).min(available - footer_rows));
         let footer = part(table.bottom(), footer_rows);
 
@@ -218,10 +242,14 @@ impl ClusterLayout {
             .min((unused_rows - more_own).saturating_sub(ERROR_ROWS));
         let own_clients = part(footer.bottom() + gap, own_rows.saturating_sub(gap) + more_own);
         let groups = part(own_clients.y + own_rows + more_own, group_rows + more_groups);
-        let groups = if groups.height < group_rows.min(2) { Rect { height: 0, ..groups } } else { groups };
+        let groups =
+            if groups.height < group_rows.min(2) { Rect { height: 0, ..groups } } else { groups };
 
-        let error_rows =
-            if view.health.client_errors.is_empty() { 0 } else { 1 + to_rows(view.health.client_errors.len()) };
+        let error_rows = if view.health.client_errors.is_empty() {
+            0
+        } else {
+            1 + to_rows(view.health.client_errors.len())
+        };
         let is_separated = groups.bottom() + gap + error_rows <= body.bottom();
         let errors = part(groups.bottom() + if is_separated { gap } else { 0 }, error_rows);
         let used_until = if errors.is_empty() { groups.bottom() } else { errors.bottom() };
@@ -230,7 +258,9 @@ impl ClusterLayout {
         let free_rows = body.bottom().saturating_sub(used_until);
         let legend_rows_max = if model.legend && !is_dense { LEGEND_ROWS_MAX } else { 0 };
         let title_and_brokers = 1 + to_rows(view.brokers.len());
-        let has_scene = is_tall && !frame.is_lesson_view && free_rows >= title_and_brokers + legend_rows_max.min(1);
+        let has_scene = is_tall
+            && !frame.is_lesson_view
+            && free_rows >= title_and_brokers + legend_rows_max.min(1);
         let spare_rows = if has_scene { free_rows - title_and_brokers } else { free_rows };
         let legend_rows = legend_rows_max.min(spare_rows);
         let legend = part(body.bottom() - legend_rows, legend_rows);
@@ -293,9 +323,11 @@ impl ClusterLayout {
 /// The brokers that get a column when not all fit, in the order of their ids: the selected one, dead and slow ones, the
 /// selected row's replicas, then the others.
 fn visible_brokers(model: &Model, view: &ClusterView, fit: usize) -> Vec<usize> {
-    let selected_row = view.rows.rows.iter().find(|row| Some(&row.name) == model.cluster.list.selected.as_ref());
+    let selected_row =
+        view.rows.rows.iter().find(|row| Some(&row.name) == model.cluster.list.selected.as_ref());
     let rank = |card: &BrokerCard| {
-        let is_in_row = |row: &PartitionRow| row.replicas.iter().any(|replica| replica.broker == card.id);
+        let is_in_row =
+            |row: &PartitionRow| row.replicas.iter().any(|replica| replica.broker == card.id);
         let is_healthy = card.state == BrokerState::Running && card.faults.is_empty();
         (model.cluster.broker != Some(card.id), is_healthy, !selected_row.is_some_and(is_in_row))
     };
@@ -314,14 +346,20 @@ mod tests {
     #[test]
     fn a_wider_terminal_never_shows_less() {
         let parts = |it: ColumnWidths| [it.name, it.rate, it.broker, it.offsets, it.broker_count];
-        for (count, widest_name) in (1..30).flat_map(|count| [8, 30, 65, 249].map(|name| (count, name))) {
+        for (count, widest_name) in
+            (1..30).flat_map(|count| [8, 30, 65, 249].map(|name| (count, name)))
+        {
             let brokers: Vec<BrokerId> = (1..=count).map(BrokerId).collect();
             for cells in 60..300 {
                 let narrow = ColumnWidths::new(cells, &brokers, widest_name);
                 let wide = ColumnWidths::new(cells + 1, &brokers, widest_name);
-                assert!(parts(narrow).iter().zip(parts(wide)).all(|(less, more)| *less <= more), "{narrow:?} {wide:?}");
                 assert!(
-                    narrow.before_brokers() + narrow.broker * narrow.broker_count + narrow.offsets < cells,
+                    parts(narrow).iter().zip(parts(wide)).all(|(less, more)| *less <= more),
+                    "{narrow:?} {wide:?}"
+                );
+                assert!(
+                    narrow.before_brokers() + narrow.broker * narrow.broker_count + narrow.offsets
+                        < cells,
                     "{narrow:?}"
                 );
             }

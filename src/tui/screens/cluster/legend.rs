@@ -34,7 +34,9 @@ impl Legend {
         match self.entries.iter_mut().find(|entry| entry.glyph == glyph) {
             Some(entry) if entry.meanings.iter().any(|known| known == meaning) => {}
             Some(entry) => entry.meanings.push(meaning.to_owned()),
-            None => self.entries.push(LegendEntry { glyph, role, meanings: vec![meaning.to_owned()] }),
+            None => {
+                self.entries.push(LegendEntry { glyph, role, meanings: vec![meaning.to_owned()] })
+            }
         }
     }
 
@@ -43,11 +45,22 @@ impl Legend {
     }
 
     /// Adds the states of the visible brokers, controllers, partitions and replicas.
-    fn add_states(&mut self, view: &ClusterView, layout: &ClusterLayout, table: &PartitionTable<'_>) {
-        for card in layout.columns.iter().map(|column| &view.brokers[column.index]).chain(&view.controllers) {
+    fn add_states(
+        &mut self,
+        view: &ClusterView,
+        layout: &ClusterLayout,
+        table: &PartitionTable<'_>,
+    ) {
+        for card in
+            layout.columns.iter().map(|column| &view.brokers[column.index]).chain(&view.controllers)
+        {
             self.add_indicator(mark::broker_indicator(card));
-            card.faults.iter().for_each(|badge| self.add_indicator(mark::fault_indicator(badge.kind)));
-            mark::quorum_role_indicator(card.quorum).into_iter().for_each(|role| self.add_indicator(role));
+            card.faults
+                .iter()
+                .for_each(|badge| self.add_indicator(mark::fault_indicator(badge.kind)));
+            mark::quorum_role_indicator(card.quorum)
+                .into_iter()
+                .for_each(|role| self.add_indicator(role));
         }
 
         let is_visible = |broker| layout.columns.iter().any(|column| column.broker == broker);
@@ -59,7 +72,12 @@ impl Legend {
             for replica in row.replicas.iter().filter(|replica| is_visible(replica.broker)) {
                 self.add_indicator(mark::replica_indicator(replica.role));
             }
-            for counts in row.summary.iter().filter(|_| !is_expanded).flat_map(|summary| summary.brokers.values()) {
+            for counts in row
+                .summary
+                .iter()
+                .filter(|_| !is_expanded)
+                .flat_map(|summary| summary.brokers.values())
+            {
                 let status = match (counts.out_of_sync, counts.leaders) {
                     (0, 0) => ReplicaSyncStatus::InSync,
                     (0, _) => ReplicaSyncStatus::Leader,
@@ -101,13 +119,18 @@ pub(super) fn draw(
     legend.entries.sort_by_key(|entry| !matches!(entry.role, ColorRole::Dead | ColorRole::Lag));
 
     for entry in scene.iter().flat_map(|scene| scene.log_legend()) {
-        entry.symbol.into_iter().for_each(|symbol| legend.add(symbol.glyph(), symbol.role(), &entry.text));
+        entry
+            .symbol
+            .into_iter()
+            .for_each(|symbol| legend.add(symbol.glyph(), symbol.role(), &entry.text));
     }
 
     // The triangles of topics are the first to give way.
     let mut rows = break_into_rows(&legend.entries, area.width);
     if rows.len() > area.height.into() {
-        legend.entries.retain(|entry| ![glyphs::COLLAPSED, glyphs::EXPANDED].contains(&entry.glyph));
+        legend
+            .entries
+            .retain(|entry| ![glyphs::COLLAPSED, glyphs::EXPANDED].contains(&entry.glyph));
         rows = break_into_rows(&legend.entries, area.width);
     }
 
@@ -117,7 +140,13 @@ pub(super) fn draw(
         for entry in entries {
             pen.draw_text(x, y, 1, entry.glyph, pen.theme.fg(entry.role));
             let cells = area.right().saturating_sub(x + 2);
-            x = pen.draw_text(x + 2, y, cells, &entry.meanings.join(", "), pen.theme.fg(ColorRole::Dim)) + GAP;
+            x = pen.draw_text(
+                x + 2,
+                y,
+                cells,
+                &entry.meanings.join(", "),
+                pen.theme.fg(ColorRole::Dim),
+            ) + GAP;
         }
     }
 }

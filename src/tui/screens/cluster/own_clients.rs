@@ -47,7 +47,9 @@ pub(crate) fn command_line(client: &OwnClient, action: ClientAction) -> String {
     let control = |name, action| Command::Produce(ProduceOrStopCommand::Control { name, action });
 
     let command = match (client.group.is_some(), action) {
-        (false, ClientAction::Stop) => Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }),
+        (false, ClientAction::Stop) => {
+            Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) })
+        }
         (false, ClientAction::Kill) => control(name, LoadControlAction::Kill),
         (false, ClientAction::Suspend) => control(name, LoadControlAction::Pause),
         (false, ClientAction::Resume) => control(name, LoadControlAction::Resume),
@@ -70,7 +72,8 @@ pub(super) fn actions(model: &Model) -> Actions {
         return changes::consumer_actions(&client.name);
     }
 
-    let item = |key, text, note, action| MenuItem::command(key, text, note, command_line(client, action));
+    let item =
+        |key, text, note, action| MenuItem::command(key, text, note, command_line(client, action));
     let items = vec![
         item('Q', "stop", "it waits for the records in flight", ClientAction::Stop),
         match client.is_paused {
@@ -84,11 +87,16 @@ pub(super) fn actions(model: &Model) -> Actions {
 
 pub(super) fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient>> {
     vec![
-        Column::name("OWN CLIENT", |client: &&'a OwnClient| Cell::new(&*client.name, ColorRole::Client)).preferring(30),
+        Column::name("OWN CLIENT", |client: &&'a OwnClient| {
+            Cell::new(&*client.name, ColorRole::Client)
+        })
+        .preferring(30),
         Column::text("DOES", 16, |client: &&OwnClient| {
             let text = match (&client.group, &client.topics[..]) {
                 (Some(group), _) => format!("reads in {group}"),
-                (None, [first, others @ ..]) if !others.is_empty() => format!("writes {first} +{}", others.len()),
+                (None, [first, others @ ..]) if !others.is_empty() => {
+                    format!("writes {first} +{}", others.len())
+                }
                 (None, topics) => format!("writes {}", topics.concat()),
             };
             Cell::new(text, ColorRole::Dim)

@@ -20,8 +20,8 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::lag_bar;
 use crate::widgets::mark::{self, StatusIndicator};
 use kafkarium_view::{
-    BrokerCard, BrokerId, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder, PartitionSeverity,
-    ReplicaSyncStatus, ReplicaView,
+    BrokerCard, BrokerId, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder,
+    PartitionSeverity, ReplicaSyncStatus, ReplicaView,
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -46,7 +46,8 @@ pub(super) struct PartitionTable<'a> {
 fn significant_lag(view: &ClusterView, row: &PartitionRow, replica: &ReplicaView) -> u64 {
     let skew_ms = if view.host.attached.is_some() { 2_000 } else { 150 };
     let usual_lag = row.records_per_s.unwrap_or(0).saturating_mul(skew_ms) / 1_000 + 2;
-    let is_following = replica.role == ReplicaSyncStatus::InSync && row.severity != PartitionSeverity::Stalled;
+    let is_following =
+        replica.role == ReplicaSyncStatus::InSync && row.severity != PartitionSeverity::Stalled;
     if is_following && replica.behind <= usual_lag { 0 } else { replica.behind }
 }
 
@@ -60,9 +61,16 @@ fn row_name(row: &PartitionRow) -> String {
 }
 
 impl<'a> PartitionTable<'a> {
-    pub(super) fn new(model: &'a Model, view: &'a ClusterView, layout: &'a ClusterLayout) -> PartitionTable<'a> {
+    pub(super) fn new(
+        model: &'a Model,
+        view: &'a ClusterView,
+        layout: &'a ClusterLayout,
+    ) -> PartitionTable<'a> {
         let visible = layout.visible_rows(model.cluster.list.first, view.rows.total);
-        let rows = (view.rows.first..).zip(&view.rows.rows).filter(|(index, _)| visible.contains(index)).collect();
+        let rows = (view.rows.first..)
+            .zip(&view.rows.rows)
+            .filter(|(index, _)| visible.contains(index))
+            .collect();
         PartitionTable { model, view, layout, rows }
     }
 
@@ -72,7 +80,11 @@ impl<'a> PartitionTable<'a> {
 
     /// The largest lag in a broker's column.
     pub(super) fn largest_lag(&self, column: &BrokerColumn) -> u64 {
-        self.rows.iter().filter_map(|(_, row)| self.lag_on_broker(row, column.broker)).max().unwrap_or(0)
+        self.rows
+            .iter()
+            .filter_map(|(_, row)| self.lag_on_broker(row, column.broker))
+            .max()
+            .unwrap_or(0)
     }
 
     /// The lag of a partition's replica, or the largest of a topic's; `None` if the broker has none.
@@ -93,28 +105,56 @@ impl<'a> PartitionTable<'a> {
         let names: Vec<String> = self.view.rows.rows.iter().map(row_name).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let first = self.rows.first().map_or(0, |(index, _)| index - self.view.rows.first);
-        let fitted =
-            FittedNames::new(&names, first..first + self.rows.len(), self.layout.widest_name, self.layout.widths.name);
+        let fitted = FittedNames::new(
+            &names,
+            first..first + self.rows.len(),
+            self.layout.widest_name,
+            self.layout.widths.name,
+        );
         self.draw_headings(pen, &fitted);
 
         if self.view.rows.total == 0 {
-            let text = match (list.filter.as_str(), self.view.brokers.iter().any(|card| card.state.is_responsive())) {
+            let text = match (
+                list.filter.as_str(),
+                self.view.brokers.iter().any(|card| card.state.is_responsive()),
+            ) {
                 ("", true) => "No partitions.".into(),
-                ("", false) => "No broker answers. The partitions appear as soon as one does.".into(),
+                ("", false) => {
+                    "No broker answers. The partitions appear as soon as one does.".into()
+                }
                 (filter, _) => format!("No partition matches {filter}.  Esc clears the filter"),
             };
-            pen.draw_text(area.x + 3, area.y, area.width.saturating_sub(3), &text, theme.fg(ColorRole::Text));
+            pen.draw_text(
+                area.x + 3,
+                area.y,
+                area.width.saturating_sub(3),
+                &text,
+                theme.fg(ColorRole::Text),
+            );
         }
 
         let visible = self.layout.visible_rows(list.first, self.view.rows.total);
         let mut whole_name = None;
         for ((index, row), name) in self.rows.iter().zip(&fitted.texts) {
-            self.draw_row(pen, row, name, *index == list.index, area.y + (index - visible.start) as u16);
+            self.draw_row(
+                pen,
+                row,
+                name,
+                *index == list.index,
+                area.y + (index - visible.start) as u16,
+            );
             if *index == list.index {
-                whole_name = Some(names[index - self.view.rows.first]).filter(|whole| whole != name);
+                whole_name =
+                    Some(names[index - self.view.rows.first]).filter(|whole| whole != name);
             }
         }
-        DrawnList::draw_scrollbar_for(pen, &PARTITIONS, area, &visible, (list.index, self.view.rows.total));
+        DrawnList::draw_scrollbar_for(
+            pen,
+            &PARTITIONS,
+            area,
+            &visible,
+            (list.index, self.view.rows.total),
+        );
         self.draw_footer(pen, whole_name, self.view.rows.total - visible.len());
     }
 
@@ -128,7 +168,13 @@ impl<'a> PartitionTable<'a> {
         let mut x = row.x + 1;
         let end = row.right() - 1;
         if let Some(name) = whole_name {
-            x = pen.draw_text(x, row.y, end - x, &truncate_middle(name, end - x), pen.theme.bold(ColorRole::Text));
+            x = pen.draw_text(
+                x,
+                row.y,
+                end - x,
+                &truncate_middle(name, end - x),
+                pen.theme.bold(ColorRole::Text),
+            );
         }
         let count = format!("  … {} more", format_count(hidden_rows as u64));
         if hidden_rows == 0 || x + width(&count) > end {
@@ -169,17 +215,32 @@ impl<'a> PartitionTable<'a> {
         pen.draw_text(x, y, layout.widths.name, &names.heading(title, layout.widths.name), style);
         pen.draw_text_right(x, in_sync_end, y, "IN SYNC", style);
         pen.draw_text_right(in_sync_end, rate_end, y, "IN /s", style);
-        pen.draw_text(layout.brokers_end() + 1, y, layout.widths.offsets, " EPOCH  HIGH WATERMARK", style);
+        pen.draw_text(
+            layout.brokers_end() + 1,
+            y,
+            layout.widths.offsets,
+            " EPOCH  HIGH WATERMARK",
+            style,
+        );
     }
 
     /// The lines between the brokers' columns in a row.
     pub(super) fn draw_separators(&self, pen: &mut Pen<'_>, y: u16) {
-        for x in self.layout.columns.iter().map(|column| column.x).chain([self.layout.brokers_end()]) {
+        for x in
+            self.layout.columns.iter().map(|column| column.x).chain([self.layout.brokers_end()])
+        {
             pen.draw_text(x, y, 1, "│", pen.theme.fg(ColorRole::Line));
         }
     }
 
-    fn draw_row(&self, pen: &mut Pen<'_>, row: &PartitionRow, name: &str, is_selected: bool, y: u16) {
+    fn draw_row(
+        &self,
+        pen: &mut Pen<'_>,
+        row: &PartitionRow,
+        name: &str,
+        is_selected: bool,
+        y: u16,
+    ) {
         let theme = pen.theme;
         let layout = self.layout;
         let area = self.layout.table;
@@ -187,8 +248,19 @@ impl<'a> PartitionTable<'a> {
             pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
         }
         if row.summary.is_none() && row.name.is_all_of_topic() {
-            let text = format!("{} {}  {}", glyphs::COLLAPSED, row.name, mark::format_collapsed_topic(row.folded));
-            pen.draw_text(area.x + 1, y, area.width.saturating_sub(1), &text, theme.fg(ColorRole::Dim));
+            let text = format!(
+                "{} {}  {}",
+                glyphs::COLLAPSED,
+                row.name,
+                mark::format_collapsed_topic(row.folded)
+            );
+            pen.draw_text(
+                area.x + 1,
+                y,
+                area.width.saturating_sub(1),
+                &text,
+                theme.fg(ColorRole::Dim),
+            );
             return;
         }
 
@@ -197,15 +269,30 @@ impl<'a> PartitionTable<'a> {
         self.draw_separators(pen, y);
         for column in &layout.columns {
             let collapsed = row.summary.as_ref().filter(|summary| !summary.is_expanded);
-            if let Some(counts) = collapsed.and_then(|summary| summary.brokers.get(&column.broker)) {
-                self.draw_replica_counts(pen, layout.cell(column, y), &self.view.brokers[column.index], *counts);
-            } else if let Some(replica) = row.replicas.iter().find(|replica| replica.broker == column.broker) {
+            if let Some(counts) = collapsed.and_then(|summary| summary.brokers.get(&column.broker))
+            {
+                self.draw_replica_counts(
+                    pen,
+                    layout.cell(column, y),
+                    &self.view.brokers[column.index],
+                    *counts,
+                );
+            } else if let Some(replica) =
+                row.replicas.iter().find(|replica| replica.broker == column.broker)
+            {
                 self.draw_replica(pen, layout.cell(column, y), row, replica);
             }
         }
     }
 
-    fn draw_name(&self, pen: &mut Pen<'_>, row: &PartitionRow, name: &str, is_selected: bool, y: u16) {
+    fn draw_name(
+        &self,
+        pen: &mut Pen<'_>,
+        row: &PartitionRow,
+        name: &str,
+        is_selected: bool,
+        y: u16,
+    ) {
         let theme = pen.theme;
         let x = self.layout.table.x;
         let cells = self.layout.widths.name;
@@ -254,11 +341,19 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
-    fn draw_replica(&self, pen: &mut Pen<'_>, cell: Rect, row: &PartitionRow, replica: &ReplicaView) {
+    fn draw_replica(
+        &self,
+        pen: &mut Pen<'_>,
+        cell: Rect,
+        row: &PartitionRow,
+        replica: &ReplicaView,
+    ) {
         let state = mark::replica_indicator(replica.role);
         match (replica.role, significant_lag(self.view, row, replica)) {
             (ReplicaSyncStatus::Leader, _) => self.draw_leader(pen, cell, row, state),
-            (ReplicaSyncStatus::InSync, 0) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
+            (ReplicaSyncStatus::InSync, 0) => {
+                draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label])
+            }
             (ReplicaSyncStatus::LastComplete, _) => {
                 draw_state(pen, cell, state.glyph, state.role, &[state.label, "eligible", "last"])
             }
@@ -282,28 +377,57 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
-    fn draw_leader(&self, pen: &mut Pen<'_>, cell: Rect, row: &PartitionRow, state: StatusIndicator) {
+    fn draw_leader(
+        &self,
+        pen: &mut Pen<'_>,
+        cell: Rect,
+        row: &PartitionRow,
+        state: StatusIndicator,
+    ) {
         let now_ms = self.view.at_ms;
-        let elected_ms =
-            row.leader_changed_ms.map(|at_ms| now_ms.saturating_sub(at_ms)).filter(|ms| *ms < NEW_LEADER_MS);
+        let elected_ms = row
+            .leader_changed_ms
+            .map(|at_ms| now_ms.saturating_sub(at_ms))
+            .filter(|ms| *ms < NEW_LEADER_MS);
         match (row.stalled_since_ms, elected_ms) {
             (Some(since_ms), _) => {
-                let long = format!("leader, stalled {}", format_duration(now_ms.saturating_sub(since_ms)));
-                draw_state(pen, cell, state.glyph, ColorRole::Lag, &[&long, "leader, stalls", "stalls"]);
+                let long =
+                    format!("leader, stalled {}", format_duration(now_ms.saturating_sub(since_ms)));
+                draw_state(
+                    pen,
+                    cell,
+                    state.glyph,
+                    ColorRole::Lag,
+                    &[&long, "leader, stalls", "stalls"],
+                );
             }
-            (None, Some(_)) => draw_state(pen, cell, state.glyph, state.role, &["leader, new", state.label]),
+            (None, Some(_)) => {
+                draw_state(pen, cell, state.glyph, state.role, &["leader, new", state.label])
+            }
             (None, None) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
         }
 
         if !pen.theme.reduced_motion
             && elected_ms.is_some_and(|ms| ms < FLASH_MS && (ms / FLASH_PHASE_MS).is_multiple_of(2))
         {
-            pen.draw_text(cell.x, cell.y, 1, state.glyph, pen.theme.bold(state.role).add_modifier(Modifier::REVERSED));
+            pen.draw_text(
+                cell.x,
+                cell.y,
+                1,
+                state.glyph,
+                pen.theme.bold(state.role).add_modifier(Modifier::REVERSED),
+            );
         }
     }
 
     /// A broker's replicas of a collapsed topic.
-    fn draw_replica_counts(&self, pen: &mut Pen<'_>, cell: Rect, card: &BrokerCard, counts: BrokerReplicaCounts) {
+    fn draw_replica_counts(
+        &self,
+        pen: &mut Pen<'_>,
+        cell: Rect,
+        card: &BrokerCard,
+        counts: BrokerReplicaCounts,
+    ) {
         let state = match counts.out_of_sync {
             _ if !card.state.is_responsive() => mark::broker_indicator(card),
             0 => mark::replica_indicator(ReplicaSyncStatus::InSync),
@@ -311,26 +435,50 @@ impl<'a> PartitionTable<'a> {
         };
         match (counts.lag_max, state.role, counts.leaders) {
             (1.., ..) => self.draw_lag(pen, cell, state, counts.lag_max, true),
-            (0, ColorRole::Sync, 0) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
+            (0, ColorRole::Sync, 0) => {
+                draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label])
+            }
             (0, ColorRole::Sync, leaders) => {
                 let count = format_count(leaders.into());
-                draw_state(pen, cell, glyphs::LEADER, ColorRole::LeadLow, &[&format!("leads {count}"), &count]);
+                draw_state(
+                    pen,
+                    cell,
+                    glyphs::LEADER,
+                    ColorRole::LeadLow,
+                    &[&format!("leads {count}"), &count],
+                );
             }
             (0, role, _) => draw_state(pen, cell, state.glyph, role, &[state.label]),
         }
     }
 
     /// `✕ ▆▆▆   38`. With `is_maximum`, the lag is the largest of several replicas.
-    fn draw_lag(&self, pen: &mut Pen<'_>, cell: Rect, state: StatusIndicator, lag: u64, is_maximum: bool) {
+    fn draw_lag(
+        &self,
+        pen: &mut Pen<'_>,
+        cell: Rect,
+        state: StatusIndicator,
+        lag: u64,
+        is_maximum: bool,
+    ) {
         let theme = pen.theme;
         let is_wide = cell.width >= 24;
-        let full_bar = if cell.width < 9 { 0 } else { cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2) };
+        let full_bar = if cell.width < 9 {
+            0
+        } else {
+            cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2)
+        };
         let cells = lag_bar::length(lag, full_bar);
         let x = pen.draw_text(cell.x, cell.y, 1, state.glyph, theme.fg(state.role)) + 1;
         pen.draw_repeated_glyph(x, cell.y, cells, glyphs::LAG, theme.fg(ColorRole::Lag));
 
         let number = if cell.width < 11 { format_lag(lag) } else { format_count(lag) };
-        let number_x = pen.draw_styled_right(x, cell.right(), cell.y, &[styled(number, theme.bold(ColorRole::Lag))]);
+        let number_x = pen.draw_styled_right(
+            x,
+            cell.right(),
+            cell.y,
+            &[styled(number, theme.bold(ColorRole::Lag))],
+        );
         if is_maximum && is_wide {
             pen.draw_text_right(x + full_bar, number_x, cell.y, "up to ", theme.fg(ColorRole::Dim));
         }

@@ -24,9 +24,17 @@ impl Model {
             && self.screen == Screen::Learn
         {
             let partition = PartitionName::new(topic, 0);
-            return Some(SceneOptions { partition, layers: layers.clone(), selected_broker: None, reduced_motion });
+            return Some(SceneOptions {
+                partition,
+                layers: layers.clone(),
+                selected_broker: None,
+                reduced_motion,
+            });
         }
-        if self.screen == Screen::Cluster && self.cluster.shows_scene && self.cluster.broker_page.is_none() {
+        if self.screen == Screen::Cluster
+            && self.cluster.shows_scene
+            && self.cluster.broker_page.is_none()
+        {
             self.scene_of_selection()
         } else {
             None
@@ -37,7 +45,8 @@ impl Model {
     fn scene_of_selection(&self) -> Option<SceneOptions> {
         // An internal topic has no scene, so the first other topic takes its place.
         let selected = self.cluster.list.selected.as_ref()?;
-        let mut candidates = [selected].into_iter().chain(self.view.rows.rows.iter().map(|row| &row.name));
+        let mut candidates =
+            [selected].into_iter().chain(self.view.rows.rows.iter().map(|row| &row.name));
         let partition = match candidates.find(|name| !is_internal(&name.topic)) {
             // The row of a topic stands for its first partition.
             Some(name) => PartitionName { partition: name.partition.max(0), ..name.clone() },
@@ -79,13 +88,22 @@ pub(super) fn below_table(model: &Model, view: &ClusterView, area: Rect) -> Opti
 }
 
 /// Draws the scene into the free rows below the table, with a title that names what it shows. Returns it for the legend.
-pub(super) fn draw_below_table(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) -> Option<Scene> {
+pub(super) fn draw_below_table(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    area: Rect,
+) -> Option<Scene> {
     let scene = below_table(model, view, area)?;
     let partition = model.scene_of_selection()?.partition;
     let left_out = scene.describe_left_out_partitions(view.scene.as_ref()?);
 
     // The rows of a single partition do not have its name.
-    let name = if scene.partitions_shown() == 1 { partition.to_string() } else { partition.topic.to_string() };
+    let name = if scene.partitions_shown() == 1 {
+        partition.to_string()
+    } else {
+        partition.topic.to_string()
+    };
     let panel = Panel::new(format!("Scene of {name}")).with_note(left_out.unwrap_or_default());
     panel.with_keys([("v", "enlarge")]).draw(pen, area);
     scene.draw(pen);

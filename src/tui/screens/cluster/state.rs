@@ -1,7 +1,9 @@
 //! The state of the Cluster screen.
 
 use crate::list::ListState;
-use kafkarium_view::{BrokerId, ClientErrorKey, ExplanationSubject, OwnClient, PartitionName, PartitionRowOrder};
+use kafkarium_view::{
+    BrokerId, ClientErrorKey, ExplanationSubject, OwnClient, PartitionName, PartitionRowOrder,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

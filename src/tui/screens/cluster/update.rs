@@ -158,7 +158,9 @@ fn move_in_client_rows(model: &mut Model, to: SelectionMove) -> bool {
     let target = match (to, position) {
         (SelectionMove::Down, Some(position)) => rows.get(position + 1).or(rows.last()),
         (SelectionMove::Up, Some(position)) => rows[..position].last(),
-        (SelectionMove::Down, None) if model.cluster.list.index + 1 >= model.view.rows.total => rows.first(),
+        (SelectionMove::Down, None) if model.cluster.list.index + 1 >= model.view.rows.total => {
+            rows.first()
+        }
         _ => return false,
     };
     select_client_row(model, target.cloned());
@@ -212,14 +214,18 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         }
         Some(ClientRow::Load(_) | ClientRow::Consumer(_)) => return changes::open_actions(model),
         Some(ClientRow::Error(_)) => return press_key(model, "w"),
-        None if model.cluster.pane == ClusterPane::Timeline || model.cluster.list.selected.is_none() => {
+        None if model.cluster.pane == ClusterPane::Timeline
+            || model.cluster.list.selected.is_none() =>
+        {
             return changes::open_actions(model);
         }
         None => {}
     }
     let view = Arc::clone(&model.view);
 
-    let Some(row) = row_at_index(&view, model.cluster.list.index).filter(|row| row.name.is_all_of_topic()) else {
+    let Some(row) =
+        row_at_index(&view, model.cluster.list.index).filter(|row| row.name.is_all_of_topic())
+    else {
         return partition::open(model);
     };
     let topic = Arc::clone(&row.name.topic);
@@ -244,7 +250,9 @@ pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
         (ClusterPane::Timeline, true, first) | (ClusterPane::Matrix, false, first @ Some(_)) => {
             select_client_row(model, first)
         }
-        (ClusterPane::Clients, true, _) | (ClusterPane::Timeline, false, _) => model.cluster.focus_partitions(),
+        (ClusterPane::Clients, true, _) | (ClusterPane::Timeline, false, _) => {
+            model.cluster.focus_partitions()
+        }
         (ClusterPane::Matrix | ClusterPane::Clients, ..) => {
             model.cluster.pane = ClusterPane::Timeline;
             if model.cluster.event.is_none() {
@@ -283,7 +291,8 @@ pub(super) fn toggle_dense_layout(model: &mut Model) -> Vec<Cmd> {
 
 /// Starts the demo workload. In a cluster that has only other topics, the first press shows what it would do.
 pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
-    let is_demo_topic = |row: &PartitionRow| DEMO_TOPICS.iter().any(|(topic, _)| *topic == &*row.name.topic);
+    let is_demo_topic =
+        |row: &PartitionRow| DEMO_TOPICS.iter().any(|(topic, _)| *topic == &*row.name.topic);
     if model.shows_welcome_page() || model.view.rows.rows.iter().any(is_demo_topic) {
         return vec![Cmd::Run("demo".into())];
     }
@@ -306,30 +315,47 @@ pub(super) fn toggle_internal_topics(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click on a broker, or on a row of the table.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let (x, y) = click.at;
     let layout = ClusterLayout::new(model, &view, frame);
     let is_below_table = layout.scene.contains(click.at.into());
-    let scene =
-        model.scene(&view, frame).or_else(|| scene::below_table(model, &view, layout.scene).filter(|_| is_below_table));
+    let scene = model
+        .scene(&view, frame)
+        .or_else(|| scene::below_table(model, &view, layout.scene).filter(|_| is_below_table));
 
     if scene.is_some() || layout.brokers.union(layout.controllers).contains(click.at.into()) {
         let broker = match scene {
             Some(scene) => scene.broker_at(click.at.into()),
-            None if y < layout.brokers.y => controller_row::controller_at(layout.controllers, &view, x),
+            None if y < layout.brokers.y => {
+                controller_row::controller_at(layout.controllers, &view, x)
+            }
             None => layout.broker_at(x),
         };
         model.cluster.broker = Some(broker?);
         model.cluster.focus_partitions();
-        return Some(if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) });
+        return Some(if click.is_double {
+            press_key(model, "x")
+        } else {
+            changes::request_broker_forecast(model)
+        });
     }
 
     if !layout.table.contains(click.at.into()) {
         return None;
     }
-    select_row(model, layout.visible_rows(model.cluster.list.first, view.rows.total).nth((y - layout.table.y).into())?);
-    if let Some(broker) = layout.broker_at(x).filter(|broker| model.cluster.broker != Some(*broker)) {
+    select_row(
+        model,
+        layout
+            .visible_rows(model.cluster.list.first, view.rows.total)
+            .nth((y - layout.table.y).into())?,
+    );
+    if let Some(broker) = layout.broker_at(x).filter(|broker| model.cluster.broker != Some(*broker))
+    {
         model.cluster.broker = Some(broker);
         return Some(changes::request_broker_forecast(model));
     }
@@ -354,8 +380,10 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     let is_first_selection = model.cluster.list.selected.is_none() && model.cluster.list.index == 0;
     if is_first_selection {
         // Other screens need a partition.
-        let partitions = (rows.first..).zip(&rows.rows).filter(|(_, row)| !row.name.is_all_of_topic());
-        model.cluster.list.index = partitions.min_by_key(|(_, row)| row.severity).map_or(0, |(index, _)| index);
+        let partitions =
+            (rows.first..).zip(&rows.rows).filter(|(_, row)| !row.name.is_all_of_topic());
+        model.cluster.list.index =
+            partitions.min_by_key(|(_, row)| row.severity).map_or(0, |(index, _)| index);
     }
 
     let list = &model.cluster.list;
@@ -365,11 +393,9 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     } else if let Some(topic_row) = selected_folded_topic(model).filter(|_| is_gone) {
         // Its topic has a single row again.
         model.cluster.list.select_item(topic_row);
-    } else if model
-        .cluster
-        .list
-        .sync_selection_index(rows.total, rows.selected_index, |index| partition_at_index(&view, index))
-    {
+    } else if model.cluster.list.sync_selection_index(rows.total, rows.selected_index, |index| {
+        partition_at_index(&view, index)
+    }) {
         model.keep_selection_in_view();
     }
 
@@ -381,10 +407,14 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
 
     if let Some(layout) = current_layout(model).filter(|_| view.group_summaries.is_some()) {
         // Topics were collapsed or deleted.
-        model.cluster.list.first = model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
+        model.cluster.list.first =
+            model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
         if model.cluster.focused_client_row().is_some_and(|row| !client_rows(model).contains(row)) {
             // After a client has ended, `K` must not act on one that the user has not selected.
-            let is_own = matches!(model.cluster.client_row, Some(ClientRow::Load(_) | ClientRow::Consumer(_)));
+            let is_own = matches!(
+                model.cluster.client_row,
+                Some(ClientRow::Load(_) | ClientRow::Consumer(_))
+            );
             select_client_row(model, client_rows(model).pop().filter(|_| !is_own));
         }
     }
@@ -395,15 +425,22 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
 /// their leaders one by one, so it waits until the user selects something.
 fn prefer_main_demo_topic(model: &mut Model) {
     let Some(first) = model.cluster.first_selection.take() else { return };
-    let is_other_demo_topic = DEMO_TOPICS.iter().any(|(topic, _)| *topic == &*first.topic && *topic != DEMO_MAIN_TOPIC);
-    let is_untouched = model.cluster.list.selected.as_ref() == Some(&first) && !model.cluster.is_chosen;
-    if !is_other_demo_topic || !is_untouched || model.screen != Screen::Cluster || !model.overlays.is_empty() {
+    let is_other_demo_topic =
+        DEMO_TOPICS.iter().any(|(topic, _)| *topic == &*first.topic && *topic != DEMO_MAIN_TOPIC);
+    let is_untouched =
+        model.cluster.list.selected.as_ref() == Some(&first) && !model.cluster.is_chosen;
+    if !is_other_demo_topic
+        || !is_untouched
+        || model.screen != Screen::Cluster
+        || !model.overlays.is_empty()
+    {
         return;
     }
 
     let row_of = |topic: &str| model.view.rows.rows.iter().find(|row| &*row.name.topic == topic);
     // It must not push the other topics off the screen.
-    let main = row_of(DEMO_MAIN_TOPIC).filter(|row| (row.folded.partitions as usize) < table_capacity(model));
+    let main = row_of(DEMO_MAIN_TOPIC)
+        .filter(|row| (row.folded.partitions as usize) < table_capacity(model));
     if main.zip(row_of(&first.topic)).is_some_and(|(main, other)| main.severity <= other.severity) {
         model.cluster.list.select_item(PartitionName::new(DEMO_MAIN_TOPIC, 0));
         model.cluster.visited_topics.clear();
@@ -421,8 +458,12 @@ fn keep_selected_topic_open(model: &mut Model) {
     if model.screen != Screen::Cluster || !cluster.list.filter.is_empty() {
         return;
     }
-    cluster.visited_topics.retain(|topic| model.view.rows.rows.iter().any(|row| row.name.topic == *topic));
-    if let Some(name) = cluster.list.selected.clone().filter(|name| !name.is_all_of_topic() && !name.is_internal()) {
+    cluster
+        .visited_topics
+        .retain(|topic| model.view.rows.rows.iter().any(|row| row.name.topic == *topic));
+    if let Some(name) =
+        cluster.list.selected.clone().filter(|name| !name.is_all_of_topic() && !name.is_internal())
+    {
         if is_overfull && cluster.visited_topics.iter().any(|topic| *topic != name.topic) {
             cluster.visited_topics.clear();
             cluster.list.is_index_pending = true;
@@ -435,17 +476,27 @@ fn keep_selected_topic_open(model: &mut Model) {
 fn collapse_topics(model: &mut Model) {
     let cluster = &mut model.cluster;
     let selected_topic = cluster.list.selected.as_ref().map(|name| Arc::clone(&name.topic));
-    if let Some(topic) = selected_topic.as_ref().filter(|topic| cluster.expanded_topics.contains(*topic)) {
+    if let Some(topic) =
+        selected_topic.as_ref().filter(|topic| cluster.expanded_topics.contains(*topic))
+    {
         cluster.list.select_item(PartitionName::all_of_topic(topic));
     }
     let expanded = std::mem::take(&mut cluster.expanded_topics);
-    cluster.visited_topics.retain(|topic| Some(topic) == selected_topic.as_ref() && !expanded.contains(topic));
+    cluster
+        .visited_topics
+        .retain(|topic| Some(topic) == selected_topic.as_ref() && !expanded.contains(topic));
     cluster.list.is_index_pending = true;
 }
 
 /// The row of the topic, if the selected partition has no row of its own.
 fn selected_folded_topic(model: &Model) -> Option<PartitionName> {
-    let name = model.cluster.list.selected.as_ref().filter(|name| name.is_internal() && !name.is_all_of_topic())?;
-    let is_folded = model.cluster.list.filter.is_empty() && !model.cluster.expanded_topics.contains(&name.topic);
+    let name = model
+        .cluster
+        .list
+        .selected
+        .as_ref()
+        .filter(|name| name.is_internal() && !name.is_all_of_topic())?;
+    let is_folded = model.cluster.list.filter.is_empty()
+        && !model.cluster.expanded_topics.contains(&name.topic);
     is_folded.then(|| PartitionName::all_of_topic(&name.topic))
 }

@@ -40,7 +40,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The area at the left of the brokers: the totals, the brokers without a column, the filter and the position.
-fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+fn draw_corner(
+    pen: &mut Pen<'_>,
+    layout: &ClusterLayout,
+    model: &Model,
+    view: &ClusterView,
+    frame: ScreenLayout,
+) {
     let theme = pen.theme;
     let totals = view.user_totals();
     let x = frame.body.x + 1;
@@ -48,10 +54,14 @@ fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &
     let dim = theme.fg(ColorRole::Dim);
 
     let mut lines = vec![(pluralize(totals.partitions.into(), "partition"), dim)];
-    for severity in [PartitionSeverity::NoLeader, PartitionSeverity::Stalled, PartitionSeverity::MissingCopy] {
+    for severity in
+        [PartitionSeverity::NoLeader, PartitionSeverity::Stalled, PartitionSeverity::MissingCopy]
+    {
         let mark = mark::partition_health_indicator(severity);
         let count = match severity {
-            PartitionSeverity::MissingCopy if view.totals.missing_copy > 0 => view.under_replicated_count(),
+            PartitionSeverity::MissingCopy if view.totals.missing_copy > 0 => {
+                view.under_replicated_count()
+            }
             severity => view.partition_count(severity),
         };
         let text = match count {
@@ -82,39 +92,68 @@ fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &
     }
     let list = &model.cluster.list;
     if !list.filter.is_empty() {
-        at =
-            pen.draw_text(at, last_y, end.saturating_sub(at), &format!("/{}", list.filter), theme.fg(ColorRole::Focus))
-                + 2;
+        at = pen.draw_text(
+            at,
+            last_y,
+            end.saturating_sub(at),
+            &format!("/{}", list.filter),
+            theme.fg(ColorRole::Focus),
+        ) + 2;
     }
     if view.rows.total > layout.table.height.into() && !frame.is_lesson_view {
-        pen.draw_styled_right(at, end, last_y, &[styled(format_position(list.index, view.rows.total), dim)]);
+        pen.draw_styled_right(
+            at,
+            end,
+            last_y,
+            &[styled(format_position(list.index, view.rows.total), dim)],
+        );
     }
 }
 
-fn draw_brokers(pen: &mut Pen<'_>, layout: &ClusterLayout, table: &PartitionTable, model: &Model, view: &ClusterView) {
-    let first_separator = if layout.has_broker_cards() { layout.headings } else { layout.brokers.y };
+fn draw_brokers(
+    pen: &mut Pen<'_>,
+    layout: &ClusterLayout,
+    table: &PartitionTable,
+    model: &Model,
+    view: &ClusterView,
+) {
+    let first_separator =
+        if layout.has_broker_cards() { layout.headings } else { layout.brokers.y };
     (first_separator..=layout.headings).for_each(|y| table.draw_separators(pen, y));
     for column in &layout.columns {
         let card = &view.brokers[column.index];
         let is_selected = model.cluster.broker == Some(card.id);
         // On a low terminal the headings are in the row of the brokers' status, where a fault matters more.
         let is_row_shared = layout.headings < layout.brokers.bottom();
-        let has_room = layout.cell(column, 0).width >= 3 && (!is_row_shared || card.faults.is_empty());
+        let has_room =
+            layout.cell(column, 0).width >= 3 && (!is_row_shared || card.faults.is_empty());
         let has_heading = has_room && table.largest_lag(column) > 0;
 
         if layout.has_broker_cards() {
             let area = Rect { x: column.x, width: layout.widths.broker, ..layout.brokers };
             broker_card::draw(pen, area, view, card, is_selected);
         } else {
-            broker_card::draw_title(pen, layout.cell(column, layout.brokers.y), view, card, is_selected);
+            broker_card::draw_title(
+                pen,
+                layout.cell(column, layout.brokers.y),
+                view,
+                card,
+                is_selected,
+            );
             if !(has_heading && is_row_shared) {
-                broker_card::draw_status(pen, layout.cell(column, layout.brokers.y + 1), view, card);
+                broker_card::draw_status(
+                    pen,
+                    layout.cell(column, layout.brokers.y + 1),
+                    view,
+                    card,
+                );
             }
         }
 
         if has_heading {
             let cell = layout.cell(column, layout.headings);
-            let heading = longest_fitting(&["replica lag, in records", "replica lag", "lag"], cell.width);
+            let heading =
+                longest_fitting(&["replica lag, in records", "replica lag", "lag"], cell.width);
             pen.draw_text(cell.x, cell.y, cell.width, heading, pen.theme.fg(ColorRole::Faint));
         }
     }

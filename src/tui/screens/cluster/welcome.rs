@@ -39,7 +39,12 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     y += 1;
     if y < bottom {
         let keys = [("?", "lists every key"), (":", "finds every command")];
-        pen.draw_keys(body.x + body.width.saturating_sub(pen.keys_width(&keys)) / 2, y, body.width, &keys);
+        pen.draw_keys(
+            body.x + body.width.saturating_sub(pen.keys_width(&keys)) / 2,
+            y,
+            body.width,
+            &keys,
+        );
     }
 }
 
@@ -50,7 +55,11 @@ fn getting_started_steps(view: &ClusterView) -> Vec<(&'static str, &'static str,
         let text = "A stream of orders with keys, and its consumers.".to_string();
         choices.push((DEMO.keys, "Demo data", text));
     }
-    choices.push((NEW_TOPIC.keys, "New topic", "Then p sends a record and c reads it back.".into()));
+    choices.push((
+        NEW_TOPIC.keys,
+        "New topic",
+        "Then p sends a record and c reads it back.".into(),
+    ));
     let servers = &view.host.bootstrap_servers;
     let first = servers.split(',').next().unwrap_or_default();
     let text = format!("bootstrap.servers={first}  (y copies all of them)");
@@ -68,7 +77,8 @@ fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
 
     for (index, card) in shown.iter().enumerate() {
         let mark = mark::broker_indicator(card);
-        let mut name = vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
+        let mut name =
+            vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
         if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
             name.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
         }
@@ -76,10 +86,22 @@ fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
 
         if index + 1 < shown.len() {
             let until = x + broker_cells + 1;
-            pen.draw_repeated_glyph(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
+            pen.draw_repeated_glyph(
+                at + 1,
+                y,
+                until.saturating_sub(at + 1),
+                "─",
+                theme.fg(ColorRole::Line),
+            );
         }
         if view.host.world.is_none() {
-            pen.draw_text(x + 2, y + 1, broker_cells, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));
+            pen.draw_text(
+                x + 2,
+                y + 1,
+                broker_cells,
+                &format!("localhost:{}", card.port),
+                theme.fg(ColorRole::Dim),
+            );
         }
         x += broker_cells;
     }

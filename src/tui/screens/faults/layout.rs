@@ -34,10 +34,16 @@ impl FaultsLayout {
         let body = frame.body;
         let ends = u16::try_from(view.nodes().count()).unwrap_or(u16::MAX).saturating_add(1);
         if frame.width < WidthBreakpoint::Medium {
-            let links = Rect { height: (ends + 1).min(body.height.saturating_sub(9).max(3)), ..body };
-            let link = Rect { y: links.bottom(), height: 2.min(body.bottom().saturating_sub(links.bottom())), ..body };
+            let links =
+                Rect { height: (ends + 1).min(body.height.saturating_sub(9).max(3)), ..body };
+            let link = Rect {
+                y: links.bottom(),
+                height: 2.min(body.bottom().saturating_sub(links.bottom())),
+                ..body
+            };
             let rest = body.bottom().saturating_sub(link.bottom());
-            let broker = Rect { y: link.bottom(), height: rest.min((rest / 2).clamp(3, 5)), ..body };
+            let broker =
+                Rect { y: link.bottom(), height: rest.min((rest / 2).clamp(3, 5)), ..body };
             let active = Rect { y: broker.bottom(), height: rest - broker.height, ..body };
             return FaultsLayout { links, link, broker, active, is_wide: false };
         }
@@ -45,11 +51,17 @@ impl FaultsLayout {
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
         // Rows of height three, two or one: the highest that leave room for the link.
-        let tall = |rows: u16, room: u16| (ends * rows + 3 + room <= body.height).then_some(ends * rows + 3);
-        let height =
-            tall(3, LINK_ROWS_SPACIOUS).or(tall(2, LINK_ROWS_SPACIOUS)).or(tall(2, LINK_ROWS)).or(tall(1, LINK_ROWS));
-        let links =
-            Rect { height: height.unwrap_or(body.height.saturating_sub(LINK_ROWS).max(6)).min(body.height), ..left };
+        let tall = |rows: u16, room: u16| {
+            (ends * rows + 3 + room <= body.height).then_some(ends * rows + 3)
+        };
+        let height = tall(3, LINK_ROWS_SPACIOUS)
+            .or(tall(2, LINK_ROWS_SPACIOUS))
+            .or(tall(2, LINK_ROWS))
+            .or(tall(1, LINK_ROWS));
+        let links = Rect {
+            height: height.unwrap_or(body.height.saturating_sub(LINK_ROWS).max(6)).min(body.height),
+            ..left
+        };
         let link = Rect { y: links.bottom(), height: body.height - links.height, ..left };
         let upper = (BROKER_ROWS + u16::from(body.height > BROKER_ROWS + 10))
             .min((body.height * 2 / 3).max(body.height.saturating_sub(8)));
@@ -60,7 +72,8 @@ impl FaultsLayout {
 
     /// The area of the matrix.
     pub(super) fn matrix(self) -> Rect {
-        let area = if self.is_wide { inside(self.links) } else { self.links.inner(Margin::new(1, 0)) };
+        let area =
+            if self.is_wide { inside(self.links) } else { self.links.inner(Margin::new(1, 0)) };
         Rect { height: area.height.saturating_sub(self.is_wide.into()), ..area }
     }
 }

@@ -25,7 +25,12 @@ const FASTEST_BYTES: u64 = 100_000_000;
 /// The width that the drawing of both directions needs.
 const DIRECTIONS_CELLS: u16 = 34;
 
-pub(super) fn draw_link_panel(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels: FaultsLayout) {
+pub(super) fn draw_link_panel(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    panels: FaultsLayout,
+) {
     let Some((from, to)) = selected_endpoints(model) else { return };
     let shown = view.link.as_deref().filter(|link| link.ends == (from, to));
     let name = if from == to {
@@ -34,7 +39,9 @@ pub(super) fn draw_link_panel(pen: &mut Pen<'_>, model: &Model, view: &ClusterVi
         format!("Link {} → {}", endpoint_name(from, false), endpoint_name(to, false))
     };
     let is_editable = from != to && view.host.can.faults && model.faults.pane == FaultsPane::Links;
-    let area = Panel::new(name).with_keys(is_editable.then_some((glyphs::ENTER, "edit"))).draw(pen, panels.link);
+    let area = Panel::new(name)
+        .with_keys(is_editable.then_some((glyphs::ENTER, "edit")))
+        .draw(pen, panels.link);
     match shown {
         Some(link) if !panels.is_wide => draw_summary(pen, link, area),
         Some(link) => draw_fault_sliders(pen, view, link, area),
@@ -43,7 +50,8 @@ pub(super) fn draw_link_panel(pen: &mut Pen<'_>, model: &Model, view: &ClusterVi
 }
 
 fn draw_placeholder(pen: &mut Pen<'_>, is_itself: bool, area: Rect) {
-    let text = if is_itself { "No link: choose another column with h and l." } else { "Not known." };
+    let text =
+        if is_itself { "No link: choose another column with h and l." } else { "Not known." };
     pen.draw_text(
         area.x,
         area.y,
@@ -55,9 +63,12 @@ fn draw_placeholder(pen: &mut Pen<'_>, is_itself: bool, area: Rect) {
 
 /// The faults, each with its value and its position on the scale, in thousandths. Reordering is rare: it has a row only if it is set.
 fn fault_sliders(faults: LinkFaults) -> Vec<(&'static str, String, u64, bool)> {
-    let ms = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    let ms =
+        |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let share = f64::from(faults.loss_per_million) / 10_000.0;
-    let rate = faults.bytes_per_s.map_or("no limit".to_owned(), |rate| ByteRate(ByteSize(rate)).to_string());
+    let rate = faults
+        .bytes_per_s
+        .map_or("no limit".to_owned(), |rate| ByteRate(ByteSize(rate)).to_string());
     let narrow = faults.bytes_per_s.map_or(1_000, |rate| log_scale_position(rate, FASTEST_BYTES));
     let mut sliders = vec![
         (
@@ -72,9 +83,12 @@ fn fault_sliders(faults: LinkFaults) -> Vec<(&'static str, String, u64, bool)> {
             log_scale_position(ms(faults.jitter), SLOWEST_MS),
             { !faults.jitter.is_zero() },
         ),
-        ("Loss", format!("{share} %"), log_scale_position(faults.loss_per_million.into(), 1_000_000), {
-            faults.loss_per_million > 0
-        }),
+        (
+            "Loss",
+            format!("{share} %"),
+            log_scale_position(faults.loss_per_million.into(), 1_000_000),
+            { faults.loss_per_million > 0 },
+        ),
         ("Rate", rate, narrow, faults.bytes_per_s.is_some()),
     ];
     if faults.reordered_per_million > 0 {
@@ -92,7 +106,11 @@ fn log_scale_position(value: u64, most: u64) -> u64 {
 }
 
 /// The states of the traffic: the present one is highlighted.
-fn traffic_state_badges(pen: &Pen<'_>, faults: LinkFaults, held: usize) -> Vec<StyledText<'static>> {
+fn traffic_state_badges(
+    pen: &Pen<'_>,
+    faults: LinkFaults,
+    held: usize,
+) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let chip = |text: String, lit: bool, role: ColorRole| {
         if lit {
@@ -101,7 +119,8 @@ fn traffic_state_badges(pen: &Pen<'_>, faults: LinkFaults, held: usize) -> Vec<S
             styled(format!(" {text} "), theme.fg(ColorRole::Dim))
         }
     };
-    let holds = if faults.is_held { format!("{} holds {held}", glyphs::HALTED) } else { "hold".to_owned() };
+    let holds =
+        if faults.is_held { format!("{} holds {held}", glyphs::HALTED) } else { "hold".to_owned() };
     let cut = if faults.is_cut { format!("{} cut", glyphs::DEAD) } else { "cut".to_owned() };
     vec![
         chip(cut, faults.is_cut, ColorRole::Dead),
@@ -116,7 +135,10 @@ fn draw_summary(pen: &mut Pen<'_>, link: &NetworkLinkView, area: Rect) {
     let mut pieces = traffic_state_badges(pen, link.faults, link.held);
     for (label, value, _, is_set) in fault_sliders(link.faults) {
         if is_set {
-            pieces.push(styled(format!("  {} {value}", label.to_lowercase()), theme.bold(ColorRole::Lag)));
+            pieces.push(styled(
+                format!("  {} {value}", label.to_lowercase()),
+                theme.bold(ColorRole::Lag),
+            ));
         }
     }
     pieces.push(styled(format!("  {}", format_traffic(link)), theme.fg(ColorRole::Dim)));
@@ -141,8 +163,9 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
     pen.draw_styled(x, y, area.right().saturating_sub(x), &pieces);
     y += 1 + u16::from(is_spacious);
     let has_directions = area.width >= LABEL_CELLS + VALUE_CELLS + DIRECTIONS_CELLS + 14;
-    let available =
-        area.width.saturating_sub(LABEL_CELLS + VALUE_CELLS + 2 + if has_directions { DIRECTIONS_CELLS } else { 0 });
+    let available = area.width.saturating_sub(
+        LABEL_CELLS + VALUE_CELLS + 2 + if has_directions { DIRECTIONS_CELLS } else { 0 },
+    );
     let bar = available.clamp(6, 30);
     if has_directions {
         let at = x + bar + 2 + VALUE_CELLS + 1;
@@ -161,7 +184,13 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
         let style = theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Line });
         pen.draw_repeated_glyph(x, y, bar, "─", style);
         let knob = u16::try_from(u64::from(bar - 1) * position / 1_000).unwrap_or(0);
-        pen.draw_text(x + knob, y, 1, glyphs::ALIVE, theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }));
+        pen.draw_text(
+            x + knob,
+            y,
+            1,
+            glyphs::ALIVE,
+            theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }),
+        );
         let style = theme.bold(if is_set { ColorRole::Lag } else { ColorRole::Text });
         pen.draw_text(x + bar + 2, y, VALUE_CELLS, &value, style);
         y += 1;
@@ -171,7 +200,12 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
 }
 
 /// Both directions with their traffic.
-fn draw_traffic_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
+fn draw_traffic_directions(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    link: &NetworkLinkView,
+    area: Rect,
+) {
     let (from, to) = link.ends;
     let back = view.faults.iter().find(|fault| fault.links.contains(&(to, from)));
     let is_back_cut = back.is_some_and(|fault| fault.kind == FaultKind::LinkCut);
@@ -197,13 +231,18 @@ fn draw_traffic_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &Network
     let name = endpoint_name(from, false);
     let other = endpoint_name(to, false);
     let cells = width(&name).max(width(&other)) + 2;
-    for (end, text, x) in [(from, &name, area.x), (to, &other, area.right().saturating_sub(cells))] {
-        let (glyph, role) =
-            if is_dead(end) { (glyphs::DEAD, ColorRole::Dead) } else { (glyphs::ALIVE, ColorRole::Sync) };
+    for (end, text, x) in [(from, &name, area.x), (to, &other, area.right().saturating_sub(cells))]
+    {
+        let (glyph, role) = if is_dead(end) {
+            (glyphs::DEAD, ColorRole::Dead)
+        } else {
+            (glyphs::ALIVE, ColorRole::Sync)
+        };
         let text = format!("{glyph} {text}");
         pen.draw_text(x, area.y, cells, &text, pen.theme.bold(role));
     }
-    let line = Rect { x: area.x + cells + 1, width: area.width.saturating_sub(2 * cells + 2), ..area };
+    let line =
+        Rect { x: area.x + cells + 1, width: area.width.saturating_sub(2 * cells + 2), ..area };
     let is_any_down = is_dead(from) || is_dead(to);
     draw_arrow(pen, line, forward, is_any_down || link.faults.is_blocked(), true);
     draw_arrow(pen, Rect { y: line.y + 2, ..line }, backward, is_any_down || is_back_cut, false);

@@ -55,7 +55,9 @@ impl LinkMatrixLayout {
 
     /// The cell of a link, by row and column.
     fn cell_area(&self, row: usize, column: usize) -> Rect {
-        let step = |index: usize, cells: u16| u16::try_from(index).unwrap_or(u16::MAX).saturating_mul(cells);
+        let step = |index: usize, cells: u16| {
+            u16::try_from(index).unwrap_or(u16::MAX).saturating_mul(cells)
+        };
         Rect {
             x: self.area.x + NAME_CELLS + step(column, self.step),
             y: self.area.y + 1 + step(row, self.rows),
@@ -104,7 +106,10 @@ pub(super) fn draw_link_matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterV
         for (column, to) in grid.to.iter().enumerate() {
             let cell = grid.cell_area(row, column);
             if chosen == Some((*from, *to)) {
-                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, ThemeBackgroundRole::Raised);
+                pen.set_background(
+                    Rect { x: cell.x - 1, width: cell.width + 1, ..cell },
+                    ThemeBackgroundRole::Raised,
+                );
                 for y in cell.y..cell.bottom() {
                     pen.draw_text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
                 }
@@ -124,18 +129,34 @@ fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, Broker
     let mut faults = view.faults.iter().filter(|fault| fault.links.contains(&link));
     let Some(first) = faults.next() else {
         let is_dead = is_down(view, link.0) || is_down(view, link.1);
-        let (text, role) = if is_dead { (glyphs::DEAD, ColorRole::DeadLow) } else { (glyphs::MISSING, ColorRole::Dim) };
+        let (text, role) = if is_dead {
+            (glyphs::DEAD, ColorRole::DeadLow)
+        } else {
+            (glyphs::MISSING, ColorRole::Dim)
+        };
         pen.draw_text(cell.x, cell.y, cell.width, text, theme.fg(role));
         return;
     };
     let (text, role) = fault_label(first);
     // A narrow cell has no room for the space.
     let text = if width(&text) > cell.width { text.replacen(' ', "", 1) } else { text };
-    pen.draw_text(cell.x, cell.y, cell.width, &truncate_middle(&text, cell.width), theme.bold(role));
+    pen.draw_text(
+        cell.x,
+        cell.y,
+        cell.width,
+        &truncate_middle(&text, cell.width),
+        theme.bold(role),
+    );
     if cell.height > 1 {
         let ago = format_duration(view.at_ms.saturating_sub(first.since_ms));
         let second = faults.next().map(|fault| fault_label(fault).0).unwrap_or(ago);
-        pen.draw_text(cell.x, cell.y + 1, cell.width, &truncate_middle(&second, cell.width), theme.fg(ColorRole::Dim));
+        pen.draw_text(
+            cell.x,
+            cell.y + 1,
+            cell.width,
+            &truncate_middle(&second, cell.width),
+            theme.fg(ColorRole::Dim),
+        );
     } else if faults.next().is_some() && width(&text) + 1 < cell.width {
         pen.draw_text(cell.x + cell.width - 1, cell.y, 1, "+", theme.bold(role));
     }
@@ -172,9 +193,10 @@ pub(super) fn endpoint_name(end: BrokerId, is_long: bool) -> String {
 /// The symbol and role of a kind of fault.
 pub(super) fn fault_glyph(kind: FaultGlyphKind) -> (&'static str, ColorRole) {
     match kind {
-        FaultGlyphKind::Down | FaultGlyphKind::Cut | FaultGlyphKind::Disk | FaultGlyphKind::Access => {
-            (glyphs::DEAD, ColorRole::Dead)
-        }
+        FaultGlyphKind::Down
+        | FaultGlyphKind::Cut
+        | FaultGlyphKind::Disk
+        | FaultGlyphKind::Access => (glyphs::DEAD, ColorRole::Dead),
         FaultGlyphKind::Suspended => (glyphs::HALTED, ColorRole::Lag),
         FaultGlyphKind::Slow | FaultGlyphKind::Clock => (glyphs::SLOW, ColorRole::Lag),
         FaultGlyphKind::Loss => (glyphs::LOSSY, ColorRole::Lag),

@@ -157,7 +157,12 @@ fn link_actions(model: &Model) -> Option<Actions> {
     let items = vec![
         MenuItem::command('c', "cut one way", "the way back works", format!("link cut {way}")),
         MenuItem::command('X', "cut both ways", "silence until healed", format!("link cut {both}")),
-        MenuItem::command('t', "delay", "120 ms later, up to 40 more", format!("link delay {way} 120ms --jitter 40ms")),
+        MenuItem::command(
+            't',
+            "delay",
+            "120 ms later, up to 40 more",
+            format!("link delay {way} 120ms --jitter 40ms"),
+        ),
         MenuItem::command('o', "lose", "5 of 100 messages", format!("link lose {way} 5%")),
         MenuItem::command('n', "narrow", "64 KiB a second", format!("link throttle {way} 64KiB/s")),
         MenuItem::command('d', "hold", "kept until released", format!("link hold {way}")),
@@ -173,13 +178,28 @@ fn broker_actions(model: &Model) -> Option<Actions> {
     let mut items = changes::broker_menu_items(&model.view, &card);
     if !card.state.is_dead() {
         items.extend([
-            MenuItem::command('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
+            MenuItem::command(
+                'W',
+                "slow disk",
+                "each write +200 ms",
+                format!("disk slow {id} 200ms"),
+            ),
             MenuItem::command('F', "disk full", "appends fail", format!("disk full {id}")),
-            MenuItem::command('E', "disk fails", "reads and writes fail", format!("disk fail {id}")),
+            MenuItem::command(
+                'E',
+                "disk fails",
+                "reads and writes fail",
+                format!("disk fail {id}"),
+            ),
         ]);
     }
     items.extend([
-        MenuItem::command('C', "corrupt tail", "flips a byte at the end", format!("disk corrupt {id}")),
+        MenuItem::command(
+            'C',
+            "corrupt tail",
+            "flips a byte at the end",
+            format!("disk corrupt {id}"),
+        ),
         MenuItem::command('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
         MenuItem::command('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
     ]);
@@ -187,8 +207,11 @@ fn broker_actions(model: &Model) -> Option<Actions> {
 }
 
 fn fault_actions(model: &Model) -> Option<Actions> {
-    let fault = *fault_list(model, &model.view).selected_row().filter(|_| model.view.host.can.faults)?;
-    let item = |key, text: &str, note: &str, line: &str| MenuItem::command(key, text, note, line.to_owned());
+    let fault =
+        *fault_list(model, &model.view).selected_row().filter(|_| model.view.host.can.faults)?;
+    let item = |key, text: &str, note: &str, line: &str| {
+        MenuItem::command(key, text, note, line.to_owned())
+    };
     let items = vec![
         item('e', "undo this one", &fault.undo, &fault.undo),
         item('u', "undo the last", "whatever was done last", "undo"),
@@ -205,7 +228,8 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         _ if matches!(to, SelectionMove::PageUp | SelectionMove::PageDown) => Vec::new(),
         FaultsPane::Links => move_link_selection(model, to),
         FaultsPane::Broker => {
-            let to_next = matches!(to, SelectionMove::Right | SelectionMove::Down | SelectionMove::Last);
+            let to_next =
+                matches!(to, SelectionMove::Right | SelectionMove::Down | SelectionMove::Last);
             changes::select_adjacent_broker(model, to_next)
         }
     }
@@ -215,8 +239,13 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 fn move_link_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some((from, receiver)) = selected_endpoints(model) else { return Vec::new() };
     let ends = link_endpoints(&model.view);
-    let beside =
-        |end: BrokerId| ends[to.target_index(ends.iter().position(|other| *other == end).unwrap_or(0), ends.len(), 1)];
+    let beside = |end: BrokerId| {
+        ends[to.target_index(
+            ends.iter().position(|other| *other == end).unwrap_or(0),
+            ends.len(),
+            1,
+        )]
+    };
     let (from, receiver) = match to {
         SelectionMove::Left | SelectionMove::Right => (from, beside(receiver)),
         _ => (beside(from), receiver),
@@ -232,8 +261,11 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     if let (Some(broker), Some((from, to))) = (model.cluster.broker, selected_endpoints(model))
         && broker != if from == CLIENTS { to } else { from }
     {
-        let other =
-            if to == broker { link_endpoints(&model.view).into_iter().find(|end| *end != broker) } else { Some(to) };
+        let other = if to == broker {
+            link_endpoints(&model.view).into_iter().find(|end| *end != broker)
+        } else {
+            Some(to)
+        };
         model.faults.from = Some(broker);
         model.faults.to = other;
     }
@@ -251,19 +283,28 @@ fn select_link_broker(model: &mut Model) -> Vec<Cmd> {
 /// The pane of links or of the broker, if a cell is in it.
 fn pane_at(panels: FaultsLayout, at: (u16, u16)) -> Option<FaultsPane> {
     let is_in_links = panels.links.union(panels.link).contains(at.into());
-    is_in_links.then_some(FaultsPane::Links).or(panels.broker.contains(at.into()).then_some(FaultsPane::Broker))
+    is_in_links
+        .then_some(FaultsPane::Links)
+        .or(panels.broker.contains(at.into()).then_some(FaultsPane::Broker))
 }
 
 /// A click selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let panels = FaultsLayout::new(frame, &model.view);
     model.faults.pane = pane_at(panels, click.at)?;
     if click.is_double {
         return Some(open_selected(model));
     }
 
-    let link = LinkMatrixLayout::new(model, &model.view, panels.matrix()).link_at(click.at.0, click.at.1);
-    let Some((from, to)) = link.filter(|_| link != selected_endpoints(model)) else { return Some(Vec::new()) };
+    let link =
+        LinkMatrixLayout::new(model, &model.view, panels.matrix()).link_at(click.at.0, click.at.1);
+    let Some((from, to)) = link.filter(|_| link != selected_endpoints(model)) else {
+        return Some(Vec::new());
+    };
     model.faults.from = Some(from);
     model.faults.to = Some(to);
     Some(select_link_broker(model))
@@ -271,7 +312,9 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
 
 /// The wheel moves the selection of the pane below it.
 pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel) -> Vec<Cmd> {
-    let Some(pane) = pane_at(FaultsLayout::new(frame, &model.view), wheel.at) else { return Vec::new() };
+    let Some(pane) = pane_at(FaultsLayout::new(frame, &model.view), wheel.at) else {
+        return Vec::new();
+    };
     model.faults.pane = pane;
     on_move(model, wheel.to_selection_move())
 }

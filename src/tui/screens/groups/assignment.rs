@@ -55,8 +55,12 @@ impl<'a> Assigned<'a> {
             return Assigned::Partitions(group);
         }
 
-        let mut names: Vec<&str> =
-            group.members.iter().flat_map(|member| &member.tasks).map(|task| split_task_role(task).0).collect();
+        let mut names: Vec<&str> = group
+            .members
+            .iter()
+            .flat_map(|member| &member.tasks)
+            .map(|task| split_task_role(task).0)
+            .collect();
         names.sort_by_cached_key(|name| {
             let (subtopology, partition) = name.rsplit_once('_').unwrap_or((name, ""));
             (subtopology, partition.parse::<i32>().unwrap_or(0))
@@ -75,7 +79,9 @@ impl<'a> Assigned<'a> {
     /// The heading of a column: the name of a task, or the number of a partition.
     fn heading(&self, index: usize) -> Cow<'a, str> {
         match self {
-            Assigned::Partitions(group) => group.partitions[index].name.partition.to_string().into(),
+            Assigned::Partitions(group) => {
+                group.partitions[index].name.partition.to_string().into()
+            }
             Assigned::Tasks(names) => names[index].into(),
         }
     }
@@ -96,14 +102,20 @@ impl<'a> Assigned<'a> {
         let [least, most] = self.headed_widths();
         match (least..=most).rev().find(|cells| self.total_width(*cells) <= available) {
             Some(cells) => MarkGrid { cells, step: cells + 1, shown: self.count() },
-            None if self.count() <= available.into() => MarkGrid { cells: 1, step: 1, shown: self.count() },
-            None => MarkGrid { cells: 1, step: 1, shown: available.saturating_sub(COUNT_CELLS).into() },
+            None if self.count() <= available.into() => {
+                MarkGrid { cells: 1, step: 1, shown: self.count() }
+            }
+            None => {
+                MarkGrid { cells: 1, step: 1, shown: available.saturating_sub(COUNT_CELLS).into() }
+            }
         }
     }
 
     fn mark(&self, member: &GroupMember, index: usize) -> (&'static str, ColorRole) {
         match self {
-            Assigned::Partitions(group) => partition_mark(group, member, &group.partitions[index].name),
+            Assigned::Partitions(group) => {
+                partition_mark(group, member, &group.partitions[index].name)
+            }
             Assigned::Tasks(names) => task_mark(member, names[index]),
         }
     }
@@ -130,9 +142,15 @@ impl<'a> Assigned<'a> {
             }
             return;
         }
-        let all = pluralize(self.count() as u64, if matches!(self, Assigned::Tasks(_)) { "task" } else { "partition" });
-        let text =
-            if grid.shown < self.count() { format!("{} of {all}", format_count(grid.shown as u64)) } else { all };
+        let all = pluralize(
+            self.count() as u64,
+            if matches!(self, Assigned::Tasks(_)) { "task" } else { "partition" },
+        );
+        let text = if grid.shown < self.count() {
+            format!("{} of {all}", format_count(grid.shown as u64))
+        } else {
+            all
+        };
         pen.draw_text(area.x, area.y, area.width, &text, faint);
     }
 }
@@ -164,7 +182,8 @@ pub(super) fn member_list<'a>(
     let screen = &model.groups;
     let assigned = Assigned::of(group);
     let [least, most] = assigned.headed_widths().map(|cells| assigned.total_width(cells));
-    let has_paused = !screen.evicted.is_empty() || group.members.iter().any(|member| is_paused(view, group, member));
+    let has_paused = !screen.evicted.is_empty()
+        || group.members.iter().any(|member| is_paused(view, group, member));
 
     let columns = vec![
         Column::name("MEMBER", move |member: &&GroupMember| {
@@ -180,7 +199,13 @@ pub(super) fn member_list<'a>(
         .priority((!has_paused).into()),
         Column::picture("", (MARKS_CELLS_MIN, most), move |pen, member: &&GroupMember, area| {
             if is_evicted(group, member) {
-                pen.draw_text(area.x, area.y, area.width, "evicted from the group", pen.theme.fg(ColorRole::Lag));
+                pen.draw_text(
+                    area.x,
+                    area.y,
+                    area.width,
+                    "evicted from the group",
+                    pen.theme.fg(ColorRole::Lag),
+                );
             } else {
                 assigned.draw_marks(pen, member, area);
             }
@@ -188,10 +213,13 @@ pub(super) fn member_list<'a>(
         .preferring(least.min(3 * MARKS_CELLS_MIN)),
     ];
 
-    let is_selected_by_client = |member: &GroupMember| screen.members.selected.as_ref() == Some(&member.client);
-    let key =
-        |member: &&GroupMember| Arc::clone(if is_selected_by_client(member) { &member.client } else { &member.id });
-    let empty_text = if group.knows_more_than_state() { "no members" } else { "its members are not known" };
+    let is_selected_by_client =
+        |member: &GroupMember| screen.members.selected.as_ref() == Some(&member.client);
+    let key = |member: &&GroupMember| {
+        Arc::clone(if is_selected_by_client(member) { &member.client } else { &member.id })
+    };
+    let empty_text =
+        if group.knows_more_than_state() { "no members" } else { "its members are not known" };
     List::new(columns, group.members.iter().chain(&screen.evicted))
         .arranged(&screen.members, key)
         .if_empty(empty_text, ColorRole::Dim)
@@ -199,7 +227,12 @@ pub(super) fn member_list<'a>(
 }
 
 /// Draws the list of [`member_list`] with the headings of its marks.
-pub(super) fn draw_members(pen: &mut Pen<'_>, list: List<'_, &GroupMember>, group: &GroupDetail, area: Rect) {
+pub(super) fn draw_members(
+    pen: &mut Pen<'_>,
+    list: List<'_, &GroupMember>,
+    group: &GroupDetail,
+    area: Rect,
+) {
     // Members matter more than the names of their topics.
     let has_topic_row = !has_tasks(group) && area.height >= list.full_height().min(6);
     let headings = list.with_top_margin(has_topic_row.into()).draw(pen, area);
@@ -210,24 +243,36 @@ pub(super) fn draw_members(pen: &mut Pen<'_>, list: List<'_, &GroupMember>, grou
 
 /// The names of the topics, each above its partitions.
 fn draw_topic_names(pen: &mut Pen<'_>, group: &GroupDetail, grid: MarkGrid, row: Rect) {
-    let topics: Vec<_> =
-        group.partitions[..grid.shown].chunk_by(|one, other| one.name.topic == other.name.topic).collect();
-    let names: Vec<Cow<'_, str>> = topics.iter().map(|partitions| Cow::from(&*partitions[0].name.topic)).collect();
+    let topics: Vec<_> = group.partitions[..grid.shown]
+        .chunk_by(|one, other| one.name.topic == other.name.topic)
+        .collect();
+    let names: Vec<Cow<'_, str>> =
+        topics.iter().map(|partitions| Cow::from(&*partitions[0].name.topic)).collect();
 
     let mut x = row.x;
     for (index, partitions) in topics.iter().enumerate() {
         let span = partitions.len() as u16 * grid.step;
         let cells = if index + 1 == topics.len() { row.right() - x } else { span - 1 };
         if cells >= 3 {
-            pen.draw_text(x, row.y, cells, &shorten_names(names.clone(), cells)[index], pen.theme.fg(ColorRole::Faint));
+            pen.draw_text(
+                x,
+                row.y,
+                cells,
+                &shorten_names(names.clone(), cells)[index],
+                pen.theme.fg(ColorRole::Faint),
+            );
         }
         x += span;
     }
 }
 
-fn partition_mark(group: &GroupDetail, member: &GroupMember, name: &PartitionName) -> (&'static str, ColorRole) {
-    let is_paused =
-        !group.reads_during_rebalance && matches!(group.state, GroupState::Preparing | GroupState::Completing);
+fn partition_mark(
+    group: &GroupDetail,
+    member: &GroupMember,
+    name: &PartitionName,
+) -> (&'static str, ColorRole) {
+    let is_paused = !group.reads_during_rebalance
+        && matches!(group.state, GroupState::Preparing | GroupState::Completing);
     if member.revoking.contains(name) {
         (PASSIVE, ColorRole::Lag)
     } else if member.owns.contains(name) {

@@ -2,7 +2,9 @@
 //!
 //! Not here: which headline is shown, and its colour (`headline`).
 
-use crate::headline::sentence::{StatusHeadline, new_headline, plain_span, strong_span, waiting_span};
+use crate::headline::sentence::{
+    StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
+};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_view::{ClusterView, ExplanationSubject, GroupDetail, GroupState, StuckGroup};
 
@@ -23,14 +25,19 @@ pub(crate) fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
     let ago = format_duration(stuck.stalled_ms);
     let behind = pluralize(stuck.behind, "record");
-    let place = if *partitions > 1 { pluralize(*partitions as u64, "partition") } else { partition.to_string() };
+    let place = if *partitions > 1 {
+        pluralize(*partitions as u64, "partition")
+    } else {
+        partition.to_string()
+    };
 
     let short = vec![waiting_span(format!("{name} has committed nothing for {ago}."))];
     let medium = vec![
         waiting_span(format!("{name} has committed nothing in {place} for {ago}. ")),
         plain_span(format!("Its lag is {behind}.")),
     ];
-    let long = [medium.clone(), vec![plain_span(" A member is slow, stuck, or gets none.")]].concat();
+    let long =
+        [medium.clone(), vec![plain_span(" A member is slow, stuck, or gets none.")]].concat();
     new_headline("COMMITS NOTHING", [short, medium, long])
 }
 
@@ -57,7 +64,10 @@ fn preparing_rebalance_headline(view: &ClusterView, group: &GroupDetail) -> Stat
     new_headline(
         "REBALANCING",
         [
-            vec![strong_span(format!("{name} rebalances: ")), waiting_span(format!("{joined} of {all} joined."))],
+            vec![
+                strong_span(format!("{name} rebalances: ")),
+                waiting_span(format!("{joined} of {all} joined.")),
+            ],
             vec![
                 strong_span(format!("{name}: {cause}. ")),
                 waiting_span(format!("{joined} of {all} members {have} joined again.")),
@@ -99,7 +109,10 @@ fn reconciling_headline(group: &GroupDetail) -> StatusHeadline {
     new_headline(
         "REBALANCING",
         [
-            vec![strong_span(format!("{name}: ")), waiting_span(format!("{partitions} on the way."))],
+            vec![
+                strong_span(format!("{name}: ")),
+                waiting_span(format!("{partitions} on the way.")),
+            ],
             vec![
                 strong_span(format!("{name}: {}. ", rebalance_cause(group))),
                 waiting_span(format!("{partitions} {are} on the way.")),

@@ -3,7 +3,8 @@
 use super::GroupsPane::{List, Members, Partitions, Transactions};
 use super::update;
 use crate::key_binding::{
-    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if, pause_hint_binding,
+    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
+    pause_hint_binding,
 };
 use crate::keymap::{CONSUME, NEW_TOPIC, REVERSE, SORT};
 use crate::list::input::filter_focused;
@@ -12,9 +13,13 @@ use crate::model::Model;
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("j k ↓ ↑", "group, member, partition"),
-    key_binding("↵", "open the member, partition", update::open_selected).with_hint(1, "↵", enter_hint),
-    key_binding("Tab", "next pane", |model| update::cycle_pane(model, true))
-        .with_hint(2, "Tab", |model| label_if(update::panes(model).len() > 1, "pane")),
+    key_binding("↵", "open the member, partition", update::open_selected)
+        .with_hint(1, "↵", enter_hint),
+    key_binding("Tab", "next pane", |model| update::cycle_pane(model, true)).with_hint(
+        2,
+        "Tab",
+        |model| label_if(update::panes(model).len() > 1, "pane"),
+    ),
     key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
     key_binding("b", "the record at its offset", update::open_committed_record)
         .with_requirement(KeyBindingRequirement::Cluster)
@@ -30,8 +35,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(4, "p", pause_hint),
-    key_binding("/", "filter", |model| filter_focused(model, &update::GROUPS))
-        .with_hint(5, "/", |model| label_if(update::has_groups(model) && !model.groups.is_member_open, "filter")),
+    key_binding("/", "filter", |model| filter_focused(model, &update::GROUPS)).with_hint(
+        5,
+        "/",
+        |model| label_if(update::has_groups(model) && !model.groups.is_member_open, "filter"),
+    ),
     hint_only_binding("x", 6, |model| label_if(update::has_actions(model), "actions"))
         .with_requirement(KeyBindingRequirement::Cluster),
     key_binding("D", "delete the group", update::delete_group)
@@ -46,7 +54,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
     CONSUME.with_hint(10, "c", |_| "consume").in_menu_if(is_on_group_or_partition),
     NEW_TOPIC,
     pause_hint_binding(11),
-    key_binding("Esc", "", update::go_back).with_hint(3, "Esc", |model| label_if(model.groups.pane != List, "back")),
+    key_binding("Esc", "", update::go_back)
+        .with_hint(3, "Esc", |model| label_if(model.groups.pane != List, "back")),
 ];
 
 fn is_on_group(model: &Model) -> bool {

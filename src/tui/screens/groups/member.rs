@@ -11,7 +11,9 @@ use crate::pen::{Pen, truncate_middle};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_view::Measured;
-use kafkarium_view::{ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, labeled_client_metrics};
+use kafkarium_view::{
+    ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, labeled_client_metrics,
+};
 use ratatui::layout::Rect;
 
 /// How wide the names of fields are.
@@ -38,10 +40,21 @@ pub(super) fn draw_member_details(
         }
         pen.draw_text(x, y, LABEL_CELLS, word, pen.theme.fg(ColorRole::Faint));
         let available = cells.saturating_sub(LABEL_CELLS + 2);
-        pen.draw_text(x + LABEL_CELLS, y, available, &truncate_middle(text, available), pen.theme.fg(*role));
+        pen.draw_text(
+            x + LABEL_CELLS,
+            y,
+            available,
+            &truncate_middle(text, available),
+            pen.theme.fg(*role),
+        );
     }
     let y = area.y + rows;
-    draw_partitions(pen, group, member, Rect { y, height: area.bottom().saturating_sub(y), ..panel });
+    draw_partitions(
+        pen,
+        group,
+        member,
+        Rect { y, height: area.bottom().saturating_sub(y), ..panel },
+    );
 }
 
 /// The known properties of the member, the most interesting first.
@@ -71,24 +84,45 @@ fn member_properties(
         ("doing", word, role),
         ("session", format_session_timeout(view, member), ColorRole::Text),
         ("client", member.client.to_string(), ColorRole::Client),
-        ("host", if member.host.is_empty() { unknown() } else { member.host.to_string() }, ColorRole::Text),
-        ("subscribes", if topics.is_empty() { unknown() } else { topics.join(", ") }, ColorRole::Text),
+        (
+            "host",
+            if member.host.is_empty() { unknown() } else { member.host.to_string() },
+            ColorRole::Text,
+        ),
+        (
+            "subscribes",
+            if topics.is_empty() { unknown() } else { topics.join(", ") },
+            ColorRole::Text,
+        ),
         ("member id", member.id.to_string(), ColorRole::Dim),
-        ("instance", member.instance.as_deref().map_or_else(unknown, str::to_owned), ColorRole::Text),
+        (
+            "instance",
+            member.instance.as_deref().map_or_else(unknown, str::to_owned),
+            ColorRole::Text,
+        ),
         ("protocol", format!("{protocol}, {assignor}"), ColorRole::Text),
     ];
     fields.push(match (member.epoch, group.target_epoch) {
         (Some(epoch), target) => {
             let target = target.map_or_else(String::new, |target| format!(", target {target}"));
-            ("epoch", format!("{epoch} of the group's {}{target}", group.generation), ColorRole::Text)
+            (
+                "epoch",
+                format!("{epoch} of the group's {}{target}", group.generation),
+                ColorRole::Text,
+            )
         }
         (None, _) => ("generation", group.generation.to_string(), ColorRole::Text),
     });
     if group.is_streams {
-        let tasks = if member.tasks.is_empty() { "none".to_owned() } else { member.tasks.join(", ") };
+        let tasks =
+            if member.tasks.is_empty() { "none".to_owned() } else { member.tasks.join(", ") };
         fields.push(("tasks", tasks, ColorRole::Text));
     }
-    fields.push(("rebalance", format!("may take {}", format_duration(member.rebalance_timeout_ms)), ColorRole::Text));
+    fields.push((
+        "rebalance",
+        format!("may take {}", format_duration(member.rebalance_timeout_ms)),
+        ColorRole::Text,
+    ));
     if member.throttle_ms > 0 {
         let is_concealed = view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
         let reason = if is_concealed { "" } else { ": it has used up a quota" };
@@ -96,7 +130,9 @@ fn member_properties(
         fields.push(("throttled", text, ColorRole::Lag));
     }
     fields.extend(
-        labeled_client_metrics(&member.measured).into_iter().map(|(name, value)| (name, value, ColorRole::Text)),
+        labeled_client_metrics(&member.measured)
+            .into_iter()
+            .map(|(name, value)| (name, value, ColorRole::Text)),
     );
     fields
 }
@@ -109,19 +145,31 @@ fn format_session_timeout(view: &ClusterView, member: &GroupMember) -> String {
     };
     let silent_ms = view.at_ms.saturating_sub(seen_ms);
     let left_ms = member.session_timeout_ms.saturating_sub(silent_ms);
-    format!("{timeout}, seen {} ago, expires in {}", format_duration(silent_ms), format_duration(left_ms))
+    format!(
+        "{timeout}, seen {} ago, expires in {}",
+        format_duration(silent_ms),
+        format_duration(left_ms)
+    )
 }
 
 /// Its partitions with offsets and lag; those that it will give back or get have a word.
 fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember, area: Rect) {
     let owns = |partition: &&GroupPartitionView| member.owns.contains(&partition.name);
     let lag = Measured::sum(group.partitions.iter().filter(owns).map(GroupPartitionView::lag));
-    let title = format!("Reads {}, lag {}", pluralize(member.owns.len() as u64, "partition"), lag.format(format_count));
+    let title = format!(
+        "Reads {}, lag {}",
+        pluralize(member.owns.len() as u64, "partition"),
+        lag.format(format_count)
+    );
 
     let mut columns = offset_columns();
     columns.push(Column::word("", |partition: &&GroupPartitionView| match partition.follower {
-        _ if member.revoking.contains(&partition.name) => Cell::new("gives it back", ColorRole::Lag),
-        _ if member.pending_assignment.contains(&partition.name) => Cell::new("will read it", ColorRole::Lag),
+        _ if member.revoking.contains(&partition.name) => {
+            Cell::new("gives it back", ColorRole::Lag)
+        }
+        _ if member.pending_assignment.contains(&partition.name) => {
+            Cell::new("will read it", ColorRole::Lag)
+        }
         Some(follower) => Cell::new(format!("from broker {follower}, in its rack"), ColorRole::Dim),
         None => Cell::new("", ColorRole::Dim),
     }));
@@ -154,7 +202,11 @@ pub(super) fn member_activity(
         return (glyphs::STARTING, ColorRole::Lag, format!("silent for {ago}"));
     }
     if member.throttle_ms > 0 && group.state == GroupState::Stable {
-        return (glyphs::SLOW, ColorRole::Lag, format!("throttled {}", format_duration(member.throttle_ms)));
+        return (
+            glyphs::SLOW,
+            ColorRole::Lag,
+            format!("throttled {}", format_duration(member.throttle_ms)),
+        );
     }
     match group.state {
         GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "has not joined".to_owned()),

@@ -28,13 +28,20 @@ pub(super) fn lag_role(lag: Measured) -> ColorRole {
 }
 
 /// The partitions of a group, as the user has filtered and sorted them.
-pub(super) fn partition_list<'a>(model: &'a Model, group: &'a GroupDetail) -> List<'a, &'a GroupPartitionView> {
-    let columns = if group.is_share_group() { share_group::columns(group) } else { lag_columns(group) };
-    List::new(columns, &group.partitions).arranged(&model.groups.partitions, |partition| partition.name.clone())
+pub(super) fn partition_list<'a>(
+    model: &'a Model,
+    group: &'a GroupDetail,
+) -> List<'a, &'a GroupPartitionView> {
+    let columns =
+        if group.is_share_group() { share_group::columns(group) } else { lag_columns(group) };
+    List::new(columns, &group.partitions)
+        .arranged(&model.groups.partitions, |partition| partition.name.clone())
 }
 
 pub(super) fn name_column<'a>() -> PartitionColumn<'a> {
-    Column::name("PARTITION", |partition: &&GroupPartitionView| Cell::new(partition.name.to_string(), ColorRole::Text))
+    Column::name("PARTITION", |partition: &&GroupPartitionView| {
+        Cell::new(partition.name.to_string(), ColorRole::Text)
+    })
 }
 
 pub(super) fn lag_column<'a>() -> PartitionColumn<'a> {
@@ -75,14 +82,23 @@ fn lag_columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
 
     // If one member reads from a follower, the column shows the replica of every member.
     if group.partitions.iter().any(|partition| partition.follower.is_some()) {
-        columns.push(Column::word("REPLICA", |partition: &&GroupPartitionView| replica_cell(partition)).priority(3));
+        columns.push(
+            Column::word("REPLICA", |partition: &&GroupPartitionView| replica_cell(partition))
+                .priority(3),
+        );
     }
 
     let draw_bar = |pen: &mut Pen<'_>, partition: &&GroupPartitionView, area: Rect| {
         let Some(lag) = partition.lag().value() else { return };
         let cells = lag_bar::length(lag, area.width);
         pen.draw_repeated_glyph(area.x, area.y, area.width, "─", pen.theme.fg(ColorRole::Line));
-        pen.draw_repeated_glyph(area.x, area.y, cells, glyphs::LAG, pen.theme.fg(lag_role(partition.lag()).dimmed()));
+        pen.draw_repeated_glyph(
+            area.x,
+            area.y,
+            cells,
+            glyphs::LAG,
+            pen.theme.fg(lag_role(partition.lag()).dimmed()),
+        );
     };
     columns.push(Column::picture("", (8, 40), draw_bar).priority(6));
     columns
@@ -111,5 +127,9 @@ fn replica_cell(partition: &GroupPartitionView) -> Cell<'static> {
 
 /// The lag in time.
 fn format_time_lag(partition: &GroupPartitionView) -> String {
-    if partition.lag() == Measured::Current(0) { "0 s".to_owned() } else { format_record_age(partition.age_ms) }
+    if partition.lag() == Measured::Current(0) {
+        "0 s".to_owned()
+    } else {
+        format_record_age(partition.age_ms)
+    }
 }

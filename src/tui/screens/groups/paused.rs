@@ -8,7 +8,10 @@ use kafkarium_view::{ClusterView, FaultKind, GroupDetail, GroupMember};
 use std::sync::Arc;
 
 /// The paused consumers of one group, or of all, the newest first.
-pub(crate) fn paused_consumers<'a>(view: &'a ClusterView, group: Option<&'a str>) -> impl Iterator<Item = &'a str> {
+pub(crate) fn paused_consumers<'a>(
+    view: &'a ClusterView,
+    group: Option<&'a str>,
+) -> impl Iterator<Item = &'a str> {
     view.faults
         .iter()
         .filter(|fault| fault.kind == FaultKind::ConsumerPaused)
@@ -31,7 +34,8 @@ pub(super) fn update_rows(screen: &mut GroupsScreen, view: &ClusterView, group: 
     let rows = paused_consumers(view, Some(&group.name)).map(new_row);
     screen.evicted = rows.filter(|row| is_evicted(group, row)).collect();
     screen.evicted.sort_by(|one, other| one.client.cmp(&other.client));
-    let selected = group.members.iter().find(|member| Some(&member.id) == screen.members.selected.as_ref());
+    let selected =
+        group.members.iter().find(|member| Some(&member.id) == screen.members.selected.as_ref());
     if let Some(member) = selected.filter(|member| is_paused(view, group, member))
         && group.members.iter().filter(|other| other.client == member.client).count() == 1
     {

@@ -5,34 +5,49 @@ use crate::list::{Cell, Column, List};
 use crate::numbers::{format_duration, pluralize};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
-use kafkarium_view::{ClusterView, GroupDetail, GroupRebalance, GroupState, RebalanceOutcome, shorten_member_ids};
+use kafkarium_view::{
+    ClusterView, GroupDetail, GroupRebalance, GroupState, RebalanceOutcome, shorten_member_ids,
+};
 
 /// The rebalances, each as its index.
 pub(super) fn rebalance_list<'a>(view: &'a ClusterView, group: &'a GroupDetail) -> List<'a, usize> {
     let is_now = move |at: usize| {
-        let is_settled = matches!(group.state, GroupState::Stable | GroupState::Empty | GroupState::NoCoordinator);
+        let is_settled = matches!(
+            group.state,
+            GroupState::Stable | GroupState::Empty | GroupState::NoCoordinator
+        );
         at == 0 && group.rebalances[at].effect.is_none() && !is_settled
     };
     let role = move |at: usize| if is_now(at) { ColorRole::Lag } else { ColorRole::Text };
-    let outcome = move |at: usize| describe_rebalance(view, group, &group.rebalances[at], is_now(at));
+    let outcome =
+        move |at: usize| describe_rebalance(view, group, &group.rebalances[at], is_now(at));
 
     let columns = vec![
         Column::word("WHEN", move |at: &usize| {
             if is_now(*at) {
-                return Cell::new("now", ColorRole::Text).with_glyph(glyphs::STARTING, ColorRole::Lag);
+                return Cell::new("now", ColorRole::Text)
+                    .with_glyph(glyphs::STARTING, ColorRole::Lag);
             }
             let age = format_duration(view.at_ms.saturating_sub(group.rebalances[*at].at_ms));
-            Cell::new(format!("{age} ago"), ColorRole::Text).with_glyph(glyphs::ALIVE, ColorRole::Sync)
+            Cell::new(format!("{age} ago"), ColorRole::Text)
+                .with_glyph(glyphs::ALIVE, ColorRole::Sync)
         })
         .at_least(14),
         Column::number("GENERATION", move |at: &usize| {
-            Cell::number(generation_after_rebalance(group, *at), |generation| generation.to_string(), ColorRole::Dim)
+            Cell::number(
+                generation_after_rebalance(group, *at),
+                |generation| generation.to_string(),
+                ColorRole::Dim,
+            )
         })
         .priority(1),
-        Column::text("WHY", 20, move |at: &usize| Cell::new(format_cause(group, &group.rebalances[*at]), role(*at)))
-            .preferring(44),
+        Column::text("WHY", 20, move |at: &usize| {
+            Cell::new(format_cause(group, &group.rebalances[*at]), role(*at))
+        })
+        .preferring(44),
         Column::word("MEMBERS", move |at: &usize| Cell::new(outcome(*at).0, role(*at))).priority(3),
-        Column::word("EFFECT", move |at: &usize| Cell::new(outcome(*at).1, ColorRole::Dim)).priority(2),
+        Column::word("EFFECT", move |at: &usize| Cell::new(outcome(*at).1, ColorRole::Dim))
+            .priority(2),
     ];
     List::new(columns, 0..group.rebalances.len())
         .titled(Panel::new("Rebalances").with_note("newest first"))
@@ -42,14 +57,19 @@ pub(super) fn rebalance_list<'a>(view: &'a ClusterView, group: &'a GroupDetail) 
 /// The cause, in which present members have their short names.
 fn format_cause(group: &GroupDetail, rebalance: &GroupRebalance) -> String {
     let members = group.members.iter().filter(|member| !member.id.is_empty());
-    let cause = members.fold(rebalance.cause.clone(), |cause, member| cause.replace(&*member.id, &member.label()));
+    let cause = members
+        .fold(rebalance.cause.clone(), |cause, member| cause.replace(&*member.id, &member.label()));
     shorten_member_ids(&cause).to_string()
 }
 
 /// The generation after a rebalance; none if it is in progress, if another one interrupted it, or if only the coordinator has moved.
 fn generation_after_rebalance(group: &GroupDetail, at: usize) -> Option<i32> {
     let ended = group.rebalances[at].generation?;
-    let next = group.rebalances[..at].iter().rev().find_map(|later| later.generation).unwrap_or(group.generation);
+    let next = group.rebalances[..at]
+        .iter()
+        .rev()
+        .find_map(|later| later.generation)
+        .unwrap_or(group.generation);
     (next > ended).then_some(ended + 1)
 }
 
@@ -71,13 +91,18 @@ fn describe_rebalance(
             (count(members), took.unwrap_or_default() + &moved)
         }
         None if is_now => {
-            let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
+            let joined =
+                group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
             let members = match group.state {
                 GroupState::Preparing => format!("{joined} of {} joined", group.members.len()),
                 _ => count(group.members.len()),
             };
-            let how = if group.reads_during_rebalance { "in progress for" } else { "reading paused for" };
-            (members, format!("{how} {}", format_duration(view.at_ms.saturating_sub(rebalance.at_ms))))
+            let how =
+                if group.reads_during_rebalance { "in progress for" } else { "reading paused for" };
+            (
+                members,
+                format!("{how} {}", format_duration(view.at_ms.saturating_sub(rebalance.at_ms))),
+            )
         }
         None => (String::new(), "interrupted by the next one".to_owned()),
     }

@@ -19,7 +19,9 @@ use crate::pen::{Pen, StyledText, styled};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
-use kafkarium_view::{ClusterView, GroupDetail, GroupPartitionView, PartitionName, SharePartitionView};
+use kafkarium_view::{
+    ClusterView, GroupDetail, GroupPartitionView, PartitionName, SharePartitionView,
+};
 use ratatui::layout::Rect;
 
 /// The states, in the order of the columns.
@@ -63,7 +65,8 @@ pub(super) fn legend(pen: &Pen<'_>) -> Vec<StyledText<'static>> {
             styled(format!("{}  ", state_name(*state)), pen.theme.fg(ColorRole::Dim)),
         ]
     };
-    let digits = [styled("2 ", pen.theme.fg(ColorRole::Lag)), styled("tries", pen.theme.fg(ColorRole::Dim))];
+    let digits =
+        [styled("2 ", pen.theme.fg(ColorRole::Lag)), styled("tries", pen.theme.fg(ColorRole::Dim))];
     STATES.iter().flat_map(explained).chain(digits).collect()
 }
 
@@ -82,12 +85,17 @@ pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
     vec![
         name_column().sortable(),
         Column::number("START", |partition: &&GroupPartitionView| {
-            let start = share_of(group, &partition.name).map(|share| share.start).or(partition.committed);
+            let start =
+                share_of(group, &partition.name).map(|share| share.start).or(partition.committed);
             Cell::number(start, format_offset, ColorRole::Text)
         })
         .priority(4),
         Column::number("END", |partition: &&GroupPartitionView| {
-            Cell::number(share_of(group, &partition.name).map(|share| share.end), format_offset, ColorRole::Text)
+            Cell::number(
+                share_of(group, &partition.name).map(|share| share.end),
+                format_offset,
+                ColorRole::Text,
+            )
         })
         .priority(6),
         lag_column().sortable(),
@@ -102,9 +110,15 @@ pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
             });
             Cell::new(most.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Text)
         }),
-        Column::picture("RECORDS", (STRIP_MIN, STRIP_MAX), |pen, partition: &&GroupPartitionView, area| {
-            share_of(group, &partition.name).into_iter().for_each(|share| draw_strip(pen, share, area));
-        })
+        Column::picture(
+            "RECORDS",
+            (STRIP_MIN, STRIP_MAX),
+            |pen, partition: &&GroupPartitionView, area| {
+                share_of(group, &partition.name)
+                    .into_iter()
+                    .for_each(|share| draw_strip(pen, share, area));
+            },
+        )
         .preferring(STRIP_MIN)
         .priority(1),
     ]
@@ -114,7 +128,8 @@ fn draw_strip(pen: &mut Pen<'_>, share: &SharePartitionView, area: Rect) {
     for (x, (state, deliveries)) in (area.x..).zip(state_strip_cells(share, area.width)) {
         let (glyph, role) = state_glyph(state);
         let is_again = deliveries > 1 && state != ShareRecordState::Acknowledged;
-        let role = if is_again && state == ShareRecordState::Available { ColorRole::Lag } else { role };
+        let role =
+            if is_again && state == ShareRecordState::Available { ColorRole::Lag } else { role };
         let again = if deliveries > 9 { "+".to_owned() } else { deliveries.to_string() };
         pen.draw_text(x, area.y, 1, if is_again { &again } else { glyph }, pen.theme.fg(role));
     }
@@ -132,7 +147,11 @@ fn in_flight_ranges(share: &SharePartitionView) -> impl Iterator<Item = &ShareRe
 
 /// The number of deliveries, with the limit. Recordings of earlier versions have no limit.
 fn format_delivery_count(deliveries: i16, range: &SharePartitionView) -> String {
-    if range.delivery_limit > 0 { format!("{deliveries} of {}", range.delivery_limit) } else { deliveries.to_string() }
+    if range.delivery_limit > 0 {
+        format!("{deliveries} of {}", range.delivery_limit)
+    } else {
+        deliveries.to_string()
+    }
 }
 
 /// The records of a partition that members have, or that were delivered before; `None` if there are none.
@@ -141,11 +160,15 @@ pub(super) fn delivered_list<'a>(
     group: &'a GroupDetail,
     partition: &PartitionName,
 ) -> Option<List<'a, &'a ShareRecordRange>> {
-    let share = share_of(group, partition).filter(|share| in_flight_ranges(share).next().is_some())?;
+    let share =
+        share_of(group, partition).filter(|share| in_flight_ranges(share).next().is_some())?;
     let columns = vec![
         Column::word("OFFSETS", |range: &&ShareRecordRange| {
-            let last =
-                if range.first == range.last { String::new() } else { format!(" – {}", format_offset(range.last)) };
+            let last = if range.first == range.last {
+                String::new()
+            } else {
+                format!(" – {}", format_offset(range.last))
+            };
             Cell::new(format_offset(range.first) + &last, ColorRole::Text)
         }),
         Column::word("STATE", |range: &&ShareRecordRange| {
@@ -157,15 +180,23 @@ pub(super) fn delivered_list<'a>(
         Column::name("MEMBER", |range: &&ShareRecordRange| {
             let Some(id) = &range.member else { return Cell::new(UNKNOWN, ColorRole::Dim) };
             let known = group.members.iter().find(|member| member.id == *id);
-            Cell::new(known.map_or_else(|| id.to_string(), |member| member.label()), ColorRole::Client)
+            Cell::new(
+                known.map_or_else(|| id.to_string(), |member| member.label()),
+                ColorRole::Client,
+            )
         }),
         Column::number("LOCK", |range: &&ShareRecordRange| {
-            let left = range.until.map(|until| format_duration(until.as_millis().saturating_sub(view.at_ms)));
+            let left = range
+                .until
+                .map(|until| format_duration(until.as_millis().saturating_sub(view.at_ms)));
             Cell::new(left.unwrap_or_default(), ColorRole::Text)
         })
         .at_least(6),
     ];
-    Some(List::new(columns, in_flight_ranges(share)).titled(Panel::new(format!("Delivered records of {partition}"))))
+    Some(
+        List::new(columns, in_flight_ranges(share))
+            .titled(Panel::new(format!("Delivered records of {partition}"))),
+    )
 }
 
 /// The most common state in each cell, and the most deliveries of a record in this state.
@@ -173,16 +204,24 @@ fn state_strip_cells(share: &SharePartitionView, width: u16) -> Vec<(ShareRecord
     let length = u64::try_from(share.end - share.start).unwrap_or(0);
     let cells = length.min(u64::from(width));
     let bound = |cell: u64| {
-        share.start + i64::try_from(u128::from(cell) * u128::from(length) / u128::from(cells.max(1))).unwrap_or(0)
+        share.start
+            + i64::try_from(u128::from(cell) * u128::from(length) / u128::from(cells.max(1)))
+                .unwrap_or(0)
     };
     let most = |cell: u64| {
         let from = bound(cell);
         let to = bound(cell + 1);
-        let overlap = |range: &ShareRecordRange| (to.min(range.last + 1) - from.max(range.first)).max(0);
-        let of_state = |state| share.ranges.iter().filter(move |range| range.state == state && overlap(range) > 0);
+        let overlap =
+            |range: &ShareRecordRange| (to.min(range.last + 1) - from.max(range.first)).max(0);
+        let of_state = |state| {
+            share.ranges.iter().filter(move |range| range.state == state && overlap(range) > 0)
+        };
         let within = |state: ShareRecordState| of_state(state).map(overlap).sum::<i64>();
         // Of equally common states the later one.
-        let state = STATES.into_iter().max_by_key(|state| within(*state)).unwrap_or(ShareRecordState::Available);
+        let state = STATES
+            .into_iter()
+            .max_by_key(|state| within(*state))
+            .unwrap_or(ShareRecordState::Available);
         (state, of_state(state).map(|range| range.deliveries).max().unwrap_or(0))
     };
     (0..cells).map(most).collect()
@@ -218,12 +257,24 @@ mod tests {
             delivery_limit: 5,
             ranges,
         };
-        assert_eq!(state_strip_cells(&one, 4), [(Acquired, 1), (Acknowledged, 1), (Available, 0), (Available, 0)]);
+        assert_eq!(
+            state_strip_cells(&one, 4),
+            [(Acquired, 1), (Acknowledged, 1), (Available, 0), (Available, 0)]
+        );
         assert_eq!(
             state_strip_cells(&one, 99)[..10],
-            [[(Acquired, 1); 5].as_slice(), &[(Acknowledged, 1); 2], &[(Archived, 5)], &[(Available, 2); 2]].concat()
+            [
+                [(Acquired, 1); 5].as_slice(),
+                &[(Acknowledged, 1); 2],
+                &[(Archived, 5)],
+                &[(Available, 2); 2]
+            ]
+            .concat()
         );
         assert_eq!(in_flight_ranges(&one).count(), 3);
-        assert!(state_strip_cells(&SharePartitionView { start: 20, ranges: Vec::new(), ..one }, 9).is_empty());
+        assert!(
+            state_strip_cells(&SharePartitionView { start: 20, ranges: Vec::new(), ..one }, 9)
+                .is_empty()
+        );
     }
 }

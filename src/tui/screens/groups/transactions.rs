@@ -9,7 +9,10 @@ use kafkarium_view::{GroupsScreenData, TransactionRow};
 use std::sync::Arc;
 
 /// The transactional ids. The view has all of them only while they have the focus.
-pub(super) fn transaction_list<'a>(model: &'a Model, groups: &'a GroupsScreenData) -> List<'a, &'a TransactionRow> {
+pub(super) fn transaction_list<'a>(
+    model: &'a Model,
+    groups: &'a GroupsScreenData,
+) -> List<'a, &'a TransactionRow> {
     let columns = vec![
         Column::name("TRANSACTIONAL ID", |row: &&'a TransactionRow| {
             let (glyph, role, _) = transaction_state(row);
@@ -42,7 +45,11 @@ fn transaction_state(row: &TransactionRow) -> (&'static str, ColorRole, String) 
         Some(open) if open.for_ms < 1_000 => (glyphs::ALIVE, ColorRole::Sync, "open".to_owned()),
         Some(open) => {
             // A transaction that is open for half of its timeout delays consumers with read_committed.
-            let role = if open.for_ms.saturating_mul(2) >= open.timeout_ms { ColorRole::Lag } else { ColorRole::Sync };
+            let role = if open.for_ms.saturating_mul(2) >= open.timeout_ms {
+                ColorRole::Lag
+            } else {
+                ColorRole::Sync
+            };
             (glyphs::ALIVE, role, format!("open {}", format_duration(open.for_ms)))
         }
     }

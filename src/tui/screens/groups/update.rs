@@ -19,7 +19,8 @@ use crate::update::actions::{dismiss_notices, open_form, show_refusal, show_toas
 use crate::update::changes;
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, quote_word};
 use kafkarium_view::{
-    GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, TailStart, TopicTailRequest, TransactionRow,
+    GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, TailStart, TopicTailRequest,
+    TransactionRow,
 };
 use std::sync::Arc;
 
@@ -38,8 +39,8 @@ pub(super) static GROUPS: ListSpec = ListSpec {
 pub(super) static MEMBERS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.groups.members),
     select: |model, index| {
-        let ids =
-            selected_group(model).map(|group| member_list(model, &model.view, group).keys(|it| Arc::clone(&it.id)));
+        let ids = selected_group(model)
+            .map(|group| member_list(model, &model.view, group).keys(|it| Arc::clone(&it.id)));
         model.groups.members.select_among(ids.unwrap_or_default(), index);
         model.groups.pane = GroupsPane::Members;
         Vec::new()
@@ -49,7 +50,8 @@ pub(super) static MEMBERS: ListSpec = ListSpec {
 pub(super) static PARTITIONS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.groups.partitions),
     select: |model, index| {
-        let names = selected_group(model).map(|group| partition_list(model, group).keys(|it| it.name.clone()));
+        let names = selected_group(model)
+            .map(|group| partition_list(model, group).keys(|it| it.name.clone()));
         model.groups.partitions.select_among(names.unwrap_or_default(), index);
         model.groups.pane = GroupsPane::Partitions;
         Vec::new()
@@ -59,8 +61,11 @@ pub(super) static PARTITIONS: ListSpec = ListSpec {
 pub(super) static TRANSACTIONS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.groups.transactions),
     select: |model, index| {
-        let ids =
-            model.view.groups.as_ref().map(|groups| transaction_list(model, groups).keys(|it| Arc::clone(&it.id)));
+        let ids = model
+            .view
+            .groups
+            .as_ref()
+            .map(|groups| transaction_list(model, groups).keys(|it| Arc::clone(&it.id)));
         model.groups.transactions.select_among(ids.unwrap_or_default(), index);
         model.groups.pane = GroupsPane::Transactions;
         Vec::new()
@@ -118,7 +123,9 @@ pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
     let Some(group) = selected_group(model) else { return Vec::new() };
     let topics = topics_of_group(model, group);
     let target = match selected_partition(model) {
-        Some(partition) if model.groups.pane == GroupsPane::Partitions && !group.is_share_group() => {
+        Some(partition)
+            if model.groups.pane == GroupsPane::Partitions && !group.is_share_group() =>
+        {
             partition.name.to_string()
         }
         _ => topics.first().map(ToString::to_string).unwrap_or_default(),
@@ -162,12 +169,19 @@ pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
     let Some(group) = selected_group(model) else { return Vec::new() };
     let name = Arc::clone(&group.name);
     let topics = topics_of_group(model, group);
-    let Some(first) = topics.first() else { return show_refusal(model, &format!("{name} has read no topic yet.")) };
+    let Some(first) = topics.first() else {
+        return show_refusal(model, &format!("{name} has read no topic yet."));
+    };
     model.topics.list.filter.clear();
     model.topics.list.select_item(Arc::clone(first));
     model.screen = Screen::Topics;
     if topics.len() > 1 {
-        show_toast(model, HeadlineSeverity::Notice, format!("{name} reads {}.", topics.join(", ")), String::new());
+        show_toast(
+            model,
+            HeadlineSeverity::Notice,
+            format!("{name} reads {}.", topics.join(", ")),
+            String::new(),
+        );
     }
     model.records.take().map(|_| Cmd::CloseTail).into_iter().collect()
 }
@@ -196,7 +210,9 @@ pub(super) fn has_actions(model: &Model) -> bool {
 /// The commands on the selected group, member or transaction.
 pub(super) fn actions(model: &Model) -> Actions {
     let actions = match model.groups.pane {
-        GroupsPane::Members => selected_member(model).map(|member| changes::consumer_actions(&member.client)),
+        GroupsPane::Members => {
+            selected_member(model).map(|member| changes::consumer_actions(&member.client))
+        }
         GroupsPane::Transactions => selected_transaction(model).map(|transaction| Actions {
             title: format!("Transaction {}", transaction.id),
             items: vec![
@@ -206,14 +222,29 @@ pub(super) fn actions(model: &Model) -> Actions {
                     "its state and partitions",
                     transaction_command("describe", transaction),
                 ),
-                MenuItem::command('A', "abort", "its producer is fenced", transaction_command("abort", transaction)),
+                MenuItem::command(
+                    'A',
+                    "abort",
+                    "its producer is fenced",
+                    transaction_command("abort", transaction),
+                ),
             ],
         }),
         GroupsPane::List | GroupsPane::Partitions => selected_group(model).map(|group| Actions {
             title: format!("Group {}", group.name),
             items: vec![
-                MenuItem::command('i', "describe", "members, offsets and lag", describe_command(group)),
-                MenuItem::command('D', "delete", "with its committed offsets", delete_command(group)),
+                MenuItem::command(
+                    'i',
+                    "describe",
+                    "members, offsets and lag",
+                    describe_command(group),
+                ),
+                MenuItem::command(
+                    'D',
+                    "delete",
+                    "with its committed offsets",
+                    delete_command(group),
+                ),
             ],
         }),
     };
@@ -223,9 +254,12 @@ pub(super) fn actions(model: &Model) -> Actions {
 /// The panes that have something to select. The details of a member replace the partitions.
 pub(super) fn panes(model: &Model) -> Vec<GroupsPane> {
     let group = selected_group(model);
-    let has_members = group.is_some_and(|group| !group.members.is_empty() || !model.groups.evicted.is_empty());
-    let has_partitions = !model.groups.is_member_open && group.is_some_and(|group| !group.partitions.is_empty());
-    let has_transactions = model.view.groups.as_ref().is_some_and(|groups| groups.transactional_ids > 0);
+    let has_members =
+        group.is_some_and(|group| !group.members.is_empty() || !model.groups.evicted.is_empty());
+    let has_partitions =
+        !model.groups.is_member_open && group.is_some_and(|group| !group.partitions.is_empty());
+    let has_transactions =
+        model.view.groups.as_ref().is_some_and(|groups| groups.transactional_ids > 0);
 
     let mut panes = vec![GroupsPane::List];
     panes.extend(has_members.then_some(GroupsPane::Members));
@@ -279,13 +313,16 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         }
         GroupsPane::Members => model.groups.is_member_open = !model.groups.is_member_open,
         GroupsPane::Partitions => {
-            if let Some((name, offset)) = selected_partition(model).map(|it| (it.name.clone(), it.committed)) {
+            if let Some((name, offset)) =
+                selected_partition(model).map(|it| (it.name.clone(), it.committed))
+            {
                 partition::open_at_offset(model, Some(name), offset);
             }
         }
         GroupsPane::Transactions => {
             return Vec::from_iter(
-                selected_transaction(model).map(|it| Cmd::Submit(transaction_command("describe", it))),
+                selected_transaction(model)
+                    .map(|it| Cmd::Submit(transaction_command("describe", it))),
             );
         }
     }
@@ -297,7 +334,8 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
     let group = selected_group(model)?;
     if model.groups.pane == GroupsPane::Members {
-        return selected_member(model).map(|member| (&*member.client, paused::is_paused(&model.view, group, member)));
+        return selected_member(model)
+            .map(|member| (&*member.client, paused::is_paused(&model.view, group, member)));
     }
     let newest = |group| paused::paused_consumers(&model.view, group).next();
     newest(Some(&*group.name)).or_else(|| newest(None)).map(|name| (name, true))
@@ -307,7 +345,13 @@ pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
 pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
     let Some((name, is_paused)) = pause_target(model) else { return Vec::new() };
     let name = name.to_owned();
-    if model.view.lesson.as_ref().and_then(|lesson| lesson.incident).is_some_and(|phase| phase.conceals_cause()) {
+    if model
+        .view
+        .lesson
+        .as_ref()
+        .and_then(|lesson| lesson.incident)
+        .is_some_and(|phase| phase.conceals_cause())
+    {
         // The view of an incident has no faults, so the user has to choose.
         return changes::open_menu(model, changes::consumer_actions(&name));
     }
@@ -317,7 +361,12 @@ pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
     if is_paused {
         return vec![Cmd::Submit(Command::Consume(ConsumeCommand::Resume { name }).to_string())];
     }
-    changes::preview_or_run(model, "p", Command::Consume(ConsumeCommand::Pause { name }).to_string(), true)
+    changes::preview_or_run(
+        model,
+        "p",
+        Command::Consume(ConsumeCommand::Pause { name }).to_string(),
+        true,
+    )
 }
 
 /// Stores the id of the member that the screen shows as selected, which may be the first one by default.
@@ -335,9 +384,13 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 
     // An attached cluster has no order until it has measured the lags. Until then, the first row stays selected.
     let list = &mut model.groups.list;
-    let is_measuring =
-        view.host.attached.as_ref().is_some_and(|status| status.is_loading || status.unmeasured_groups > 0);
-    let is_untouched = list.index == 0 && !list.is_index_pending && model.groups.pane == GroupsPane::List;
+    let is_measuring = view
+        .host
+        .attached
+        .as_ref()
+        .is_some_and(|status| status.is_loading || status.unmeasured_groups > 0);
+    let is_untouched =
+        list.index == 0 && !list.is_index_pending && model.groups.pane == GroupsPane::List;
     if groups.ranks.is_some()
         && is_measuring
         && is_untouched
@@ -356,7 +409,8 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let list = &mut model.groups.list;
     list.measure_names(groups.rows.iter().map(|row| width(&row.name)));
     if model.screen == Screen::Groups {
-        let selected = groups.detail.as_ref().map(|group| (groups.selected_index, Arc::clone(&group.name)));
+        let selected =
+            groups.detail.as_ref().map(|group| (groups.selected_index, Arc::clone(&group.name)));
         list.sync_window(groups.total, selected, |index| group_name_at(groups, index));
     } else {
         // A lesson selects its group before it exists.

@@ -23,7 +23,9 @@ use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
 use crate::widgets::sparkline;
-use kafkarium_view::{ClusterView, GroupDetail, GroupRow, GroupState, GroupsScreenData, GroupsViewParameters};
+use kafkarium_view::{
+    ClusterView, GroupDetail, GroupRow, GroupState, GroupsScreenData, GroupsViewParameters,
+};
 use ratatui::layout::Rect;
 
 /// The heading of the order that the screen starts with: the worst group first.
@@ -63,7 +65,10 @@ pub(crate) fn state_glyph(state: GroupState) -> (&'static str, ColorRole, &'stat
 /// The states of a group, in the order in which it passes them.
 fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &'static str)] {
     if group.is_share_group() {
-        &[(GroupState::Empty, "Empty", "no members"), (GroupState::Stable, "Stable", "members share the records")]
+        &[
+            (GroupState::Empty, "Empty", "no members"),
+            (GroupState::Stable, "Stable", "members share the records"),
+        ]
     } else if group.is_consumer_protocol {
         &[
             (GroupState::Empty, "Empty", "no members"),
@@ -94,13 +99,21 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
         })
         .at_least(9)
         .sortable(),
-        Column::number("MEMBERS", |row: &&GroupRow| Cell::measured(row.members, format_count, ColorRole::Text))
-            .priority(1),
-        Column::number("LAG", |row: &&GroupRow| Cell::measured(row.lag, format_lag, lag_role(row.lag)).bold_if(true))
-            .at_least(6)
-            .sortable(),
+        Column::number("MEMBERS", |row: &&GroupRow| {
+            Cell::measured(row.members, format_count, ColorRole::Text)
+        })
+        .priority(1),
+        Column::number("LAG", |row: &&GroupRow| {
+            Cell::measured(row.lag, format_lag, lag_role(row.lag)).bold_if(true)
+        })
+        .at_least(6)
+        .sortable(),
         Column::picture("LAST 60 S", (12, 24), |pen, row: &&GroupRow, area| {
-            let role = if lag_role(row.lag) == ColorRole::Lag { ColorRole::LagLow } else { ColorRole::SyncLow };
+            let role = if lag_role(row.lag) == ColorRole::Lag {
+                ColorRole::LagLow
+            } else {
+                ColorRole::SyncLow
+            };
             sparkline::draw(pen, area.x, area.y, area.width, &row.lag_history, pen.theme.fg(role));
         })
         .priority(2),
@@ -136,23 +149,30 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         .interactive(&GROUPS, focus);
     if !frame.is_lesson_view {
         list = list.titled(
-            Panel::new("Groups").with_note(crate::attached::format_unmeasured_groups(view).unwrap_or_default()),
+            Panel::new("Groups")
+                .with_note(crate::attached::format_unmeasured_groups(view).unwrap_or_default()),
         );
     }
-    let focus = ListFocus::focused_or(screen.pane == GroupsPane::Transactions, ListFocus::Unfocused);
-    let transactions =
-        transaction_list(model, groups).interactive(&TRANSACTIONS, focus).titled(Panel::new("Transactions"));
+    let focus =
+        ListFocus::focused_or(screen.pane == GroupsPane::Transactions, ListFocus::Unfocused);
+    let transactions = transaction_list(model, groups)
+        .interactive(&TRANSACTIONS, focus)
+        .titled(Panel::new("Transactions"));
 
     let mut heights = [0; PANE_COUNT];
     heights[LIST] = list.full_height();
-    heights[TRANSACTION_LIST] = if groups.transactional_ids > 0 { transactions.full_height() } else { 0 };
+    heights[TRANSACTION_LIST] =
+        if groups.transactional_ids > 0 { transactions.full_height() } else { 0 };
     let areas = match groups.detail.as_deref() {
         Some(group) => {
             list = list.name_shown_elsewhere(width(&group.name) + 2 <= frame.body.width);
             draw_group(pen, model, view, (groups, group), frame, heights)
         }
         // An application may have transactions but no group.
-        None => stack(frame.body, [(LIST, FEW_ROWS), (TRANSACTION_LIST, heights[TRANSACTION_LIST]), (LIST, u16::MAX)]),
+        None => stack(
+            frame.body,
+            [(LIST, FEW_ROWS), (TRANSACTION_LIST, heights[TRANSACTION_LIST]), (LIST, u16::MAX)],
+        ),
     };
 
     if groups.known == 0 {
@@ -174,11 +194,14 @@ fn draw_group(
 ) -> [Rect; PANE_COUNT] {
     let screen = &model.groups;
     let focus = |pane| ListFocus::focused_or(screen.pane == pane, ListFocus::Unfocused);
-    let mut members = assignment::member_list(model, view, group).interactive(&MEMBERS, focus(GroupsPane::Members));
-    let mut partitions = partition_list(model, group).interactive(&PARTITIONS, focus(GroupsPane::Partitions));
+    let mut members = assignment::member_list(model, view, group)
+        .interactive(&MEMBERS, focus(GroupsPane::Members));
+    let mut partitions =
+        partition_list(model, group).interactive(&PARTITIONS, focus(GroupsPane::Partitions));
     let opened = update::selected_member(model).filter(|_| screen.is_member_open);
-    let delivered =
-        partitions.selected_row().and_then(|partition| share_group::delivered_list(view, group, &partition.name));
+    let delivered = partitions
+        .selected_row()
+        .and_then(|partition| share_group::delivered_list(view, group, &partition.name));
     let rebalances = rebalances::rebalance_list(view, group);
 
     // A lesson has few rows, and its text says what they show.
@@ -198,7 +221,8 @@ fn draw_group(
         heights[REBALANCES] = rebalances.full_height();
     }
     let has_explanation = group.state == GroupState::Empty;
-    heights[STATE] = if frame.height == HeightBreakpoint::Short { 2 } else { 3 + u16::from(has_explanation) };
+    heights[STATE] =
+        if frame.height == HeightBreakpoint::Short { 2 } else { 3 + u16::from(has_explanation) };
 
     let steps = match frame.is_lesson_view {
         true => lesson_steps(groups, group, heights, frame.body.height),
@@ -207,7 +231,9 @@ fn draw_group(
     let areas = stack(frame.body, steps);
 
     let summary = [true, false].map(|is_long| group_summary(pen, group, is_long));
-    let fits = |summary: &Vec<StyledText<'_>>| width(&group.name) + styled_width(summary) + 4 < frame.body.width;
+    let fits = |summary: &Vec<StyledText<'_>>| {
+        width(&group.name) + styled_width(summary) + 4 < frame.body.width
+    };
     let summary = summary.into_iter().find(fits).unwrap_or_default();
     let state = Panel::new(&*group.name).with_details(summary).draw(pen, areas[STATE]);
     if !state.is_empty() {
@@ -227,26 +253,45 @@ fn draw_group(
 
 /// The order in which the panes get rows: first what each needs to be found, then all for the one with the focus, then a few for the
 /// others, and then the rest.
-fn steps_for_focus(pane: GroupsPane, is_member_open: bool, heights: [u16; PANE_COUNT], rows: u16) -> Vec<(usize, u16)> {
+fn steps_for_focus(
+    pane: GroupsPane,
+    is_member_open: bool,
+    heights: [u16; PANE_COUNT],
+    rows: u16,
+) -> Vec<(usize, u16)> {
     let focused = match pane {
         GroupsPane::List => LIST,
         GroupsPane::Members if !is_member_open => MEMBER_LIST,
         GroupsPane::Members | GroupsPane::Partitions => DETAILS,
         GroupsPane::Transactions => TRANSACTION_LIST,
     };
-    let least =
-        [(LIST, 3), (STATE, 2), (MEMBER_LIST, if is_member_open { 2 } else { 1 }), (DETAILS, 1), (TRANSACTION_LIST, 1)];
+    let least = [
+        (LIST, 3),
+        (STATE, 2),
+        (MEMBER_LIST, if is_member_open { 2 } else { 1 }),
+        (DETAILS, 1),
+        (TRANSACTION_LIST, 1),
+    ];
     let records = (RECORDS, if pane == GroupsPane::Partitions { FEW_ROWS } else { 0 });
     // A tall terminal shows the first members and partitions, however long the list is.
-    let glimpse = [MEMBER_LIST, DETAILS].map(|index| (index, if rows >= GLIMPSE_FROM_ROWS { rows / 7 } else { 0 }));
+    let glimpse = [MEMBER_LIST, DETAILS]
+        .map(|index| (index, if rows >= GLIMPSE_FROM_ROWS { rows / 7 } else { 0 }));
     let few = [MEMBER_LIST, DETAILS, RECORDS, STATE, LIST].map(|index| (index, FEW_ROWS));
-    let rest = [(REBALANCES, 1), (TRANSACTION_LIST, 3), (DETAILS, 2 * FEW_ROWS), (REBALANCES, FEW_ROWS)];
-    let all = [MEMBER_LIST, DETAILS, RECORDS, LIST, TRANSACTION_LIST, REBALANCES].map(|index| (index, u16::MAX));
+    let rest =
+        [(REBALANCES, 1), (TRANSACTION_LIST, 3), (DETAILS, 2 * FEW_ROWS), (REBALANCES, FEW_ROWS)];
+    let all = [MEMBER_LIST, DETAILS, RECORDS, LIST, TRANSACTION_LIST, REBALANCES]
+        .map(|index| (index, u16::MAX));
 
-    let steps =
-        least.into_iter().chain(glimpse).chain([records, (focused, u16::MAX)]).chain(few).chain(rest).chain(all);
+    let steps = least
+        .into_iter()
+        .chain(glimpse)
+        .chain([records, (focused, u16::MAX)])
+        .chain(few)
+        .chain(rest)
+        .chain(all);
     // One more row is for the whole name of the selected item.
-    let height = |index: usize| heights[index].saturating_add((index == focused && index != LIST).into());
+    let height =
+        |index: usize| heights[index].saturating_add((index == focused && index != LIST).into());
     steps.map(|(index, rows)| (index, rows.min(height(index)))).collect()
 }
 
@@ -289,7 +334,10 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let command = example_consume_command(view);
     let lines = [
         ("No consumer group yet.", theme.bold(ColorRole::Text)),
-        ("A group appears as soon as a client joins it or commits an offset:", theme.fg(ColorRole::Dim)),
+        (
+            "A group appears as soon as a client joins it or commits an offset:",
+            theme.fg(ColorRole::Dim),
+        ),
         (command.as_str(), theme.fg(ColorRole::Client)),
     ];
     pen.draw_centered_lines(area, lines);
@@ -303,7 +351,8 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
         None if group.is_consumer_protocol => "consumer protocol".to_owned(),
         None => "classic protocol".to_owned(),
     };
-    let count_word = if group.is_consumer_protocol || group.is_share_group() { "epoch" } else { "generation" };
+    let count_word =
+        if group.is_consumer_protocol || group.is_share_group() { "epoch" } else { "generation" };
     let mut pieces = Vec::new();
     if is_long {
         pieces.push(styled(format!("{protocol}   "), theme.fg(ColorRole::Dim)));
@@ -313,15 +362,22 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
     }
     // Only members of a classic group know its generation.
     if group.generation >= 0 {
-        pieces.push(styled(format!("{count_word} {}   ", group.generation), theme.fg(ColorRole::Dim)));
+        pieces.push(styled(
+            format!("{count_word} {}   ", group.generation),
+            theme.fg(ColorRole::Dim),
+        ));
     }
     if group.state == GroupState::NoCoordinator {
-        pieces.push(styled(format!("{} no coordinator", glyphs::DEAD), theme.bold(ColorRole::Dead)));
+        pieces
+            .push(styled(format!("{} no coordinator", glyphs::DEAD), theme.bold(ColorRole::Dead)));
         return pieces;
     }
 
     pieces.push(styled(if is_long { "coordinator " } else { "" }, theme.fg(ColorRole::Dim)));
-    pieces.push(styled(format!("{} broker {}", glyphs::LEADER, group.coordinator), theme.bold(ColorRole::Lead)));
+    pieces.push(styled(
+        format!("{} broker {}", glyphs::LEADER, group.coordinator),
+        theme.bold(ColorRole::Lead),
+    ));
     if let Some(before) = group.coordinator_before.filter(|_| is_long) {
         pieces.push(styled(format!(" (was {before})"), theme.fg(ColorRole::Dim)));
     }
@@ -333,7 +389,13 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     let theme = pen.theme;
     if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.knows_more_than_state()) {
         let (_, role, state) = state_glyph(group.state);
-        let x = pen.draw_text(area.x, area.y, area.width, &format!(" {state} "), theme.badge_style(role)) + 1;
+        let x = pen.draw_text(
+            area.x,
+            area.y,
+            area.width,
+            &format!(" {state} "),
+            theme.badge_style(role),
+        ) + 1;
         let text = format!("a {kind} group reports no details");
         pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
         return;
@@ -341,7 +403,8 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     let states = state_sequence(group);
     let step = (area.width / states.len() as u16).clamp(8, 32);
     let has_notes = area.height >= 2;
-    let stuck_since_ms = group.stuck_summary(view.at_ms).map(|stuck| view.at_ms.saturating_sub(stuck.stalled_ms));
+    let stuck_since_ms =
+        group.stuck_summary(view.at_ms).map(|stuck| view.at_ms.saturating_sub(stuck.stalled_ms));
     let is_stuck = stuck_since_ms.is_some();
     for (at, (state, word, note)) in (0..).zip(states) {
         let x = area.x + at * step;
@@ -349,7 +412,8 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         let cells = step.saturating_sub(3);
         let role = if is_now && is_stuck { STUCK.1 } else { state_glyph(*state).1 };
         let note = if is_now && is_stuck { &"a member is stuck" } else { note };
-        let name = if width(word) + 2 > cells { truncate_middle(word, cells) } else { (*word).into() };
+        let name =
+            if width(word) + 2 > cells { truncate_middle(word, cells) } else { (*word).into() };
         let after = if is_now {
             pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.badge_style(role))
         } else {
@@ -364,8 +428,11 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         let ago = |since: u64| format_duration(view.at_ms.saturating_sub(since));
         let (text, style) = match (is_now, *state, group.stable_until_ms) {
             (true, GroupState::Preparing, _) => {
-                let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
-                let left = group.state_ends_ms.map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
+                let joined =
+                    group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
+                let left = group
+                    .state_ends_ms
+                    .map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
                 let left = left.map_or_else(String::new, |left| format!(", {left} left"));
                 let long = format!(" {joined} of {} joined{left}", group.members.len());
                 let short = format!(" {joined} of {} joined", group.members.len());
@@ -373,7 +440,11 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
             }
             (true, ..) => {
                 let long = format!(" {note}, {}", ago(stuck_since_ms.unwrap_or(group.since_ms)));
-                let text = if width(&long) < step { long } else { format!(" for {}", ago(group.since_ms)) };
+                let text = if width(&long) < step {
+                    long
+                } else {
+                    format!(" for {}", ago(group.since_ms))
+                };
                 (text, theme.fg(role))
             }
             (false, GroupState::Stable, Some(until)) => {

@@ -11,7 +11,8 @@ use crate::theme::ColorRole;
 use crate::widgets::mark;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_view::{
-    BrokerCard, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, short_client_id,
+    BrokerCard, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState,
+    short_client_id,
 };
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
@@ -31,7 +32,13 @@ const CLIENTS_MAX: usize = 3;
 pub(super) fn draw_client_activity(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let end = area.right().saturating_sub(1);
-    pen.draw_titled_rule(area.x, end, area.y, &[styled("Meanwhile", theme.bold(ColorRole::Text))], &[]);
+    pen.draw_titled_rule(
+        area.x,
+        end,
+        area.y,
+        &[styled("Meanwhile", theme.bold(ColorRole::Text))],
+        &[],
+    );
     let mut y = area.y + 1;
     let available = area.width.saturating_sub(1);
     let names = name_width(area);
@@ -85,22 +92,37 @@ fn fence_deadline_ms(view: &ClusterView, card: &BrokerCard) -> Option<u64> {
 fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard, area: Rect) {
     let theme = pen.theme;
     let (Some(at_ms), names) = (fence_deadline_ms(view, card), name_width(area)) else { return };
-    pen.draw_text(area.x, area.y, names, &format!("{} controller", glyphs::CONTROLLER), theme.bold(ColorRole::Lead));
+    pen.draw_text(
+        area.x,
+        area.y,
+        names,
+        &format!("{} controller", glyphs::CONTROLLER),
+        theme.bold(ColorRole::Lead),
+    );
     let x = area.x + names;
     let heartbeat_ms = card.last_heartbeat_ms.unwrap_or(card.since_ms);
     let silent_ms = view.at_ms.saturating_sub(heartbeat_ms);
     let text = format!("broker {} silent for {} ", card.id, format_duration(silent_ms));
-    let at = pen.draw_text(x, area.y, area.width.saturating_sub(names), &text, theme.fg(ColorRole::Text));
+    let at = pen.draw_text(
+        x,
+        area.y,
+        area.width.saturating_sub(names),
+        &text,
+        theme.fg(ColorRole::Text),
+    );
     let timeout_ms = at_ms.saturating_sub(heartbeat_ms).max(1);
     let mut after = format!(" fences it in {}", format_duration(at_ms - view.at_ms));
-    let in_kafka =
-        format!(" ({})", format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms));
+    let in_kafka = format!(
+        " ({})",
+        format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms)
+    );
     if at + width(&after) + width(&in_kafka) + 6 <= area.right() {
         after.push_str(&in_kafka);
     }
     let Some(available) = area.right().checked_sub(at + width(&after)) else { return };
     let cells = if available < 6 { 0 } else { available.min(20) };
-    let done = u16::try_from(u64::from(cells) * silent_ms.min(timeout_ms) / timeout_ms).unwrap_or(cells);
+    let done =
+        u16::try_from(u64::from(cells) * silent_ms.min(timeout_ms) / timeout_ms).unwrap_or(cells);
     let bar = pen.draw_repeated_glyph(at, area.y, done, "━", theme.fg(ColorRole::Lag));
     let bar = pen.draw_repeated_glyph(bar, area.y, cells - done, "─", theme.fg(ColorRole::Line));
     pen.draw_text(bar, area.y, area.right().saturating_sub(bar), &after, theme.fg(ColorRole::Dim));
@@ -120,9 +142,13 @@ struct LessonClientStatus {
 impl LessonClientStatus {
     fn to_styled_text(&self, pen: &Pen<'_>) -> Vec<StyledText<'static>> {
         let theme = pen.theme;
-        let times = if self.failures > 1 { format!(", {} times", self.failures) } else { String::new() };
+        let times =
+            if self.failures > 1 { format!(", {} times", self.failures) } else { String::new() };
         match (&self.in_flight, self.failures) {
-            (Some(from), 0) => vec![styled(format!("{} waits for {from}", glyphs::STARTING), theme.fg(ColorRole::Lag))],
+            (Some(from), 0) => vec![styled(
+                format!("{} waits for {from}", glyphs::STARTING),
+                theme.fg(ColorRole::Lag),
+            )],
             (_, 0) => vec![
                 styled(format!("{} ", glyphs::ALIVE), theme.fg(ColorRole::Sync)),
                 styled(self.last.clone(), theme.fg(ColorRole::Text)),
@@ -144,7 +170,8 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
     let mut clients: BTreeMap<Arc<str>, LessonClientStatus> = BTreeMap::new();
     for message in view.wire.iter().flat_map(|wire| &wire.messages) {
         let (name, broker) = match (&message.from, &message.to) {
-            (CapturedMessageEndpoint::Client(name), broker) | (broker, CapturedMessageEndpoint::Client(name))
+            (CapturedMessageEndpoint::Client(name), broker)
+            | (broker, CapturedMessageEndpoint::Client(name))
                 if is_lesson_client(name) =>
             {
                 (name, broker)

@@ -1,8 +1,8 @@
 //! Chooses the sentence that stands for a page or a slide in presenter mode.
 
 use kafkarium_view::lesson_model::{
-    Lesson, LessonScene, LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph, ParagraphContainer,
-    ParagraphKind, QuizQuestion,
+    Lesson, LessonScene, LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph,
+    ParagraphContainer, ParagraphKind, QuizQuestion,
 };
 use unicode_segmentation::UnicodeSegmentation;
 
@@ -19,11 +19,16 @@ pub(super) fn main_point(paragraphs: &[&Paragraph]) -> String {
 
     // Each candidate is a paragraph, and the position in its text that the sentence has to contain.
     let bold = prose().find_map(|paragraph| {
-        let index = paragraph.spans.iter().position(|span| matches!(span, LessonTextSpan::Strong(_)))?;
+        let index =
+            paragraph.spans.iter().position(|span| matches!(span, LessonTextSpan::Strong(_)))?;
         Some((paragraph, paragraph.spans[..index].iter().map(|span| span.text().len()).sum()))
     });
     let Some((paragraph, position)) = bold.or(prose().next().map(|first| (first, 0))) else {
-        return paragraphs.iter().map(|paragraph| paragraph.text()).find(|text| !text.is_empty()).unwrap_or_default();
+        return paragraphs
+            .iter()
+            .map(|paragraph| paragraph.text())
+            .find(|text| !text.is_empty())
+            .unwrap_or_default();
     };
 
     let text = paragraph.text();
@@ -53,8 +58,12 @@ fn scene_parts(scene: &LessonScene) -> Vec<ScenePart<'_>> {
     for element in &scene.parts {
         match (element, parts.last_mut()) {
             (LessonSceneElement::HiddenCommands(_), _) => {}
-            (LessonSceneElement::Text(paragraph), Some(ScenePart::Page(page))) => page.push(paragraph),
-            (LessonSceneElement::Text(paragraph), _) => parts.push(ScenePart::Page(vec![paragraph])),
+            (LessonSceneElement::Text(paragraph), Some(ScenePart::Page(page))) => {
+                page.push(paragraph)
+            }
+            (LessonSceneElement::Text(paragraph), _) => {
+                parts.push(ScenePart::Page(vec![paragraph]))
+            }
             _ => parts.push(ScenePart::Other(element)),
         }
     }
@@ -87,18 +96,26 @@ pub(super) fn questions(lesson: &Lesson) -> impl Iterator<Item = &QuizQuestion> 
 /// Text between two blocks introduces the second. So only the text after the last block describes a result.
 pub(super) fn slide_captions(scene: &LessonScene) -> Vec<(usize, String)> {
     let parts = scene_parts(scene);
-    let is_block = |part: &ScenePart<'_>| matches!(part, ScenePart::Other(LessonSceneElement::Commands(_)));
+    let is_block =
+        |part: &ScenePart<'_>| matches!(part, ScenePart::Other(LessonSceneElement::Commands(_)));
 
     let mut captions = Vec::new();
     for (index, part) in parts.iter().enumerate() {
         let ScenePart::Other(LessonSceneElement::Commands(block)) = part else { continue };
         let later = &parts[index + 1..];
-        let result = if later.iter().any(is_block) { None } else { later.iter().find_map(ScenePart::sentence) };
-        let implied = result.or_else(|| parts[..index].iter().rev().find_map(ScenePart::sentence)).unwrap_or_default();
+        let result = if later.iter().any(is_block) {
+            None
+        } else {
+            later.iter().find_map(ScenePart::sentence)
+        };
+        let implied = result
+            .or_else(|| parts[..index].iter().rev().find_map(ScenePart::sentence))
+            .unwrap_or_default();
 
         for line in &block.lines {
             let LessonScriptAction::Screenshot(screenshot) = &line.action else { continue };
-            let caption = if screenshot.caption.is_empty() { &implied } else { &screenshot.caption };
+            let caption =
+                if screenshot.caption.is_empty() { &implied } else { &screenshot.caption };
             captions.push((line.number, caption.clone()));
         }
     }
@@ -111,9 +128,15 @@ mod tests {
 
     #[test]
     fn presenter_mode_enlarges_the_last_sentence_of_a_question() {
-        assert_eq!(split_question("We kill the leader. Who leads next?"), ("We kill the leader.", "Who leads next?"));
-        for whole in ["Who leads next?", "Two leaders: which one is right?", "Is min.insync.replicas met after 0.6 s?"]
-        {
+        assert_eq!(
+            split_question("We kill the leader. Who leads next?"),
+            ("We kill the leader.", "Who leads next?")
+        );
+        for whole in [
+            "Who leads next?",
+            "Two leaders: which one is right?",
+            "Is min.insync.replicas met after 0.6 s?",
+        ] {
             assert_eq!(split_question(whole), ("", whole));
         }
     }

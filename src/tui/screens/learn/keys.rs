@@ -1,8 +1,12 @@
 //! The keys of the Learn screen. Keys for faults act on the lesson's cluster, after `t`.
 
 use super::update::{self, run_if_free_play, run_if_lesson_open};
-use crate::key_binding::{KeyBinding, help_only_binding, hint_only_binding, key_binding, label_if, pause_key_hint};
-use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
+use crate::key_binding::{
+    KeyBinding, help_only_binding, hint_only_binding, key_binding, label_if, pause_key_hint,
+};
+use crate::keymap::{
+    CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+};
 use crate::model::Model;
 use crate::update::actions::{open_consume_form, open_new_topic_form, open_produce_form};
 use crate::update::changes;
@@ -16,10 +20,13 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .in_menu_if(|model| model.view.lesson.is_none()),
     help_only_binding("→ PgDn", "continue"),
     help_only_binding("a b c …", "predict an answer").handled_by_screen(),
-    help_only_binding("← PgUp", "one step back").with_hint(3, "←", |model| rewind_hint(model, "back")),
-    key_binding("r", "repeat this step", update::replay_step)
-        .overriding_global()
-        .with_hint(4, "r", |model| if model.learn.incident.is_some() { "" } else { rewind_hint(model, "again") }),
+    help_only_binding("← PgUp", "one step back")
+        .with_hint(3, "←", |model| rewind_hint(model, "back")),
+    key_binding("r", "repeat this step", update::replay_step).overriding_global().with_hint(
+        4,
+        "r",
+        |model| if model.learn.incident.is_some() { "" } else { rewind_hint(model, "again") },
+    ),
     key_binding("i", "a hint, in an incident", update::show_hint)
         .with_hint(3, "i", |model| incident_hint(model, "hint")),
     help_only_binding("g", "start again").with_hint(7, "g", |model| {
@@ -40,15 +47,23 @@ pub(super) const KEYS: &[KeyBinding] = &[
     POWER_LOSS.with_unlisted_action(|model| run_if_lesson_open(model, changes::cut_broker_power)),
     CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_link_menu))
         .in_menu_if(|model| model.view.lesson.is_some()),
-    PRODUCE.with_unlisted_action(|model| run_if_free_play(model, open_produce_form)).in_menu_if(allows_experiments),
-    CONSUME.with_unlisted_action(|model| run_if_free_play(model, open_consume_form)).in_menu_if(allows_experiments),
+    PRODUCE
+        .with_unlisted_action(|model| run_if_free_play(model, open_produce_form))
+        .in_menu_if(allows_experiments),
+    CONSUME
+        .with_unlisted_action(|model| run_if_free_play(model, open_consume_form))
+        .in_menu_if(allows_experiments),
     NEW_TOPIC.with_unlisted_action(|model| run_if_free_play(model, open_new_topic_form)),
     DELETE_TOPIC.with_unlisted_action(|model| {
         run_if_lesson_open(model, |model| run_if_free_play(model, changes::delete_topic))
     }),
     help_only_binding("K R S O X x", "inject faults, after t"),
     hint_only_binding("Space", 5, |model| {
-        if model.view.host.world.is_some() { hint_if_lesson_open(model, |_| pause_key_hint(&model.view)) } else { "" }
+        if model.view.host.world.is_some() {
+            hint_if_lesson_open(model, |_| pause_key_hint(&model.view))
+        } else {
+            ""
+        }
     }),
     key_binding("Esc", "leave the lesson", update::go_back)
         .with_hint(9, "Esc", |model| if model.view.lesson.is_some() { "leave" } else { "back" }),
@@ -75,11 +90,17 @@ fn rewind_hint(model: &Model, word: &'static str) -> &'static str {
 
 /// The present effect of `↵`.
 fn enter_hint(model: &Model) -> &'static str {
-    let Some(lesson) = &model.view.lesson else { return label_if(model.learn.selected_lesson().is_some(), "read it") };
+    let Some(lesson) = &model.view.lesson else {
+        return label_if(model.learn.selected_lesson().is_some(), "read it");
+    };
     match &lesson.state {
         LessonState::Broken(_) => "",
         _ if lesson.is_away => "return",
-        LessonState::Asking if lesson.incident.is_none() && update::has_more_text(model, lesson) => "continue",
+        LessonState::Asking
+            if lesson.incident.is_none() && update::has_more_text(model, lesson) =>
+        {
+            "continue"
+        }
         LessonState::Asking if lesson.incident.is_some() => "answer",
         // Only the teacher of a class checks a repair.
         LessonState::Waiting if lesson.conceals_cause() && model.view.host.attached.is_some() => "",
@@ -96,9 +117,11 @@ fn enter_hint(model: &Model) -> &'static str {
 
 fn free_play_hint(model: &Model) -> &'static str {
     let is_simulated = model.view.host.world.is_some();
-    hint_if_lesson_open(model, |lesson| match (is_simulated && lesson.incident.is_none(), lesson.allows_experiments) {
-        (false, _) => "",
-        (true, true) => "hands off",
-        (true, false) => "try it yourself",
+    hint_if_lesson_open(model, |lesson| {
+        match (is_simulated && lesson.incident.is_none(), lesson.allows_experiments) {
+            (false, _) => "",
+            (true, true) => "hands off",
+            (true, false) => "try it yourself",
+        }
     })
 }

@@ -30,7 +30,9 @@ fn lesson_columns(screen: &LearnScreen) -> Vec<Column<'_, &'static Lesson>> {
     let score = |lesson: &Lesson| screen.scores.get(lesson.name.as_str());
     vec![
         Column::number("", |lesson: &&Lesson| {
-            let number = lessons_and_incidents().position(|other| other.name == lesson.name).unwrap_or(0) + 1;
+            let number =
+                lessons_and_incidents().position(|other| other.name == lesson.name).unwrap_or(0)
+                    + 1;
             Cell::new(number.to_string(), ColorRole::Dim)
         }),
         Column::name("", move |lesson: &&'static Lesson| {
@@ -38,7 +40,9 @@ fn lesson_columns(screen: &LearnScreen) -> Vec<Column<'_, &'static Lesson>> {
             Cell::new(lesson.title.as_str(), ColorRole::Text).with_glyph(glyph, ColorRole::Sync)
         }),
         Column::word("", move |lesson: &&Lesson| match score(lesson) {
-            Some((right, answered @ 1..)) => Cell::new(format!("{right} of {answered} right"), ColorRole::Dim),
+            Some((right, answered @ 1..)) => {
+                Cell::new(format!("{right} of {answered} right"), ColorRole::Dim)
+            }
             _ => Cell::new(section_label(lesson), ColorRole::Dim),
         })
         .priority(1),
@@ -49,7 +53,10 @@ pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: S
     let body = frame.body;
     let is_side_by_side = body.width >= SIDE_BY_SIDE_CELLS;
     let [list, description] = if is_side_by_side {
-        [Rect { width: LIST_CELLS, ..body }, Rect { x: body.x + LIST_CELLS, width: body.width - LIST_CELLS, ..body }]
+        [
+            Rect { width: LIST_CELLS, ..body },
+            Rect { x: body.x + LIST_CELLS, width: body.width - LIST_CELLS, ..body },
+        ]
     } else {
         stack(body, [(1, DESCRIPTION_ROWS), (0, u16::MAX)])
     };
@@ -80,7 +87,11 @@ pub fn lesson_summary(lesson: &Lesson) -> String {
             "An incident for {}: you find its hidden cause, and repair it.",
             lesson.level.map_or("everyone", |level| level.name())
         ),
-        None => format!("You learn {}. {audience}{} min.", lesson.teaches, kafkarium_lessons::duration_minutes(lesson)),
+        None => format!(
+            "You learn {}. {audience}{} min.",
+            lesson.teaches,
+            kafkarium_lessons::duration_minutes(lesson)
+        ),
     }
 }
 
@@ -88,16 +99,23 @@ pub fn lesson_summary(lesson: &Lesson) -> String {
 fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, has_room: bool) {
     let theme = pen.theme;
     let action = if lesson.incident.is_some() { "starts it" } else { "reads it" };
-    let area = Panel::new(lesson.name.as_str()).with_keys([(glyphs::ENTER, action)]).draw(pen, area);
+    let area =
+        Panel::new(lesson.name.as_str()).with_keys([(glyphs::ENTER, action)]).draw(pen, area);
     let area = if has_room { Rect { width: area.width.min(72), ..area } } else { area };
-    let mut y = pen.draw_paragraph(area, area.y, &lesson_summary(lesson), theme.fg(ColorRole::Text)) + 1;
+    let mut y =
+        pen.draw_paragraph(area, area.y, &lesson_summary(lesson), theme.fg(ColorRole::Text)) + 1;
     if !has_room {
         return;
     }
 
     if lesson.incident.is_none() {
         for (number, scene) in (1..).zip(&lesson.scenes) {
-            y = pen.draw_paragraph(area, y, &format!("{number}. {}", scene.title), theme.fg(ColorRole::Dim));
+            y = pen.draw_paragraph(
+                area,
+                y,
+                &format!("{number}. {}", scene.title),
+                theme.fg(ColorRole::Dim),
+            );
         }
         y += 1;
     }

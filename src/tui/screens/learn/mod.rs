@@ -14,7 +14,8 @@ pub mod votes;
 
 pub use state::{LearnScreen, LessonScores};
 pub use view::{
-    cluster_pane_layout, lesson_panes, lesson_picture_svg, lesson_scene_options, replay_rows, screen_for_focus,
+    cluster_pane_layout, lesson_panes, lesson_picture_svg, lesson_scene_options, replay_rows,
+    screen_for_focus,
 };
 
 pub(crate) use update::open_lesson;
@@ -31,7 +32,8 @@ use kafkarium_view::ExplanationSubject;
 /// The name, keys and handlers of the Learn screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Learn",
-    tab: key_binding("9", "lessons", |model| super::show_screen(model, Screen::Learn)).with_commands(&["learn"]),
+    tab: key_binding("9", "lessons", |model| super::show_screen(model, Screen::Learn))
+        .with_commands(&["learn"]),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {

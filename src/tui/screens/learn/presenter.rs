@@ -34,7 +34,8 @@ pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
     let mut parts = lesson.pages.iter().rev().map(|page| &page.part).peekable();
     let question = parts.next_if(|part| matches!(part, ShownLessonPart::Question(_)));
     let has_lines = matches!(question, Some(ShownLessonPart::Question(question)) if question.text.contains('\n'));
-    let mut texts = parts.map_while(|part| if let ShownLessonPart::Text(text) = part { Some(text) } else { None });
+    let mut texts = parts
+        .map_while(|part| if let ShownLessonPart::Text(text) = part { Some(text) } else { None });
     model.is_presenting
         && !model.is_in_page
         && (model.is_picture_only
@@ -45,12 +46,15 @@ pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
 /// The line of the open question, if it is presented and text stands directly before it. That text is a page of its own.
 pub(super) fn question_after_text(model: &Model, lesson: &LessonView) -> Option<usize> {
     let [.., before, last] = &*lesson.pages else { return None };
-    let (ShownLessonPart::Text(_), ShownLessonPart::Question(question)) = (&before.part, &last.part) else {
+    let (ShownLessonPart::Text(_), ShownLessonPart::Question(question)) =
+        (&before.part, &last.part)
+    else {
         return None;
     };
 
     let is_untouched = last.chosen.is_none() && model.learn.votes.counts(lesson).is_none();
-    (lesson.awaits_prediction() && is_untouched && is_presented(model, lesson)).then_some(question.line)
+    (lesson.awaits_prediction() && is_untouched && is_presented(model, lesson))
+        .then_some(question.line)
 }
 
 /// The text below the picture.
@@ -63,14 +67,19 @@ enum Caption<'a> {
 
 /// The last question or the last page of text. Commands are for the presenter: a class reads sentences.
 fn page_caption<'a>(model: &Model, lesson: &'a LessonView) -> Caption<'a> {
-    let shows_introduction = question_after_text(model, lesson).is_some_and(|line| line > model.learn.introduced_line);
+    let shows_introduction =
+        question_after_text(model, lesson).is_some_and(|line| line > model.learn.introduced_line);
     let pages = lesson.pages.iter().rev().skip(usize::from(shows_introduction));
-    let pages = pages.skip_while(|page| !matches!(page.part, ShownLessonPart::Question(_) | ShownLessonPart::Text(_)));
+    let pages = pages.skip_while(|page| {
+        !matches!(page.part, ShownLessonPart::Question(_) | ShownLessonPart::Text(_))
+    });
 
     let mut paragraphs: Vec<&Paragraph> = Vec::new();
     for page in pages {
         match &page.part {
-            ShownLessonPart::Question(question) if paragraphs.is_empty() => return Caption::Question(question, page),
+            ShownLessonPart::Question(question) if paragraphs.is_empty() => {
+                return Caption::Question(question, page);
+            }
             ShownLessonPart::Text(paragraph) => paragraphs.insert(0, paragraph),
             _ => break,
         }
@@ -78,16 +87,27 @@ fn page_caption<'a>(model: &Model, lesson: &'a LessonView) -> Caption<'a> {
     Caption::Sentence(main_point(&paragraphs))
 }
 
-fn choose_caption<'a>(model: &Model, view: &ClusterView, lesson: &'a LessonView, cells: u16) -> Caption<'a> {
+fn choose_caption<'a>(
+    model: &Model,
+    view: &ClusterView,
+    lesson: &'a LessonView,
+    cells: u16,
+) -> Caption<'a> {
     if matches!(lesson.state, LessonState::Broken(_)) {
         let rows = RenderedLesson::new(lesson, &model.theme, cells).rows;
-        return Caption::Failure(rows[rows.len().saturating_sub(usize::from(CLUSTER_ROWS_MIN))..].to_vec());
+        return Caption::Failure(
+            rows[rows.len().saturating_sub(usize::from(CLUSTER_ROWS_MIN))..].to_vec(),
+        );
     }
 
     let running = lesson.running_line().map(|line| line.number);
-    let slides = lesson.lesson.scenes.get(lesson.scene).map(captions::slide_captions).unwrap_or_default();
-    let slide = slides.into_iter().find(|(line, _)| Some(*line) == running && lesson.lesson.incident.is_none());
-    let needs_caption = slide.is_some() || (model.is_picture_only && lesson.lesson.prose().next().is_none());
+    let slides =
+        lesson.lesson.scenes.get(lesson.scene).map(captions::slide_captions).unwrap_or_default();
+    let slide = slides
+        .into_iter()
+        .find(|(line, _)| Some(*line) == running && lesson.lesson.incident.is_none());
+    let needs_caption =
+        slide.is_some() || (model.is_picture_only && lesson.lesson.prose().next().is_none());
 
     match slide.map_or_else(|| page_caption(model, lesson), |(_, text)| Caption::Sentence(text)) {
         Caption::Sentence(text) if text.is_empty() && needs_caption => {
@@ -104,9 +124,12 @@ fn scene_title(lesson: &LessonView) -> &str {
 /// The texts that the audience reads on this page.
 pub(super) fn visible_prose(model: &Model, lesson: &LessonView) -> Vec<String> {
     match page_caption(model, lesson) {
-        Caption::Question(question, _) => {
-            question.choices.iter().map(|choice| choice.text.clone()).chain([question.text.clone()]).collect()
-        }
+        Caption::Question(question, _) => question
+            .choices
+            .iter()
+            .map(|choice| choice.text.clone())
+            .chain([question.text.clone()])
+            .collect(),
         Caption::Sentence(sentence) => vec![scene_title(lesson).to_owned(), sentence],
         Caption::Failure(_) => Vec::new(),
     }
@@ -121,7 +144,10 @@ struct WrappedText {
 
 impl WrappedText {
     fn new(text: &str, cells: u16, scale: u16) -> WrappedText {
-        WrappedText { lines: if text.is_empty() { Vec::new() } else { wrap(text, cells / scale) }, scale }
+        WrappedText {
+            lines: if text.is_empty() { Vec::new() } else { wrap(text, cells / scale) },
+            scale,
+        }
     }
 
     fn height(&self) -> u16 {
@@ -132,7 +158,9 @@ impl WrappedText {
     fn draw(&self, pen: &mut Pen<'_>, area: Rect, style: Style) -> Rect {
         let rows = self.lines.iter().zip((area.y..area.bottom()).step_by(usize::from(self.scale)));
         match &mut pen.svg_texts {
-            _ if self.scale == 1 => rows.for_each(|(line, y)| _ = pen.draw_text(area.x, y, area.width, line, style)),
+            _ if self.scale == 1 => {
+                rows.for_each(|(line, y)| _ = pen.draw_text(area.x, y, area.width, line, style))
+            }
             Some(texts) => {
                 texts.extend(rows.map(|(line, y)| SvgLargeText {
                     at: Position::new(area.x, y),
@@ -169,7 +197,9 @@ struct QuestionLayout {
 impl QuestionLayout {
     fn height(&self) -> u16 {
         let choices = self.choices.iter().map(|choice| choice.height().saturating_add(1));
-        choices.chain([self.context.height(), self.last_sentence.height()]).fold(1, u16::saturating_add)
+        choices
+            .chain([self.context.height(), self.last_sentence.height()])
+            .fold(1, u16::saturating_add)
     }
 }
 
@@ -178,10 +208,13 @@ impl CaptionSpace {
     fn wrap(self, text: &str, other_rows: u16) -> WrappedText {
         // Letters of blocks must neither split a word nor omit a symbol.
         let can_be_large = self.scale != LARGE_LETTER_CELLS
-            || text.split_whitespace().all(|word| has_large_letters(word) && width(word) <= self.columns / self.scale);
+            || text
+                .split_whitespace()
+                .all(|word| has_large_letters(word) && width(word) <= self.columns / self.scale);
         let large = WrappedText::new(text, self.columns, self.scale);
 
-        let fits = large.height() <= self.large_rows_max.min(self.rows_max.saturating_sub(other_rows));
+        let fits =
+            large.height() <= self.large_rows_max.min(self.rows_max.saturating_sub(other_rows));
         if can_be_large && fits { large } else { WrappedText::new(text, self.columns, 1) }
     }
 
@@ -191,9 +224,16 @@ impl CaptionSpace {
         let without_last = QuestionLayout {
             context: WrappedText::new(context, self.columns, 1),
             last_sentence: WrappedText::new("", self.columns, 1),
-            choices: question.choices.iter().map(|choice| WrappedText::new(&choice.text, choice_columns, 1)).collect(),
+            choices: question
+                .choices
+                .iter()
+                .map(|choice| WrappedText::new(&choice.text, choice_columns, 1))
+                .collect(),
         };
-        QuestionLayout { last_sentence: self.wrap(last_sentence, without_last.height()), ..without_last }
+        QuestionLayout {
+            last_sentence: self.wrap(last_sentence, without_last.height()),
+            ..without_last
+        }
     }
 
     fn height_of(self, caption: &Caption<'_>) -> u16 {
@@ -208,17 +248,25 @@ impl CaptionSpace {
     fn reserved_rows(self, lesson: &LessonView) -> u16 {
         let definition = &*lesson.lesson;
         let sentences: Vec<String> = match lesson.running_screenshot() {
-            Some(_) => definition.scenes.iter().flat_map(captions::slide_captions).map(|(_, text)| text).collect(),
+            Some(_) => definition
+                .scenes
+                .iter()
+                .flat_map(captions::slide_captions)
+                .map(|(_, text)| text)
+                .collect(),
             None => captions::page_sentences(definition).collect(),
         };
-        let questions = captions::questions(definition).filter(|_| lesson.running_screenshot().is_none());
+        let questions =
+            captions::questions(definition).filter(|_| lesson.running_screenshot().is_none());
 
         // The cluster's headline stands in for a missing text, and its length varies.
         let has_headlines = sentences.is_empty() || sentences.iter().any(String::is_empty);
-        let headline_rows = if has_headlines { (3 * self.scale).min(self.large_rows_max) } else { 0 };
+        let headline_rows =
+            if has_headlines { (3 * self.scale).min(self.large_rows_max) } else { 0 };
 
         let heights = sentences.iter().map(|text| self.wrap(text, 0).height());
-        let heights = heights.chain(questions.map(|question| self.lay_out_question(question).height()));
+        let heights =
+            heights.chain(questions.map(|question| self.lay_out_question(question).height()));
         heights.fold(headline_rows, u16::max).min(self.rows_max)
     }
 }
@@ -233,11 +281,19 @@ pub(crate) fn draw_presenter_mode(
 ) {
     let theme = pen.theme;
     pen.clear(area, ThemeBackgroundRole::Canvas);
-    let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
+    let inside = Rect {
+        x: area.x + 2,
+        width: area.width.saturating_sub(4),
+        height: area.height - 1,
+        ..area
+    };
 
     let is_svg = pen.svg_texts.is_some();
-    let title_scale =
-        if is_svg && width(scene_title(lesson)) <= inside.width / SVG_TEXT_SCALE { SVG_TEXT_SCALE } else { 1 };
+    let title_scale = if is_svg && width(scene_title(lesson)) <= inside.width / SVG_TEXT_SCALE {
+        SVG_TEXT_SCALE
+    } else {
+        1
+    };
     let title_rows = if is_svg { SVG_TEXT_SCALE } else { 1 };
     let title = WrappedText::new(scene_title(lesson), inside.width, title_scale);
     title.draw(pen, Rect { height: title_rows + 1, ..inside }, theme.bold(ColorRole::Text));
@@ -268,7 +324,9 @@ pub(crate) fn draw_presenter_mode(
 
     let below = Rect { y: stage.bottom() + 1, height: rows, ..inside };
     match &caption {
-        Caption::Sentence(text) => _ = space.wrap(text, 0).draw(pen, below, theme.fg(ColorRole::Text)),
+        Caption::Sentence(text) => {
+            _ = space.wrap(text, 0).draw(pen, below, theme.fg(ColorRole::Text))
+        }
         Caption::Question(question, page) => {
             let layout = space.lay_out_question(question);
             let rest = layout.context.draw(pen, below, theme.fg(ColorRole::Text));
@@ -311,7 +369,10 @@ fn draw_choices(
             (false, ..) => (" ", ColorRole::Text),
         };
         if is_chosen && !page.is_revealed {
-            pen.set_background(Rect { height: text.height().min(area.height), ..area }, ThemeBackgroundRole::Selection);
+            pen.set_background(
+                Rect { height: text.height().min(area.height), ..area },
+                ThemeBackgroundRole::Selection,
+            );
         }
 
         let key = format!("{mark} {}", choice_letter(index).to_ascii_uppercase());
@@ -322,7 +383,11 @@ fn draw_choices(
             &key,
             theme.bold(if page.is_revealed { role } else { ColorRole::Focus }),
         );
-        let beside = Rect { x: area.x + CHOICE_INDENT, width: area.width.saturating_sub(CHOICE_INDENT), ..area };
+        let beside = Rect {
+            x: area.x + CHOICE_INDENT,
+            width: area.width.saturating_sub(CHOICE_INDENT),
+            ..area
+        };
         let rest = text.draw(pen, beside, theme.bold(role));
         if !rest.is_empty() {
             votes.draw_bar(pen, lesson, index, Rect { height: 1, ..rest }, role);
@@ -358,26 +423,49 @@ fn draw_key_hints(
         ("P", "leave"),
         ("Ctrl-↑ Ctrl-↓", "size"),
     ];
-    let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ Ctrl-↓", "bigger, smaller")];
-    let has_next_lesson = next.is_some() || model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
+    let others = [
+        (glyphs::ENTER, on),
+        ("←", "back"),
+        ("P", "leave presenter"),
+        ("Ctrl-↑ Ctrl-↓", "bigger, smaller"),
+    ];
+    let has_next_lesson =
+        next.is_some() || model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
     let shown = match lesson.state {
-        LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => &counts[..],
+        LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => {
+            &counts[..]
+        }
         LessonState::Asking if shows_question => &question_keys[..],
         LessonState::Finished if !has_next_lesson => &others[1..],
         _ => &others[..],
     };
 
     // A speaker needs the address of real brokers to connect a client, so it comes before the keys.
-    let address = view.host.bootstrap_servers.split(',').next().filter(|_| view.host.world.is_none()).unwrap_or("");
+    let address = view
+        .host
+        .bootstrap_servers
+        .split(',')
+        .next()
+        .filter(|_| view.host.world.is_none())
+        .unwrap_or("");
     let address = [styled(address, theme.fg(ColorRole::Client))];
-    let end = area.right().saturating_sub(if address[0].0.is_empty() { 0 } else { styled_width(&address) + 2 });
+    let end = area.right().saturating_sub(if address[0].0.is_empty() {
+        0
+    } else {
+        styled_width(&address) + 2
+    });
     pen.draw_styled(end + 1, y, styled_width(&address), &address);
     let keys_end = pen.draw_keys(area.x + 2, y, end.saturating_sub(area.x + 2), shown);
 
     // Real brokers keep running while the lesson waits.
     let is_stopped = lesson.is_waiting() && view.host.world.is_some();
-    let state = if is_stopped { format!(" {} CLOCK STOPPED ", glyphs::HALTED) } else { format!(" {} ", glyphs::ALIVE) };
-    let step = format!("{}  {} / {}  ", lesson.lesson.title, lesson.scene + 1, lesson.lesson.scenes.len());
+    let state = if is_stopped {
+        format!(" {} CLOCK STOPPED ", glyphs::HALTED)
+    } else {
+        format!(" {} ", glyphs::ALIVE)
+    };
+    let step =
+        format!("{}  {} / {}  ", lesson.lesson.title, lesson.scene + 1, lesson.lesson.scenes.len());
     let right = [
         styled(step, theme.fg(ColorRole::Dim)),
         styled(state, theme.badge_style(if is_stopped { ColorRole::Lag } else { ColorRole::Sync })),

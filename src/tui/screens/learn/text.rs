@@ -10,7 +10,8 @@ use crate::widgets::styled_text::{self, StyledLine};
 use crate::widgets::text_table::table_rows;
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{
-    LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
+    LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion,
+    ShownLessonPart,
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::style::Modifier;
@@ -54,7 +55,8 @@ impl RenderedLesson {
     /// The rows of the present scene, so far.
     pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
         // The symptom and the possible causes of an incident have to fit a small terminal.
-        let cells = cells.clamp(8, if lesson.incident.is_some() { INCIDENT_MAX_WIDTH } else { MAX_WIDTH });
+        let cells =
+            cells.clamp(8, if lesson.incident.is_some() { INCIDENT_MAX_WIDTH } else { MAX_WIDTH });
         RenderedLesson::with_width(lesson, theme, cells)
     }
 
@@ -75,11 +77,14 @@ impl RenderedLesson {
                     text.push_paragraph_gap(previous.replace(paragraph), paragraph, theme);
                     text.push_paragraph(paragraph, theme, cells);
                 }
-                ShownLessonPart::Command { line, output } => text.push_command(line, output, theme, cells),
+                ShownLessonPart::Command { line, output } => {
+                    text.push_command(line, output, theme, cells)
+                }
                 ShownLessonPart::Question(question) => {
                     text.push_blank_row();
                     if lesson.incident.is_none() {
-                        text.rows.push(vec![styled(" Predict ", theme.badge_style(ColorRole::Focus))]);
+                        text.rows
+                            .push(vec![styled(" Predict ", theme.badge_style(ColorRole::Focus))]);
                     }
                     text.push_question(question, page, theme, cells);
                 }
@@ -99,7 +104,9 @@ impl RenderedLesson {
     fn push_wrapped(&mut self, first: StyledText<'static>, pieces: &[StyledText<'_>], cells: u16) {
         let indent = width(&first.0);
         let blank = styled(" ".repeat(usize::from(indent)), first.1);
-        for (at, mut row) in styled_text::wrap_lines(pieces, cells.saturating_sub(indent)).into_iter().enumerate() {
+        for (at, mut row) in
+            styled_text::wrap_lines(pieces, cells.saturating_sub(indent)).into_iter().enumerate()
+        {
             if indent > 0 {
                 row.insert(0, if at == 0 { first.clone() } else { blank.clone() });
             }
@@ -108,10 +115,18 @@ impl RenderedLesson {
     }
 
     /// The row before a paragraph: empty, but inside a quote with its bar. An item directly follows prose.
-    fn push_paragraph_gap(&mut self, previous: Option<&Paragraph>, paragraph: &Paragraph, theme: &Theme) {
-        let is_quoted = |paragraph: &Paragraph| paragraph.containers.first() == Some(&ParagraphContainer::Quote);
-        let is_alike =
-            |previous: &Paragraph| previous.kind == ParagraphKind::Prose && is_quoted(previous) == is_quoted(paragraph);
+    fn push_paragraph_gap(
+        &mut self,
+        previous: Option<&Paragraph>,
+        paragraph: &Paragraph,
+        theme: &Theme,
+    ) {
+        let is_quoted = |paragraph: &Paragraph| {
+            paragraph.containers.first() == Some(&ParagraphContainer::Quote)
+        };
+        let is_alike = |previous: &Paragraph| {
+            previous.kind == ParagraphKind::Prose && is_quoted(previous) == is_quoted(paragraph)
+        };
         if paragraph.is_item && previous.is_none_or(is_alike) {
             return;
         }
@@ -125,25 +140,34 @@ impl RenderedLesson {
         let (first, rest) = paragraph.margins("· ", "│ ");
         // Deeply nested text keeps half of the width.
         let excess = usize::from(width(&rest).saturating_sub(cells / 2));
-        let [first, rest] = [first, rest].map(|margin| margin.chars().skip(excess).collect::<String>());
+        let [first, rest] =
+            [first, rest].map(|margin| margin.chars().skip(excess).collect::<String>());
         let table_cells = if cells == UNWRAPPED_WIDTH { UNWRAPPED_TABLE_WIDTH } else { cells };
         let cells = cells - width(&rest);
         let table_cells = table_cells.saturating_sub(width(&rest));
         let rule = ("─", theme.fg(ColorRole::Line));
         let rows = match &paragraph.kind {
-            ParagraphKind::Prose => styled_text::wrap_lines(&styled_spans(&paragraph.spans, theme), cells),
-            ParagraphKind::Code => {
-                paragraph.text().split('\n').flat_map(|line| code_rows(line, theme, cells)).collect()
+            ParagraphKind::Prose => {
+                styled_text::wrap_lines(&styled_spans(&paragraph.spans, theme), cells)
             }
+            ParagraphKind::Code => paragraph
+                .text()
+                .split('\n')
+                .flat_map(|line| code_rows(line, theme, cells))
+                .collect(),
             ParagraphKind::Table(alignments) => {
-                let mut table: Vec<Vec<StyledLine>> =
-                    paragraph.table_cells().map(|row| row.map(|cell| styled_spans(cell, theme)).collect()).collect();
+                let mut table: Vec<Vec<StyledLine>> = paragraph
+                    .table_cells()
+                    .map(|row| row.map(|cell| styled_spans(cell, theme)).collect())
+                    .collect();
                 for (_, style) in table.iter_mut().take(1).flatten().flatten() {
                     *style = style.add_modifier(Modifier::BOLD);
                 }
                 table_rows(&table, alignments, table_cells, rule)
             }
-            ParagraphKind::Rule => vec![vec![styled(rule.0.repeat(usize::from(table_cells)), rule.1)]],
+            ParagraphKind::Rule => {
+                vec![vec![styled(rule.0.repeat(usize::from(table_cells)), rule.1)]]
+            }
         };
         if paragraph.kind != ParagraphKind::Prose {
             self.monospace.push(self.rows.len()..self.rows.len() + rows.len());
@@ -152,7 +176,10 @@ impl RenderedLesson {
             if !rest.is_empty() {
                 row.insert(
                     0,
-                    styled(if index == 0 { first.clone() } else { rest.clone() }, theme.fg(ColorRole::Faint)),
+                    styled(
+                        if index == 0 { first.clone() } else { rest.clone() },
+                        theme.fg(ColorRole::Faint),
+                    ),
                 );
             }
             self.rows.push(row);
@@ -162,7 +189,10 @@ impl RenderedLesson {
     /// `$ kill leader of orders-0`, and the output of the cluster.
     fn push_command(&mut self, line: &LessonScriptLine, output: &str, theme: &Theme, cells: u16) {
         let Some(typed) = line.typed_command() else { return };
-        let follows = self.rows.last().is_some_and(|row| row.first().is_some_and(|(text, _)| text.starts_with("$ ")));
+        let follows = self
+            .rows
+            .last()
+            .is_some_and(|row| row.first().is_some_and(|(text, _)| text.starts_with("$ ")));
         if !follows {
             self.push_blank_row();
         }
@@ -193,7 +223,13 @@ impl RenderedLesson {
         }
     }
 
-    fn push_question(&mut self, question: &QuizQuestion, page: &LessonPage, theme: &Theme, cells: u16) {
+    fn push_question(
+        &mut self,
+        question: &QuizQuestion,
+        page: &LessonPage,
+        theme: &Theme,
+        cells: u16,
+    ) {
         self.push_wrapped(
             styled("", theme.bold(ColorRole::Text)),
             &[styled(question.text.as_str(), theme.bold(ColorRole::Text))],
@@ -210,7 +246,11 @@ impl RenderedLesson {
                 (true, false, false) => (" ", ColorRole::Dim),
                 (false, ..) => (" ", ColorRole::Text),
             };
-            let style = if is_chosen || role == ColorRole::Sync { theme.bold(role) } else { theme.fg(role) };
+            let style = if is_chosen || role == ColorRole::Sync {
+                theme.bold(role)
+            } else {
+                theme.fg(role)
+            };
             let key = styled(
                 format!("{glyph} {}  ", choice_letter(index)),
                 theme.bold(if page.is_revealed { role } else { ColorRole::Focus }),
@@ -232,19 +272,33 @@ impl RenderedLesson {
         match &lesson.state {
             LessonState::Running(_) | LessonState::Finished if lesson.incident.is_some() => {}
             LessonState::Running(_) => {
-                if let Some(typed) = lesson.running_line().and_then(LessonScriptLine::typed_command) {
+                if let Some(typed) = lesson.running_line().and_then(LessonScriptLine::typed_command)
+                {
                     let prompt = styled("$ ", theme.fg(ColorRole::Faint));
-                    self.push_wrapped(prompt, &[styled(format!("{typed} …"), theme.fg(ColorRole::Lag))], cells);
+                    self.push_wrapped(
+                        prompt,
+                        &[styled(format!("{typed} …"), theme.fg(ColorRole::Lag))],
+                        cells,
+                    );
                 }
-                if let Some(screenshot) = lesson.running_screenshot().filter(|one| !one.caption.is_empty()) {
+                if let Some(screenshot) =
+                    lesson.running_screenshot().filter(|one| !one.caption.is_empty())
+                {
                     let style = theme.bold(ColorRole::Text);
                     self.push_blank_row();
-                    self.push_wrapped(styled("", style), &[styled(screenshot.caption.as_str(), style)], cells);
+                    self.push_wrapped(
+                        styled("", style),
+                        &[styled(screenshot.caption.as_str(), style)],
+                        cells,
+                    );
                 }
             }
             LessonState::Broken(reason) => {
                 self.push_blank_row();
-                self.rows.push(vec![styled(" The cluster differs ", theme.badge_style(ColorRole::Dead))]);
+                self.rows.push(vec![styled(
+                    " The cluster differs ",
+                    theme.badge_style(ColorRole::Dead),
+                )]);
                 for line in reason.lines() {
                     self.push_wrapped(
                         styled("", theme.fg(ColorRole::Dead)),
@@ -306,8 +360,13 @@ fn styled_spans(spans: &[LessonTextSpan], theme: &Theme) -> StyledLine {
 /// A line of code with all its spaces. A mark begins each further row of a line that is too long.
 fn code_rows(line: &str, theme: &Theme, cells: u16) -> Vec<StyledLine> {
     let row = |mark: &'static str, code: &str| {
-        vec![styled(mark, theme.fg(ColorRole::Faint)), styled(code.to_owned(), theme.fg(ColorRole::Client))]
+        vec![
+            styled(mark, theme.fg(ColorRole::Faint)),
+            styled(code.to_owned(), theme.fg(ColorRole::Client)),
+        ]
     };
     let mut parts = split_to_width(line, cells.saturating_sub(2)).into_iter();
-    std::iter::once(row("  ", parts.next().unwrap_or_default())).chain(parts.map(|part| row("… ", part))).collect()
+    std::iter::once(row("  ", parts.next().unwrap_or_default()))
+        .chain(parts.map(|part| row("… ", part)))
+        .collect()
 }

@@ -20,7 +20,9 @@ use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help};
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
-use kafkarium_view::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView, PartitionName};
+use kafkarium_view::{
+    IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView, PartitionName,
+};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
@@ -41,7 +43,8 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         }
         KeyCode::Char(letter @ 'a'..='z') if !is_control && awaits_answer(lesson) => {
             let choice = usize::from(letter as u8 - b'a');
-            (choice < model.learn.choice_count(lesson)).then(|| choose_answer(model, lesson, choice))
+            (choice < model.learn.choice_count(lesson))
+                .then(|| choose_answer(model, lesson, choice))
         }
         _ => None,
     }
@@ -55,9 +58,11 @@ fn awaits_answer(lesson: &LessonView) -> bool {
 pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
     match &page.part {
         ShownLessonPart::Command { line, .. } => {
-            let mut with_output = lesson.lesson.command_blocks().filter(|block| block.expected.is_some());
+            let mut with_output =
+                lesson.lesson.command_blocks().filter(|block| block.expected.is_some());
             line.typed_command().is_none()
-                || !with_output.any(|block| block.lines.last().is_some_and(|last| last.number == line.number))
+                || !with_output
+                    .any(|block| block.lines.last().is_some_and(|last| last.number == line.number))
         }
         ShownLessonPart::LessonScene(_) => true,
         ShownLessonPart::Text(_) | ShownLessonPart::Question(_) => false,
@@ -66,7 +71,8 @@ pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
 
 /// Selects an answer, and scrolls so that the reader sees it.
 fn choose_answer(model: &mut Model, lesson: &LessonView, choice: usize) -> Vec<Cmd> {
-    if let Some((text, _)) = render_lesson(model, lesson).filter(|_| !shows_choices(model, lesson)) {
+    if let Some((text, _)) = render_lesson(model, lesson).filter(|_| !shows_choices(model, lesson))
+    {
         scroll(model, lesson, true, usize::MAX);
         let first_row = text.choices.get(choice).map_or(usize::MAX, |(from, _)| *from);
         model.learn.scroll = model.learn.scroll.min(first_row);
@@ -76,10 +82,14 @@ fn choose_answer(model: &mut Model, lesson: &LessonView, choice: usize) -> Vec<C
 
 /// Whether all answers of the last question are on the screen.
 pub(super) fn shows_choices(model: &Model, lesson: &LessonView) -> bool {
-    let Some((text, height)) = render_lesson(model, lesson).filter(|_| !is_presented(model, lesson)) else {
+    let Some((text, height)) =
+        render_lesson(model, lesson).filter(|_| !is_presented(model, lesson))
+    else {
         return true;
     };
-    let (Some((first, _)), Some((_, end))) = (text.choices.first(), text.choices.last()) else { return true };
+    let (Some((first, _)), Some((_, end))) = (text.choices.first(), text.choices.last()) else {
+        return true;
+    };
 
     // If more follows, the last row says so.
     let bottom = model.learn.scroll + height;
@@ -103,17 +113,26 @@ pub fn visible_prose(model: &Model) -> Vec<String> {
 
     let is_prose = |row: usize| {
         let page = text.pages.partition_point(|first| *first <= row).saturating_sub(1);
-        lesson.pages.get(page).is_some_and(|page| !matches!(page.part, ShownLessonPart::Command { .. }))
+        lesson
+            .pages
+            .get(page)
+            .is_some_and(|page| !matches!(page.part, ShownLessonPart::Command { .. }))
     };
     let rows = text.rows.iter().enumerate().skip(model.learn.scroll).take(height);
-    rows.filter(|(index, _)| is_prose(*index)).map(|(_, row)| row.iter().map(|(text, _)| &**text).collect()).collect()
+    rows.filter(|(index, _)| is_prose(*index))
+        .map(|(_, row)| row.iter().map(|(text, _)| &**text).collect())
+        .collect()
 }
 
 /// A key of movement: in the list of lessons; in a lesson through its steps, the answers or the text.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
-        return if to == SelectionMove::Right { open_or_advance_lesson(model) } else { move_in_focused(model, to) };
+        return if to == SelectionMove::Right {
+            open_or_advance_lesson(model)
+        } else {
+            move_in_focused(model, to)
+        };
     };
     match to {
         SelectionMove::Right => return open_or_advance_lesson(model),
@@ -132,10 +151,16 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
             };
             return choose_answer(model, lesson, choice);
         }
-        SelectionMove::Up | SelectionMove::Down => scroll(model, lesson, to == SelectionMove::Down, 1),
+        SelectionMove::Up | SelectionMove::Down => {
+            scroll(model, lesson, to == SelectionMove::Down, 1)
+        }
         // A presentation remote sends these two. In an incident they only scroll.
-        SelectionMove::PageDown if lesson.incident.is_none() => return open_or_advance_lesson(model),
-        SelectionMove::PageUp if lesson.incident.is_none() && (model.is_presenting || model.learn.scroll == 0) => {
+        SelectionMove::PageDown if lesson.incident.is_none() => {
+            return open_or_advance_lesson(model);
+        }
+        SelectionMove::PageUp
+            if lesson.incident.is_none() && (model.is_presenting || model.learn.scroll == 0) =>
+        {
             return previous_page(model, lesson);
         }
         SelectionMove::PageUp => scroll(model, lesson, false, 8),
@@ -171,7 +196,10 @@ pub(super) fn open_search(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
-        return model.learn.selected_lesson().map_or_else(Vec::new, |lesson| open_lesson(model, lesson));
+        return model
+            .learn
+            .selected_lesson()
+            .map_or_else(Vec::new, |lesson| open_lesson(model, lesson));
     };
     if let Some(line) = presenter::question_after_text(model, lesson)
         && model.learn.introduced_line < line
@@ -185,8 +213,10 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {
-        if let Some(index) = model.learn.course.iter().position(|name| *name == lesson.lesson.name) {
-            let next = model.learn.course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
+        if let Some(index) = model.learn.course.iter().position(|name| *name == lesson.lesson.name)
+        {
+            let next =
+                model.learn.course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
             return next.map_or_else(Vec::new, |next| open_lesson(model, next));
         }
         if model.learn.next_title.is_some() {
@@ -197,7 +227,10 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
             return Vec::new();
         }
         let next = next_lesson(&lesson.lesson.name);
-        return next.map_or_else(|| vec![Cmd::Lesson(LessonReaderAction::Leave)], |next| open_lesson(model, next));
+        return next.map_or_else(
+            || vec![Cmd::Lesson(LessonReaderAction::Leave)],
+            |next| open_lesson(model, next),
+        );
     }
     if !lesson.is_away && !matches!(lesson.state, LessonState::Running(_)) {
         // The answer to a question is on the page of the question.
@@ -279,19 +312,27 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
         None => ("Leave the lesson?", format!("You are at step {step} of {steps}")),
     };
     let text = format!("{position}. It starts over when you open it again.");
-    model.overlays.push(Dialog::Confirm(ConfirmDialog::new(title.into(), text, ("q", "leave"), cmd)));
+    model.overlays.push(Dialog::Confirm(ConfirmDialog::new(
+        title.into(),
+        text,
+        ("q", "leave"),
+        cmd,
+    )));
     Vec::new()
 }
 
 /// The text as it is drawn, and the number of visible rows; `None` if the console does not draw it.
 fn render_lesson(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
-    let area = look::layout_for_lesson(model, model.layout().filter(|_| !model.is_in_page)?, lesson).text;
+    let area =
+        look::layout_for_lesson(model, model.layout().filter(|_| !model.is_in_page)?, lesson).text;
     Some((RenderedLesson::new(lesson, &model.theme, area.width), usize::from(area.height)))
 }
 
 /// Scrolls down. False if the end was visible.
 fn try_page_down(model: &mut Model, lesson: &LessonView) -> bool {
-    let Some((text, height)) = render_lesson(model, lesson).filter(|_| !is_presented(model, lesson)) else {
+    let Some((text, height)) =
+        render_lesson(model, lesson).filter(|_| !is_presented(model, lesson))
+    else {
         return false;
     };
     let last = text.rows.len().saturating_sub(height);
@@ -307,7 +348,8 @@ fn scroll(model: &mut Model, lesson: &LessonView, is_down: bool, by: usize) {
     let Some((text, height)) = render_lesson(model, lesson) else { return };
     let last = text.rows.len().saturating_sub(height);
     let now = model.learn.scroll;
-    model.learn.scroll = if is_down { now.saturating_add(by).min(last) } else { now.saturating_sub(by) };
+    model.learn.scroll =
+        if is_down { now.saturating_add(by).min(last) } else { now.saturating_sub(by) };
 }
 
 /// A new view: new text becomes visible, and the selections follow the lesson.
@@ -328,7 +370,9 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     let phase_before = std::mem::replace(&mut model.learn.incident, lesson.incident);
     // The page of a class arrives by itself, and so does its end.
     let was_concealed = phase_before.map(IncidentPhase::conceals_cause);
-    if model.view.host.world.is_none() && was_concealed != lesson.incident.map(IncidentPhase::conceals_cause) {
+    if model.view.host.world.is_none()
+        && was_concealed != lesson.incident.map(IncidentPhase::conceals_cause)
+    {
         model.screen = Screen::Learn;
     }
     if lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved) {
@@ -376,7 +420,9 @@ fn select_lesson_focus(model: &mut Model, focus: &LessonFocus) {
             model.cluster.list.select_item(name.clone());
             partition::update_axis(model);
         }
-        LessonFocus::Scene(topic, _) => model.cluster.list.select_item(PartitionName::new(topic, 0)),
+        LessonFocus::Scene(topic, _) => {
+            model.cluster.list.select_item(PartitionName::new(topic, 0))
+        }
         LessonFocus::Group(name) => model.groups.list.selected = Some(Arc::clone(name)),
         LessonFocus::Wire(filter) => model.wire.list.filter.clone_from(filter),
         LessonFocus::Cluster | LessonFocus::Quorum | LessonFocus::Pipelines => {}
@@ -384,7 +430,11 @@ fn select_lesson_focus(model: &mut Model, focus: &LessonFocus) {
 }
 
 /// A click selects an answer.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let lesson = view.lesson.as_ref()?;
     let area = look::layout_for_lesson(model, frame, lesson).text;

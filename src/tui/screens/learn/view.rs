@@ -91,13 +91,18 @@ fn activity_rows(frame: ScreenLayout) -> u16 {
 }
 
 /// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows until the replay.
-pub(crate) fn layout_for_lesson(model: &Model, frame: ScreenLayout, lesson: &LessonView) -> LessonLayout {
+pub(crate) fn layout_for_lesson(
+    model: &Model,
+    frame: ScreenLayout,
+    lesson: &LessonView,
+) -> LessonLayout {
     if model.is_in_page {
         let body = frame.body;
         let none = Rect { height: 0, ..frame.body };
         let is_scene = matches!(lesson.focus, LessonFocus::Scene(..));
         let below = if is_scene { 0 } else { activity_rows(frame) };
-        let cluster_pane = Rect { x: body.x + 1, y: body.y, width: body.width - 1, height: body.height - below };
+        let cluster_pane =
+            Rect { x: body.x + 1, y: body.y, width: body.width - 1, height: body.height - below };
         let activity = Rect { y: cluster_pane.bottom(), height: below, ..cluster_pane };
         return LessonLayout { panel: none, steps: none, text: none, cluster_pane, activity };
     }
@@ -107,8 +112,15 @@ pub(crate) fn layout_for_lesson(model: &Model, frame: ScreenLayout, lesson: &Les
             return areas;
         }
         // The scene shows the other events itself, without their terms.
-        let cluster_pane = Rect { height: areas.cluster_pane.height + areas.activity.height, ..areas.cluster_pane };
-        return LessonLayout { cluster_pane, activity: Rect { height: 0, ..areas.activity }, ..areas };
+        let cluster_pane = Rect {
+            height: areas.cluster_pane.height + areas.activity.height,
+            ..areas.cluster_pane
+        };
+        return LessonLayout {
+            cluster_pane,
+            activity: Rect { height: 0, ..areas.activity },
+            ..areas
+        };
     }
     let areas = layout(frame, 0);
     if frame.width > WidthBreakpoint::Narrow || lesson.is_in_replay() {
@@ -131,7 +143,11 @@ pub fn cluster_pane_layout(frame: ScreenLayout, steps: usize) -> ScreenLayout {
 }
 
 pub(crate) fn layout_below_title(stage: Rect) -> ScreenLayout {
-    ScreenLayout::for_lesson_pane(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
+    ScreenLayout::for_lesson_pane(Rect {
+        y: stage.y + 1,
+        height: stage.height.saturating_sub(1),
+        ..stage
+    })
 }
 
 /// What the scene of the open lesson shows; `None` if its picture is something else.
@@ -189,12 +205,23 @@ fn draw_steps(pen: &mut Pen<'_>, lesson: &LessonView, area: Rect) {
         let style = if at == lesson.scene { theme.bold(role) } else { theme.fg(role) };
         let done = if at < lesson.scene { theme.fg(ColorRole::Sync) } else { style };
         pen.draw_text(area.x, y, 1, glyph, done);
-        pen.draw_text(area.x + 2, y, area.width.saturating_sub(2), &format!("{}  {}", at + 1, scene.title), style);
+        pen.draw_text(
+            area.x + 2,
+            y,
+            area.width.saturating_sub(2),
+            &format!("{}  {}", at + 1, scene.title),
+            style,
+        );
     }
 }
 
 /// What `w` shows at this moment of an incident's replay, in rows of a width.
-pub fn replay_rows(theme: &Theme, view: &ClusterView, lesson: &LessonView, cells: u16) -> Vec<StyledLine> {
+pub fn replay_rows(
+    theme: &Theme,
+    view: &ClusterView,
+    lesson: &LessonView,
+    cells: u16,
+) -> Vec<StyledLine> {
     let subject = ExplanationSubject::for_focus(&lesson.focus);
     let question = view.explanation.as_ref().map_or("", |explanation| &explanation.question);
     let mut rows = vec![vec![
@@ -222,7 +249,10 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
     let text = RenderedLesson::new(lesson, pen.theme, area.width);
     let below = text.rows.len().saturating_sub(scroll + usize::from(area.height));
     for ((at, row), y) in text.rows.iter().enumerate().skip(scroll).zip(area.y..area.bottom()) {
-        if text.chosen.is_some_and(|chosen| (text.choices[chosen].0..text.choices[chosen].1).contains(&at)) {
+        if text
+            .chosen
+            .is_some_and(|chosen| (text.choices[chosen].0..text.choices[chosen].1).contains(&at))
+        {
             pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
         }
         pen.draw_styled(area.x, y, area.width, row);
@@ -235,7 +265,13 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
 }
 
 /// The described part, with its name and whether time passes.
-fn draw_cluster_pane(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
+fn draw_cluster_pane(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    lesson: &LessonView,
+    area: Rect,
+) {
     let theme = pen.theme;
     let name = match &lesson.focus {
         LessonFocus::Cluster => "The cluster".to_owned(),
@@ -248,11 +284,16 @@ fn draw_cluster_pane(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesso
     };
     let time = match (lesson.stopped_at_ms, view.host.world.is_some()) {
         (_, false) => "live".to_owned(),
-        (Some(at_ms), true) if !lesson.is_away => format!("paused at {}", format_cluster_time(view, at_ms, 3)),
+        (Some(at_ms), true) if !lesson.is_away => {
+            format!("paused at {}", format_cluster_time(view, at_ms, 3))
+        }
         _ => "time runs".to_owned(),
     };
     let mut title = vec![styled(name, theme.bold(ColorRole::Text))];
-    title.extend(loss_notice(view, lesson).map(|text| styled(format!("  {text}"), theme.bold(ColorRole::Dead))));
+    title.extend(
+        loss_notice(view, lesson)
+            .map(|text| styled(format!("  {text}"), theme.bold(ColorRole::Dead))),
+    );
     let time = [styled(time, theme.fg(ColorRole::Dim))];
     pen.draw_titled_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
     draw_embedded_screen(pen, model, view, lesson, layout_below_title(area));
@@ -265,14 +306,24 @@ pub(super) fn loss_notice(view: &ClusterView, lesson: &LessonView) -> Option<Str
     }
 
     let of_ledger = view.ledger.map(|ledger| Measured::Current(ledger.lost));
-    let lost = view.health.lost.as_ref().map(|lost| lost.count).or(of_ledger).filter(|lost| lost.value() > Some(0))?;
-    Some(format!("{} {} lost", glyphs::DEAD, lost.format(|count| pluralize(count, "acknowledged record"))))
+    let lost = view
+        .health
+        .lost
+        .as_ref()
+        .map(|lost| lost.count)
+        .or(of_ledger)
+        .filter(|lost| lost.value() > Some(0))?;
+    Some(format!(
+        "{} {} lost",
+        glyphs::DEAD,
+        lost.format(|count| pluralize(count, "acknowledged record"))
+    ))
 }
 
 /// Whether the lesson has begun, so that there is something to show.
 fn has_picture(view: &ClusterView, lesson: &LessonView) -> bool {
-    let awaits_topic =
-        view.health.no_topics && matches!(lesson.focus, LessonFocus::Partition(_) | LessonFocus::Scene(..));
+    let awaits_topic = view.health.no_topics
+        && matches!(lesson.focus, LessonFocus::Partition(_) | LessonFocus::Scene(..));
     lesson.scene > 0 && !awaits_topic
         || lesson.incident.is_some()
         || lesson.is_away
@@ -308,7 +359,9 @@ pub(super) fn draw_embedded_screen(
         // The lists and keys of that screen do not work in a lesson. Those of brokers do.
         if let Some(regions) = &mut pen.regions {
             let added = regions.0.split_off(before);
-            regions.0.extend(added.into_iter().filter(|(_, target)| matches!(target, Target::BrokerKey(..))));
+            regions.0.extend(
+                added.into_iter().filter(|(_, target)| matches!(target, Target::BrokerKey(..))),
+            );
         }
     };
     if !lesson.awaits_prediction() {
@@ -345,8 +398,11 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
     let y = frame.headline;
     let end = frame.area.right() - 1;
     if let Some(phase) = lesson.incident {
-        let (chip, role) =
-            if phase.conceals_cause() { (" INCIDENT ", ColorRole::Dead) } else { (" SOLVED ", ColorRole::Sync) };
+        let (chip, role) = if phase.conceals_cause() {
+            (" INCIDENT ", ColorRole::Dead)
+        } else {
+            (" SOLVED ", ColorRole::Sync)
+        };
         let pieces = [
             styled(chip, theme.badge_style(role)),
             styled(format!(" {}", lesson.lesson.title), theme.bold(ColorRole::Text)),
@@ -368,14 +424,16 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
         pieces.push(styled(format!(" {title}"), theme.bold(ColorRole::Text)));
         let (right, answered) = lesson.score;
         if answered > 0 {
-            pieces.push(styled(format!("   {right} of {answered} right"), theme.fg(ColorRole::Dim)));
+            pieces
+                .push(styled(format!("   {right} of {answered} right"), theme.fg(ColorRole::Dim)));
         }
     }
     let at = pen.draw_styled(x, y, end.saturating_sub(x), &pieces) + 3;
     let (played, beats) = lesson.progress;
     let cells = end.saturating_sub(at).min(40);
     if cells >= 12 && !lesson.is_away {
-        let done = u16::try_from(usize::from(cells) * played / beats.max(1)).unwrap_or(cells).min(cells);
+        let done =
+            u16::try_from(usize::from(cells) * played / beats.max(1)).unwrap_or(cells).min(cells);
         let after = pen.draw_repeated_glyph(at, y, done, "━", theme.fg(ColorRole::Focus));
         pen.draw_repeated_glyph(after, y, cells - done, "─", theme.fg(ColorRole::Line));
     }
@@ -383,8 +441,15 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
 
 /// The letters of the answers and their label, while a question waits on the screen.
 pub(crate) fn answer_keys(model: &Model) -> Option<(String, &'static str)> {
-    let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn && !model.is_in_page)?;
-    if lesson.state != LessonState::Asking || lesson.is_away || !update::shows_choices(model, lesson) {
+    let lesson = model
+        .view
+        .lesson
+        .as_ref()
+        .filter(|_| model.screen == Screen::Learn && !model.is_in_page)?;
+    if lesson.state != LessonState::Asking
+        || lesson.is_away
+        || !update::shows_choices(model, lesson)
+    {
         return None;
     }
     let label = if lesson.conceals_cause() { "choose" } else { "predict" };
@@ -401,7 +466,8 @@ mod tests {
         for (columns, rows) in [(60, 16), (80, 24), (100, 30), (120, 36), (160, 45), (200, 60)] {
             for steps in [1, 5, 9] {
                 let frame =
-                    ScreenLayout::new(Rect::new(0, 0, columns, rows), TimelineHeight::Usual).expect("large enough");
+                    ScreenLayout::new(Rect::new(0, 0, columns, rows), TimelineHeight::Usual)
+                        .expect("large enough");
                 let layout = layout(frame, steps);
                 let context = format!("{columns}x{rows} {steps} {layout:?}");
                 assert!(layout.text.height >= 6 && layout.cluster_pane.height >= 4, "{context}");

@@ -45,11 +45,18 @@ impl QuizVotes {
 
     /// The choice that is being counted.
     pub fn choice_being_counted(&self, lesson: &LessonView) -> Option<usize> {
-        self.counting.filter(|counting| counting.question == question_id(lesson)).map(|counting| counting.choice)
+        self.counting
+            .filter(|counting| counting.question == question_id(lesson))
+            .map(|counting| counting.choice)
     }
 
     /// A key at a question with this many choices; `None` if it is not for the count.
-    pub(crate) fn on_key(&mut self, lesson: &LessonView, choices: usize, code: KeyCode) -> Option<Vec<Cmd>> {
+    pub(crate) fn on_key(
+        &mut self,
+        lesson: &LessonView,
+        choices: usize,
+        code: KeyCode,
+    ) -> Option<Vec<Cmd>> {
         let question = question_id(lesson);
         let choice = self.choice_being_counted(lesson);
         let to = match (choice, code) {
@@ -78,7 +85,10 @@ impl QuizVotes {
 
     fn edit_count(&mut self, code: KeyCode) {
         let Some(counting) = &mut self.counting else { return };
-        let Some(count) = self.counts.get_mut(&counting.question).and_then(|votes| votes.get_mut(counting.choice))
+        let Some(count) = self
+            .counts
+            .get_mut(&counting.question)
+            .and_then(|votes| votes.get_mut(counting.choice))
         else {
             return;
         };
@@ -87,7 +97,9 @@ impl QuizVotes {
             KeyCode::Backspace => *count / 10,
             KeyCode::Char(letter) => match digit(letter) {
                 Some(digit) if counting.is_fresh => digit,
-                Some(digit) => Some(*count * 10 + digit).filter(|count| *count <= VOTES_MAX).unwrap_or(*count),
+                Some(digit) => {
+                    Some(*count * 10 + digit).filter(|count| *count <= VOTES_MAX).unwrap_or(*count)
+                }
                 None => return,
             },
             _ => return,
@@ -103,7 +115,8 @@ impl QuizVotes {
             self.counts.remove(&question);
             return Vec::new();
         }
-        let mut first = votes.iter().enumerate().filter(|(_, count)| **count == most).map(|(choice, _)| choice);
+        let mut first =
+            votes.iter().enumerate().filter(|(_, count)| **count == most).map(|(choice, _)| choice);
         match (first.next(), first.next()) {
             (Some(choice), None) => vec![Cmd::Lesson(LessonReaderAction::Choose(choice))],
             _ => Vec::new(),
@@ -111,7 +124,14 @@ impl QuizVotes {
     }
 
     /// A row with the hands for a choice: a bar as long as its share of the class, and the number.
-    pub(crate) fn draw_bar(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
+    pub(crate) fn draw_bar(
+        &self,
+        pen: &mut Pen<'_>,
+        lesson: &LessonView,
+        choice: usize,
+        row: Rect,
+        role: ColorRole,
+    ) {
         let Some(votes) = self.counts(lesson) else { return };
         let count = votes[choice];
         let all = votes.iter().sum::<u32>();

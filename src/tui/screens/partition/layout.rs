@@ -97,17 +97,23 @@ pub(super) fn layout(
     let has_truncation = has_truncation && body.height >= MIN_ROWS;
     let (truncation_height, least_tables) = bottom_panel_heights(has_truncation, frame);
     // Below the replicas: the names of the lines, the steps and the tables, each after a gap.
-    let below =
-        1 + truncation_height + gap * u16::from(has_truncation) + least_tables + gap * u16::from(least_tables > 0);
+    let below = 1
+        + truncation_height
+        + gap * u16::from(has_truncation)
+        + least_tables
+        + gap * u16::from(least_tables > 0);
     let available = body.bottom().saturating_sub(top + below).max(2);
-    let tracks = place_replicas(frame, Rect { y: top, height: available, ..body }, gap, replicas, selected);
+    let tracks =
+        place_replicas(frame, Rect { y: top, height: available, ..body }, gap, replicas, selected);
 
     let watermark_row = tracks.last().map_or(top, |track| track.y + track.height);
     let truncation_y = watermark_row + 1 + gap;
-    let truncation = Rect { x: body.x, y: truncation_y, width: body.width, height: truncation_height };
+    let truncation =
+        Rect { x: body.x, y: truncation_y, width: body.width, height: truncation_height };
     let tables_y = if has_truncation { truncation.bottom() + gap } else { watermark_row + 1 + gap };
     let left_over = body.bottom().saturating_sub(tables_y);
-    let tables_height = if frame.is_lesson_view && left_over < MIN_TABLE_ROWS { 0 } else { left_over };
+    let tables_height =
+        if frame.is_lesson_view && left_over < MIN_TABLE_ROWS { 0 } else { left_over };
 
     let x = body.x + name_width(frame);
     let right = body.right().saturating_sub(log_end_cells);
@@ -122,12 +128,23 @@ pub(super) fn layout(
         right,
         watermark_row,
         truncation,
-        tables: Rect { x: body.x + 1, y: tables_y, width: body.width.saturating_sub(2), height: tables_height },
+        tables: Rect {
+            x: body.x + 1,
+            y: tables_y,
+            width: body.width.saturating_sub(2),
+            height: tables_height,
+        },
     }
 }
 
 /// The rows of the replicas that fit into an area, each as high as possible, with `gap` rows between them if there is room.
-fn place_replicas(frame: ScreenLayout, area: Rect, gap: u16, replicas: usize, selected: usize) -> Vec<ReplicaRowSpan> {
+fn place_replicas(
+    frame: ScreenLayout,
+    area: Rect,
+    gap: u16,
+    replicas: usize,
+    selected: usize,
+) -> Vec<ReplicaRowSpan> {
     let count = u16::try_from(replicas.max(1)).unwrap_or(u16::MAX);
     let tallest = match frame.height {
         _ if frame.is_lesson_view => 5,
@@ -172,24 +189,38 @@ mod tests {
     use crate::layout::TimelineHeight;
 
     fn frame(columns: u16, rows: u16) -> ScreenLayout {
-        ScreenLayout::new(Rect::new(0, 0, columns, rows), TimelineHeight::Less).expect("large enough")
+        ScreenLayout::new(Rect::new(0, 0, columns, rows), TimelineHeight::Less)
+            .expect("large enough")
     }
 
     #[test]
     fn nothing_overlaps_at_any_size() {
         for (columns, rows) in [(60, 16), (80, 24), (100, 30), (120, 36), (160, 45), (200, 60)] {
-            for (replicas, has_truncation) in [(1, false), (3, true), (3, false), (5, true), (9, true)] {
+            for (replicas, has_truncation) in
+                [(1, false), (3, true), (3, false), (5, true), (9, true)]
+            {
                 let frame = frame(columns, rows);
                 let layout = layout(frame, replicas, replicas - 1, has_truncation);
                 let context = format!("{columns}x{rows} {replicas} {layout:?}");
-                assert!(layout.tracks.windows(2).all(|pair| pair[0].y + pair[0].height <= pair[1].y), "{context}");
-                assert_eq!(layout.tracks.last().expect("one at least").index, replicas - 1, "{context}");
-                assert!(layout.watermark_row >= layout.tracks.last().expect("one").y, "{context}");
                 assert!(
-                    layout.truncation.y > layout.watermark_row && layout.tables.y > layout.watermark_row,
+                    layout.tracks.windows(2).all(|pair| pair[0].y + pair[0].height <= pair[1].y),
                     "{context}"
                 );
-                assert!(layout.tables.bottom() <= frame.body.bottom().max(layout.tables.y), "{context}");
+                assert_eq!(
+                    layout.tracks.last().expect("one at least").index,
+                    replicas - 1,
+                    "{context}"
+                );
+                assert!(layout.watermark_row >= layout.tracks.last().expect("one").y, "{context}");
+                assert!(
+                    layout.truncation.y > layout.watermark_row
+                        && layout.tables.y > layout.watermark_row,
+                    "{context}"
+                );
+                assert!(
+                    layout.tables.bottom() <= frame.body.bottom().max(layout.tables.y),
+                    "{context}"
+                );
                 assert!(layout.cells >= 40, "{context}");
             }
         }
@@ -198,7 +229,12 @@ mod tests {
     #[test]
     fn beside_a_lesson_the_replicas_get_all_rows() {
         let layout = |rows, has_truncation| {
-            super::layout(ScreenLayout::for_lesson_pane(Rect::new(65, 6, 95, rows)), 3, 0, has_truncation)
+            super::layout(
+                ScreenLayout::for_lesson_pane(Rect::new(65, 6, 95, rows)),
+                3,
+                0,
+                has_truncation,
+            )
         };
         let large = layout(21, false);
         let small = layout(16, false);
@@ -215,7 +251,10 @@ mod tests {
         assert_eq!((layout.tracks.len(), layout.tracks[0].height, layout.hidden), (3, 4, 0));
         assert!(layout.tables.height >= 7, "{layout:?}");
         let small = super::layout(frame(80, 24), 3, 0, true);
-        assert_eq!((small.tracks.len(), small.tracks[0].height, small.truncation.height), (3, 2, 5));
+        assert_eq!(
+            (small.tracks.len(), small.tracks[0].height, small.truncation.height),
+            (3, 2, 5)
+        );
         assert!(small.tables.height >= 4, "{small:?}");
     }
 }

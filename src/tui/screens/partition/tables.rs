@@ -10,7 +10,8 @@ use crate::pen::{Pen, width, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_view::{
-    BrokerId, ClusterView, PartitionDetailView, PartitionWriteState, ProducerDetailView, ReplicaLogView,
+    BrokerId, ClusterView, PartitionDetailView, PartitionWriteState, ProducerDetailView,
+    ReplicaLogView,
 };
 use ratatui::layout::{Margin, Rect};
 use std::collections::BTreeSet;
@@ -55,35 +56,53 @@ pub(super) fn draw_partition_tables(
 /// The start of each epoch on each replica, the newest epoch first. Differences from the leader are marked.
 fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let Some(leader) = detail.leader_replica().or(detail.replicas.first()) else { return };
-    let epochs: BTreeSet<i32> =
-        detail.replicas.iter().flat_map(|replica| replica.epochs.iter()).map(|(epoch, _)| *epoch).collect();
+    let epochs: BTreeSet<i32> = detail
+        .replicas
+        .iter()
+        .flat_map(|replica| replica.epochs.iter())
+        .map(|(epoch, _)| *epoch)
+        .collect();
 
     let mut columns = vec![Column::picture("EPOCH", (5, 5), |pen, epoch: &i32, area| {
-        pen.draw_text(area.x, area.y, area.width, &format!("{epoch:^5}"), pen.theme.epoch_style(*epoch));
+        pen.draw_text(
+            area.x,
+            area.y,
+            area.width,
+            &format!("{epoch:^5}"),
+            pen.theme.epoch_style(*epoch),
+        );
     })];
     for (replica, priority) in detail.replicas.iter().zip(1..=u8::MAX) {
         let cell = move |epoch: &i32| epoch_start_cell(replica, leader, *epoch);
         columns.push(Column::number(format!("broker {}", replica.broker), cell).priority(priority));
     }
 
-    let reason = if detail.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
+    let reason = if detail.is_attached {
+        "only brokers exchange them"
+    } else {
+        "no broker has reported yet"
+    };
     List::new(columns, epochs.into_iter().rev())
         .titled(Panel::new("Leader epochs").with_note("start offset per replica"))
         .if_empty(reason, ColorRole::Dim)
         .draw(pen, area);
 }
 
-fn epoch_start_cell(replica: &ReplicaLogView, leader: &ReplicaLogView, epoch: i32) -> Cell<'static> {
+fn epoch_start_cell(
+    replica: &ReplicaLogView,
+    leader: &ReplicaLogView,
+    epoch: i32,
+) -> Cell<'static> {
     let own = epoch_start(&replica.epochs, epoch);
     let of_leader = epoch_start(&leader.epochs, epoch);
-    let diverges = replica.diverges_at.is_some_and(|at| of_leader.or(own).is_some_and(|start| start >= at));
+    let diverges =
+        replica.diverges_at.is_some_and(|at| of_leader.or(own).is_some_and(|start| start >= at));
 
     match own {
         _ if replica.epochs.is_empty() => Cell::new(UNKNOWN, ColorRole::Faint),
         Some(start) if own == of_leader => Cell::new(format_offset(start), ColorRole::Text),
-        Some(start) if diverges => {
-            Cell::new(format_offset(start), ColorRole::Dead).with_glyph(glyphs::DEAD, ColorRole::Dead)
-        }
+        Some(start) if diverges => Cell::new(format_offset(start), ColorRole::Dead)
+            .with_glyph(glyphs::DEAD, ColorRole::Dead),
         Some(start) => Cell::new(format_offset(start), ColorRole::Dim),
         None if diverges => Cell::new("missing", ColorRole::Dead).bold_if(true),
         None => Cell::new("not yet", ColorRole::Faint),
@@ -104,8 +123,14 @@ struct ReplicaSetRow {
 }
 
 impl ReplicaSetRow {
-    fn of_brokers(label: &'static str, brokers: &[BrokerId], role: ColorRole, note: &str) -> ReplicaSetRow {
-        let value = if brokers.is_empty() { UNKNOWN.to_owned() } else { format_broker_ids(brokers) };
+    fn of_brokers(
+        label: &'static str,
+        brokers: &[BrokerId],
+        role: ColorRole,
+        note: &str,
+    ) -> ReplicaSetRow {
+        let value =
+            if brokers.is_empty() { UNKNOWN.to_owned() } else { format_broker_ids(brokers) };
         ReplicaSetRow { label, value, role, note: note.to_owned(), note_role: ColorRole::Dim }
     }
 }
@@ -120,11 +145,13 @@ fn replica_set_rows(view: &ClusterView, detail: &PartitionDetailView) -> Vec<Rep
     ];
 
     // Without racks no consumer uses the nearest replica.
-    let mut nearest: Vec<BrokerId> = detail.follower_readers.iter().map(|reader| reader.broker).collect();
+    let mut nearest: Vec<BrokerId> =
+        detail.follower_readers.iter().map(|reader| reader.broker).collect();
     nearest.sort();
     nearest.dedup();
     if !nearest.is_empty() {
-        let mut readers: Vec<&str> = detail.follower_readers.iter().map(|reader| &*reader.client).collect();
+        let mut readers: Vec<&str> =
+            detail.follower_readers.iter().map(|reader| &*reader.client).collect();
         readers.dedup();
         let note = format!("read by {}", readers.join(", "));
         let row = ReplicaSetRow::of_brokers("Nearest", &nearest, ColorRole::Text, &note);
@@ -137,18 +164,31 @@ fn replica_set_rows(view: &ClusterView, detail: &PartitionDetailView) -> Vec<Rep
     let (note, note_role) = match detail.writes {
         _ if view.awaits_prediction() => (String::new(), ColorRole::Dim),
         PartitionWriteState::NoLeader => (format!("{} no leader", glyphs::DEAD), ColorRole::Dead),
-        PartitionWriteState::NotEnoughReplicas => (format!("{} refuses acks=all", glyphs::DEAD), ColorRole::Dead),
+        PartitionWriteState::NotEnoughReplicas => {
+            (format!("{} refuses acks=all", glyphs::DEAD), ColorRole::Dead)
+        }
         PartitionWriteState::DiskFull => (format!("{} disk full", glyphs::DEAD), ColorRole::Dead),
-        PartitionWriteState::Stalled { .. } => (format!("{} acks=all waits", glyphs::HALTED), ColorRole::Lag),
-        PartitionWriteState::Unknown => ("needs DescribeConfigs on the topic".to_owned(), ColorRole::Dim),
-        PartitionWriteState::Accepted => (format!("{} writes accepted", glyphs::DONE), ColorRole::Sync),
+        PartitionWriteState::Stalled { .. } => {
+            (format!("{} acks=all waits", glyphs::HALTED), ColorRole::Lag)
+        }
+        PartitionWriteState::Unknown => {
+            ("needs DescribeConfigs on the topic".to_owned(), ColorRole::Dim)
+        }
+        PartitionWriteState::Accepted => {
+            (format!("{} writes accepted", glyphs::DONE), ColorRole::Sync)
+        }
     };
     let value = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
     rows.push(ReplicaSetRow { label: "min ISR", value, role: ColorRole::Text, note, note_role });
     rows
 }
 
-fn draw_replica_sets(pen: &mut Pen<'_>, view: &ClusterView, detail: &PartitionDetailView, area: Rect) {
+fn draw_replica_sets(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    detail: &PartitionDetailView,
+    area: Rect,
+) {
     const LABEL_CELLS: u16 = 11;
     let theme = pen.theme;
     let area = Panel::new("Replica sets").draw(pen, area);
@@ -165,23 +205,32 @@ fn draw_replica_sets(pen: &mut Pen<'_>, view: &ClusterView, detail: &PartitionDe
     let value_x = area.x + LABEL_CELLS;
     for (row, y) in rows.iter().zip(area.y..area.bottom()) {
         pen.draw_text(area.x, y, LABEL_CELLS - 1, row.label, theme.fg(ColorRole::Dim));
-        let style = if row.value == UNKNOWN { theme.fg(ColorRole::Faint) } else { theme.bold(row.role) };
-        let after_value = pen.draw_text(value_x, y, area.width.saturating_sub(LABEL_CELLS), &row.value, style);
+        let style =
+            if row.value == UNKNOWN { theme.fg(ColorRole::Faint) } else { theme.bold(row.role) };
+        let after_value =
+            pen.draw_text(value_x, y, area.width.saturating_sub(LABEL_CELLS), &row.value, style);
 
         // A long note ends at a word.
         let x = after_value.max(value_x + value_cells) + 2;
         let cells = area.right().saturating_sub(x);
-        pen.draw_text(x, y, cells, wrap(&row.note, cells).first().map_or("", String::as_str), theme.fg(row.note_role));
+        pen.draw_text(
+            x,
+            y,
+            cells,
+            wrap(&row.note, cells).first().map_or("", String::as_str),
+            theme.fg(row.note_role),
+        );
     }
 }
 
 /// The producers and their transactions.
 fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
-    let number = |heading, value: fn(&ProducerDetailView) -> Option<i64>, format: fn(i64) -> String| {
-        Column::number(heading, move |producer: &&ProducerDetailView| {
-            Cell::number(value(producer), format, ColorRole::Text)
-        })
-    };
+    let number =
+        |heading, value: fn(&ProducerDetailView) -> Option<i64>, format: fn(i64) -> String| {
+            Column::number(heading, move |producer: &&ProducerDetailView| {
+                Cell::number(value(producer), format, ColorRole::Text)
+            })
+        };
     let plain = |number: i64| number.to_string();
     let columns = vec![
         number("ID", |producer| Some(producer.state.summary.producer_id), plain),
@@ -192,7 +241,9 @@ fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
             plain,
         ),
         number("OFFSET", |producer| producer.state.last_offset, format_offset),
-        Column::text("TRANSACTION", 12, |producer: &&ProducerDetailView| transaction_cell(producer)),
+        Column::text("TRANSACTION", 12, |producer: &&ProducerDetailView| {
+            transaction_cell(producer)
+        }),
     ];
 
     let empty_text = match detail.producer_count {
@@ -209,8 +260,12 @@ fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
 
 fn transaction_cell(producer: &ProducerDetailView) -> Cell<'static> {
     match (&producer.transactional_id, producer.state.summary.transaction_start_offset()) {
-        (Some(id), Some(first)) => Cell::new(format!("open from {}: {id}", format_offset(first)), ColorRole::Lag),
-        (None, Some(first)) => Cell::new(format!("open from {}", format_offset(first)), ColorRole::Lag),
+        (Some(id), Some(first)) => {
+            Cell::new(format!("open from {}: {id}", format_offset(first)), ColorRole::Lag)
+        }
+        (None, Some(first)) => {
+            Cell::new(format!("open from {}", format_offset(first)), ColorRole::Lag)
+        }
         (Some(id), None) => Cell::new(format!("none open: {id}"), ColorRole::Dim),
         (None, None) => Cell::new("– idempotent", ColorRole::Dim),
     }

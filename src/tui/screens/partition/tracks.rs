@@ -16,8 +16,8 @@ use crate::widgets::mark;
 use crate::widgets::offset_axis::OffsetAxis;
 use kafkarium_view::Measured;
 use kafkarium_view::{
-    BrokerState, ClusterView, PartitionDetailView, PartitionWriteState, ReplicaLogView, ReplicaSyncStatus,
-    TruncationStage,
+    BrokerState, ClusterView, PartitionDetailView, PartitionWriteState, ReplicaLogView,
+    ReplicaSyncStatus, TruncationStage,
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -83,7 +83,12 @@ fn epoch_spans(replica: &ReplicaLogView, axis: &OffsetAxis) -> Vec<EpochSpan> {
 }
 
 /// The offsets that compaction has removed.
-fn draw_compacted_offsets(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis) {
+fn draw_compacted_offsets(
+    pen: &mut Pen<'_>,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowSpan,
+    axis: &OffsetAxis,
+) {
     let end = replica.log_end.unwrap_or(0);
     for (from, to) in replica.compacted_ranges() {
         let columns = axis.columns_of(from.max(axis.from), to.min(end));
@@ -120,7 +125,8 @@ pub(super) fn draw_replica_logs(
     for track in &layout.tracks {
         let replica = &detail.replicas[track.index];
         draw_replica_name(pen, view, detail, replica, track, selected == Some(track.index), frame);
-        let dead_label = if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
+        let dead_label =
+            if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
         draw_log(pen, replica, track, axis, dead_label);
         draw_compacted_offsets(pen, replica, track, axis);
         draw_log_end(pen, view, detail, replica, track, layout);
@@ -147,7 +153,12 @@ pub(super) fn draw_replica_logs(
     }
 }
 
-fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionScreenLayout, frame: ScreenLayout) {
+fn draw_offset_ruler(
+    pen: &mut Pen<'_>,
+    axis: &OffsetAxis,
+    layout: &PartitionScreenLayout,
+    frame: ScreenLayout,
+) {
     let theme = pen.theme;
     pen.draw_text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
     let interval = axis.tick_interval();
@@ -184,13 +195,18 @@ fn draw_replica_name(
     let mark = mark::replica_indicator(replica.role);
     let card = view.brokers.iter().find(|card| card.id == replica.broker);
 
-    let has_cut = replica.role != ReplicaSyncStatus::InSync && truncated_range(detail, replica).is_some();
+    let has_cut =
+        replica.role != ReplicaSyncStatus::InSync && truncated_range(detail, replica).is_some();
     let is_cutting = replica.diverges_at.is_some() || has_cut;
     let is_stale_leader = replica.role != ReplicaSyncStatus::Leader
         && replica.diverges_at.is_some()
         && card.is_some_and(|card| card.state.is_responsive());
     let word = match (replica.role, card.map(|card| &card.state)) {
-        _ if is_stale_leader && is_before_truncation_stage(detail, TruncationStage::FindingDivergence) => "cut off",
+        _ if is_stale_leader
+            && is_before_truncation_stage(detail, TruncationStage::FindingDivergence) =>
+        {
+            "cut off"
+        }
         (ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete, _) => mark.label,
         (_, Some(BrokerState::Starting)) => "starting",
         _ if is_cutting => "truncating",
@@ -200,14 +216,19 @@ fn draw_replica_name(
     let x = frame.body.x;
     let cells = name_width(frame) - 4;
     // `eligible leader` becomes `eligible` if there is no room.
-    let fitted = |cells: u16| if width(word) <= cells { word } else { word.split(' ').next().unwrap_or(word) };
+    let fitted = |cells: u16| {
+        if width(word) <= cells { word } else { word.split(' ').next().unwrap_or(word) }
+    };
     if is_selected {
         for y in track.y..track.y + track.height {
             pen.draw_text(x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
     }
 
-    if frame.is_lesson_view && track.height >= LARGE_LETTER_CELLS && frame.width >= WidthBreakpoint::Full {
+    if frame.is_lesson_view
+        && track.height >= LARGE_LETTER_CELLS
+        && frame.width >= WidthBreakpoint::Full
+    {
         let number = replica.broker.to_string();
         let after = x + 2 + LARGE_LETTER_CELLS * width(&number);
         let area = Rect { x: x + 1, y: track.y, width: after - x, height: LARGE_LETTER_CELLS };
@@ -224,7 +245,13 @@ fn draw_replica_name(
     }
 
     pen.draw_text(x + 1, track.y, 1, mark.glyph, theme.bold(mark.role));
-    pen.draw_text(x + 3, track.y, cells, &format!("broker {}", replica.broker), theme.bold(mark.role));
+    pen.draw_text(
+        x + 3,
+        track.y,
+        cells,
+        &format!("broker {}", replica.broker),
+        theme.bold(mark.role),
+    );
     if track.height > 1 {
         pen.draw_text(x + 3, track.y + 1, cells, fitted(cells), theme.fg(ColorRole::Dim));
     }
@@ -232,8 +259,12 @@ fn draw_replica_name(
     // Further rows have notes.
     let is_preferred = detail.replicas.first().is_some_and(|first| first.broker == replica.broker);
     let rack = card.and_then(|card| card.rack.as_ref()).map(|rack| format!("rack {rack}"));
-    let readers: Vec<&str> =
-        detail.follower_readers.iter().filter(|one| one.broker == replica.broker).map(|one| &*one.client).collect();
+    let readers: Vec<&str> = detail
+        .follower_readers
+        .iter()
+        .filter(|one| one.broker == replica.broker)
+        .map(|one| &*one.client)
+        .collect();
     let read = match readers[..] {
         [] => None,
         [reader] => Some(format!("read by {reader}")),
@@ -252,13 +283,20 @@ fn is_before_truncation_stage(detail: &PartitionDetailView, stage: TruncationSta
 /// The range that a replica has just truncated.
 fn truncated_range(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Option<(i64, i64)> {
     let truncation = detail.truncation.as_ref()?;
-    let has_truncated = truncation.broker == replica.broker && truncation.stage == TruncationStage::Truncated;
+    let has_truncated =
+        truncation.broker == replica.broker && truncation.stage == TruncationStage::Truncated;
     has_truncated.then_some((truncation.to, truncation.from))
 }
 
 /// The visible log: a colour for each leader epoch, a line and three digits for each batch. `dead_label` is written on a dead
 /// broker's log whose epochs are unknown.
-fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis, dead_label: &str) {
+fn draw_log(
+    pen: &mut Pen<'_>,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowSpan,
+    axis: &OffsetAxis,
+    dead_label: &str,
+) {
     let theme = pen.theme;
     let rows = track.y..track.y + track.height;
     let end = replica.log_end.unwrap_or(0);
@@ -271,10 +309,18 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan,
             pen.draw_text(column, y, 1, " ", unknown_style);
         }
     }
-    if replica.epochs.is_empty() && matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete) {
+    if replica.epochs.is_empty()
+        && matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete)
+    {
         let columns = axis.columns_of(replica.log_start, end);
         let available = columns.end.saturating_sub(columns.start + 1);
-        pen.draw_text(columns.start + 1, track.y + track.height / 2, available, dead_label, unknown_style);
+        pen.draw_text(
+            columns.start + 1,
+            track.y + track.height / 2,
+            available,
+            dead_label,
+            unknown_style,
+        );
     }
 
     let spans = epoch_spans(replica, axis);
@@ -301,7 +347,12 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan,
 }
 
 /// The border of each batch, and the last three digits of its first offset.
-fn draw_batches(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis) {
+fn draw_batches(
+    pen: &mut Pen<'_>,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowSpan,
+    axis: &OffsetAxis,
+) {
     let end = replica.log_end.unwrap_or(0);
     let batches = replica.batches.as_deref().unwrap_or_default();
     let mut is_previous_wide = true;
@@ -347,7 +398,9 @@ fn draw_annotations(
     axis: &OffsetAxis,
 ) {
     let theme = pen.theme;
-    let (Some(_), Some(end), None) = (detail.leader, replica.log_end, replica.diverges_at) else { return };
+    let (Some(_), Some(end), None) = (detail.leader, replica.log_end, replica.diverges_at) else {
+        return;
+    };
     if truncated_range(detail, replica).is_some() {
         // `draw_divergent_tail` describes the truncated records.
         return;
@@ -356,7 +409,10 @@ fn draw_annotations(
     let y = track.y + track.height - 1 - track.height / 5;
     let is_leader = detail.leader == Some(replica.broker);
     let texts = match is_leader {
-        true => vec![format!("written by broker {}", replica.broker), format!("written by {}", replica.broker)],
+        true => vec![
+            format!("written by broker {}", replica.broker),
+            format!("written by {}", replica.broker),
+        ],
         false => vec!["same records".to_owned()],
     };
     let high_watermark = detail.high_watermark.and_then(|high| axis.column_of(high));
@@ -369,9 +425,11 @@ fn draw_annotations(
     // The newest range that has room for a text gets it. A leader has written only the records of its own epoch.
     let spans = epoch_spans(replica, axis).into_iter().rev();
     let spans = spans.filter(|span| !is_leader || span.epoch == detail.leader_epoch);
-    let known: Vec<_> = spans.map(|span| (span.epoch, up_to_line(axis.columns_of(span.from, span.to)))).collect();
+    let known: Vec<_> =
+        spans.map(|span| (span.epoch, up_to_line(axis.columns_of(span.from, span.to)))).collect();
     let fitting = texts.iter().find_map(|text| {
-        let (epoch, columns) = known.iter().find(|(_, columns)| columns.len() > usize::from(width(text)))?;
+        let (epoch, columns) =
+            known.iter().find(|(_, columns)| columns.len() > usize::from(width(text)))?;
         Some((text, *epoch, columns.start + 1))
     });
     if let Some((text, epoch, x)) = fitting {
@@ -383,7 +441,8 @@ fn draw_annotations(
         return;
     }
 
-    let is_behind = detail.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
+    let is_behind =
+        detail.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
     let Some(column) = axis.column_of(end).filter(|_| is_behind) else { return };
     let cells = width(NOTHING_HERE_LABEL);
     let x = match high_watermark {
@@ -411,7 +470,8 @@ fn hatched_range(
     replay_step: Option<u8>,
 ) -> Option<HatchedRange> {
     if let Some(step) = replay_step {
-        let truncation = detail.truncation.as_ref().filter(|truncation| truncation.broker == replica.broker)?;
+        let truncation =
+            detail.truncation.as_ref().filter(|truncation| truncation.broker == replica.broker)?;
         let word = match step {
             1 => "extra",
             2 => "asked for",
@@ -438,7 +498,9 @@ fn draw_divergent_tail(
     replay_step: Option<u8>,
 ) {
     let theme = pen.theme;
-    let Some(HatchedRange { from, to, word }) = hatched_range(detail, replica, replay_step) else { return };
+    let Some(HatchedRange { from, to, word }) = hatched_range(detail, replica, replay_step) else {
+        return;
+    };
     let columns = axis.columns_of(from, to);
     let cells = columns.end.saturating_sub(columns.start);
     if cells == 0 {
@@ -446,13 +508,17 @@ fn draw_divergent_tail(
     }
 
     // Records that were fetched since are drawn normally, and only the last row shows the truncation.
-    let has_regrown = replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
+    let has_regrown =
+        replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
     if has_regrown && track.height == 1 {
         return;
     }
     let top = if has_regrown { track.y + track.height - 1 } else { track.y };
     for y in top..track.y + track.height {
-        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::ThemeBackgroundRole::Canvas);
+        pen.clear(
+            Rect { x: columns.start, y, width: cells, height: 1 },
+            crate::theme::ThemeBackgroundRole::Canvas,
+        );
         pen.draw_repeated_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
         pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
     }
@@ -471,11 +537,18 @@ fn draw_divergent_tail(
 }
 
 /// The high watermark and, with an open transaction, the last stable offset, through all rows, with their names below.
-fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &OffsetAxis, layout: &PartitionScreenLayout) {
+fn draw_watermarks(
+    pen: &mut Pen<'_>,
+    detail: &PartitionDetailView,
+    axis: &OffsetAxis,
+    layout: &PartitionScreenLayout,
+) {
     let theme = pen.theme;
     let top = layout.marks.unwrap_or(layout.ruler + 1);
     let high_watermark = detail.high_watermark;
-    let stable = detail.last_stable_offset.filter(|stable| high_watermark.is_some_and(|high| *stable < high));
+    let stable = detail
+        .last_stable_offset
+        .filter(|stable| high_watermark.is_some_and(|high| *stable < high));
 
     let draw_line = |pen: &mut Pen<'_>, at: Option<i64>, glyph: &str| {
         let column = at.and_then(|at| axis.column_of(at))?;
@@ -500,13 +573,18 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
             free_until = column;
         } else {
             let label = format!("HW {} ", format_offset(high));
-            free_until = pen.draw_text_right(axis.x, column, y, &label, theme.bold(ColorRole::Text)).saturating_sub(1);
+            free_until = pen
+                .draw_text_right(axis.x, column, y, &label, theme.bold(ColorRole::Text))
+                .saturating_sub(1);
         }
     }
 
     // The label of the last stable offset is at the left of its line, with the longest explanation that fits.
     let (Some(stable), Some(column)) = (stable, stable_at) else { return };
-    let owner = detail.producers.iter().find(|producer| producer.state.summary.transaction_start_offset().is_some());
+    let owner = detail
+        .producers
+        .iter()
+        .find(|producer| producer.state.summary.transaction_start_offset().is_some());
     let owner = owner.map(|producer| match &producer.transactional_id {
         Some(id) => id.to_string(),
         None => producer.state.summary.producer_id.to_string(),
@@ -515,9 +593,11 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
     let label = format!("LSO {} ", format_offset(stable));
     let dim = theme.fg(ColorRole::Dim);
     let line = theme.fg(ColorRole::Line);
-    for before in
-        [format!("readers with read_committed stop at the LSO{owner} "), "open transaction ".to_owned(), String::new()]
-    {
+    for before in [
+        format!("readers with read_committed stop at the LSO{owner} "),
+        "open transaction ".to_owned(),
+        String::new(),
+    ] {
         let pieces: [StyledText<'_>; 4] = [
             styled(before, dim),
             styled("─", line),
@@ -527,7 +607,13 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
         let cells = styled_width(&pieces);
         if column + 1 >= axis.x + cells && column < free_until {
             pen.draw_styled(column + 1 - cells, y, cells, &pieces);
-            pen.draw_repeated_glyph(column + 1, y, free_until.saturating_sub(column + 1), "─", line);
+            pen.draw_repeated_glyph(
+                column + 1,
+                y,
+                free_until.saturating_sub(column + 1),
+                "─",
+                line,
+            );
             return;
         }
     }
@@ -550,7 +636,8 @@ fn draw_log_end(
     }
 
     let end = replica.log_end.map_or(UNKNOWN.to_owned(), format_offset);
-    let mut first = vec![styled("LEO ", theme.fg(ColorRole::Dim)), styled(end, theme.bold(ColorRole::Text))];
+    let mut first =
+        vec![styled("LEO ", theme.fg(ColorRole::Dim)), styled(end, theme.bold(ColorRole::Text))];
     if let Some(at) = replica.diverges_at {
         first.push(styled(format!(" → {}", format_offset(at)), theme.fg(ColorRole::Dead)));
     }
@@ -567,25 +654,40 @@ fn draw_log_end(
     }
 
     let (role, text) = match replica.role {
-        ReplicaSyncStatus::Leader if view.awaits_prediction() => (ColorRole::Lead, "leader".to_owned()),
+        ReplicaSyncStatus::Leader if view.awaits_prediction() => {
+            (ColorRole::Lead, "leader".to_owned())
+        }
         ReplicaSyncStatus::Leader => match detail.writes {
-            PartitionWriteState::NoLeader | PartitionWriteState::Unknown => (ColorRole::Lead, "leader".to_owned()),
-            PartitionWriteState::NotEnoughReplicas => (ColorRole::Dead, "refuses acks=all".to_owned()),
+            PartitionWriteState::NoLeader | PartitionWriteState::Unknown => {
+                (ColorRole::Lead, "leader".to_owned())
+            }
+            PartitionWriteState::NotEnoughReplicas => {
+                (ColorRole::Dead, "refuses acks=all".to_owned())
+            }
             PartitionWriteState::DiskFull => (ColorRole::Dead, "disk full".to_owned()),
             PartitionWriteState::Stalled { .. } => (ColorRole::Lag, "acks=all waits".to_owned()),
             PartitionWriteState::Accepted => (ColorRole::Lead, "accepts writes".to_owned()),
         },
         _ if replica.log_end.is_none() => (ColorRole::Dim, "unknown".to_owned()),
         // A lag is the distance to the longest log, which may be that of a broker that has not reported it.
-        _ if detail.leader.is_none() && detail.replicas.iter().any(|other| other.log_end.is_none()) => {
-            (ColorRole::Dim, format!("lag {}", Measured::AtLeast(replica.behind).format(format_lag)))
+        _ if detail.leader.is_none()
+            && detail.replicas.iter().any(|other| other.log_end.is_none()) =>
+        {
+            (
+                ColorRole::Dim,
+                format!("lag {}", Measured::AtLeast(replica.behind).format(format_lag)),
+            )
         }
         ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete => {
             (ColorRole::Dim, format!("lag {}, down", format_lag(replica.behind)))
         }
-        _ if replica.diverges_at.is_some() => (ColorRole::Lag, format!("lag {} after cut", format_lag(replica.behind))),
+        _ if replica.diverges_at.is_some() => {
+            (ColorRole::Lag, format!("lag {} after cut", format_lag(replica.behind)))
+        }
         ReplicaSyncStatus::InSync if replica.behind == 0 => (ColorRole::Sync, "lag 0".to_owned()),
-        ReplicaSyncStatus::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
+        ReplicaSyncStatus::InSync => {
+            (ColorRole::Sync, format!("lag {}", format_lag(replica.behind)))
+        }
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
     let text = match width(&text) <= cells {

@@ -41,7 +41,11 @@ pub(super) fn draw_truncation_steps(
     let count = u16::try_from(shown.len()).unwrap_or(1);
     let step_width = area.width.saturating_sub(2) / count;
     for (step, index) in shown.into_iter().zip(0_u16..) {
-        let outside = Rect { x: area.x + 1 + index * step_width, width: step_width.saturating_sub(1), ..area };
+        let outside = Rect {
+            x: area.x + 1 + index * step_width,
+            width: step_width.saturating_sub(1),
+            ..area
+        };
         draw_step(pen, detail, truncation, step, step == highlighted, outside);
     }
 }
@@ -56,8 +60,12 @@ fn step_title(step: u8, truncation: &TruncationView) -> String {
 }
 
 fn step_text(step: u8, truncation: &TruncationView) -> String {
-    let leader = truncation.leader.map_or_else(|| "the next leader".to_owned(), |leader| format!("broker {leader}"));
-    let old = truncation.epoch.map_or_else(|| "an older epoch".to_owned(), |epoch| format!("epoch {epoch}"));
+    let leader = truncation
+        .leader
+        .map_or_else(|| "the next leader".to_owned(), |leader| format!("broker {leader}"));
+    let old = truncation
+        .epoch
+        .map_or_else(|| "an older epoch".to_owned(), |epoch| format!("epoch {epoch}"));
     match step {
         1 => format!(
             "Broker {} wrote {} in {old}. No replica copied them.",
@@ -69,9 +77,17 @@ fn step_text(step: u8, truncation: &TruncationView) -> String {
             let to = format_offset(truncation.to);
             format!("It fetches at {at}, and {leader} replies that {old} ends at {to}.")
         }
-        3 => format!("It truncates to {}. Its log now matches the leader’s.", format_offset(truncation.to)),
-        _ if truncation.is_over => format!("It has fetched epoch {} and is in sync again.", truncation.leader_epoch),
-        _ => format!("It fetches epoch {}, and rejoins the ISR at the high watermark.", truncation.leader_epoch),
+        3 => format!(
+            "It truncates to {}. Its log now matches the leader’s.",
+            format_offset(truncation.to)
+        ),
+        _ if truncation.is_over => {
+            format!("It has fetched epoch {} and is in sync again.", truncation.leader_epoch)
+        }
+        _ => format!(
+            "It fetches epoch {}, and rejoins the ISR at the high watermark.",
+            truncation.leader_epoch
+        ),
     }
 }
 
@@ -100,7 +116,13 @@ fn draw_step(
     } else {
         (theme.fg(ColorRole::Line), theme.fg(ColorRole::Dim))
     };
-    let inside = pen.draw_border(area, border, false, &[styled(step_title(step, truncation), title_style)], &[]);
+    let inside = pen.draw_border(
+        area,
+        border,
+        false,
+        &[styled(step_title(step, truncation), title_style)],
+        &[],
+    );
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
 
     // Each bar starts with the records that both logs have.
@@ -113,14 +135,25 @@ fn draw_step(
     let new = theme.epoch_style(truncation.leader_epoch);
 
     // The leader's log.
-    let leader = truncation.leader.or(detail.leader).map_or("–".to_owned(), |leader| leader.to_string());
-    pen.draw_text(inside.x, y, 4, &format!("{} {leader}", glyphs::LEADER), theme.fg(ColorRole::Lead));
+    let leader =
+        truncation.leader.or(detail.leader).map_or("–".to_owned(), |leader| leader.to_string());
+    pen.draw_text(
+        inside.x,
+        y,
+        4,
+        &format!("{} {leader}", glyphs::LEADER),
+        theme.fg(ColorRole::Lead),
+    );
     pen.draw_repeated_glyph(bar.x, y, shared, " ", old);
     pen.draw_repeated_glyph(bar.x + shared, y, bar.width - shared, " ", new);
 
     // The follower's log, as this step leaves it.
     let y = y + 1;
-    let (glyph, role) = if step == 4 { (glyphs::ALIVE, ColorRole::Sync) } else { (glyphs::STARTING, ColorRole::Lag) };
+    let (glyph, role) = if step == 4 {
+        (glyphs::ALIVE, ColorRole::Sync)
+    } else {
+        (glyphs::STARTING, ColorRole::Lag)
+    };
     pen.draw_text(inside.x, y, 4, &format!("{glyph} {}", truncation.broker), theme.fg(role));
     pen.draw_repeated_glyph(bar.x, y, shared, " ", old);
     let x = bar.x + shared;
@@ -132,7 +165,13 @@ fn draw_step(
         }
         3 => {
             pen.draw_text(x, y, 1, "⇤", theme.bold(ColorRole::Dead));
-            pen.draw_repeated_glyph(x + 1, y, extra.saturating_sub(1), glyphs::CUT, theme.fg(ColorRole::Dead));
+            pen.draw_repeated_glyph(
+                x + 1,
+                y,
+                extra.saturating_sub(1),
+                glyphs::CUT,
+                theme.fg(ColorRole::Dead),
+            );
         }
         _ => _ = pen.draw_repeated_glyph(x, y, bar.width - shared, " ", new),
     }

@@ -26,9 +26,13 @@ const SINGLE_CELLS: u16 = 4;
 /// A key of movement: to the next partition, another replica, or along the offsets.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     match to {
-        SelectionMove::Left | SelectionMove::Right => select_adjacent_partition(model, to == SelectionMove::Right),
+        SelectionMove::Left | SelectionMove::Right => {
+            select_adjacent_partition(model, to == SelectionMove::Right)
+        }
         SelectionMove::Up | SelectionMove::Down => return move_replica_selection(model, to),
-        SelectionMove::PageUp | SelectionMove::PageDown => scroll_offset_axis(model, to == SelectionMove::PageDown, 2),
+        SelectionMove::PageUp | SelectionMove::PageDown => {
+            scroll_offset_axis(model, to == SelectionMove::PageDown, 2)
+        }
         SelectionMove::First => {
             let replicas = model.view.partition_detail.iter().flat_map(|detail| &detail.replicas);
             let log_start = replicas.map(|replica| replica.log_start).min().unwrap_or(0);
@@ -116,11 +120,13 @@ fn select_adjacent_partition(model: &mut Model, is_next: bool) {
 
 fn move_replica_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
-    let Some(detail) = view.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty()) else {
+    let Some(detail) =
+        view.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty())
+    else {
         return Vec::new();
     };
-    let next =
-        selected_replica_index(model, detail).map_or(0, |index| to.target_index(index, detail.replicas.len(), 1));
+    let next = selected_replica_index(model, detail)
+        .map_or(0, |index| to.target_index(index, detail.replicas.len(), 1));
     model.cluster.broker = Some(detail.replicas[next].broker);
     changes::request_broker_forecast(model)
 }
@@ -138,8 +144,11 @@ fn go_to_offset(model: &mut Model, offset: i64) {
 /// Moves the axis by its length divided by `divisor`.
 fn scroll_offset_axis(model: &mut Model, is_forward: bool, divisor: u64) {
     let cells_per_record = if model.partition.shows_single_records { SINGLE_CELLS } else { 1 };
-    let length =
-        model.partition.per_cell.max(1).saturating_mul(u64::from((model.partition.cells / cells_per_record).max(4)));
+    let length = model
+        .partition
+        .per_cell
+        .max(1)
+        .saturating_mul(u64::from((model.partition.cells / cells_per_record).max(4)));
     let by = i64::try_from(length / divisor).unwrap_or(i64::MAX / 4).max(1);
 
     let from = model.partition.from;
@@ -169,7 +178,8 @@ pub(super) fn cycle_zoom(model: &mut Model) -> Vec<Cmd> {
 
 fn step_zoom(model: &mut Model, is_closer: bool) {
     let per_cell = model.partition.per_cell.max(1);
-    let was_single = std::mem::replace(&mut model.partition.shows_single_records, is_closer && per_cell == 1);
+    let was_single =
+        std::mem::replace(&mut model.partition.shows_single_records, is_closer && per_cell == 1);
     model.partition.zoom = match is_closer {
         true => Some(offset_axis::zoom_in(per_cell)),
         false if was_single => Some(1),
@@ -180,7 +190,8 @@ fn step_zoom(model: &mut Model, is_closer: bool) {
 
 /// Replays the last truncation, from its first step.
 pub(super) fn replay_truncation(model: &mut Model) -> Vec<Cmd> {
-    let has_one = model.view.partition_detail.as_ref().is_some_and(|detail| detail.truncation.is_some());
+    let has_one =
+        model.view.partition_detail.as_ref().is_some_and(|detail| detail.truncation.is_some());
     model.partition.replay_since_ms = has_one.then_some(model.now_ms);
     Vec::new()
 }
@@ -196,7 +207,10 @@ pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
 /// Computes the start of the axis and the offsets per cell.
 pub(crate) fn update_axis(model: &mut Model) {
     let view = Arc::clone(&model.view);
-    let (Some(detail), Some(frame)) = (view.partition_detail.as_deref(), model.displayed_layout()) else { return };
+    let (Some(detail), Some(frame)) = (view.partition_detail.as_deref(), model.displayed_layout())
+    else {
+        return;
+    };
     if model.cluster.list.selected.as_ref() != Some(&detail.name) {
         return;
     }
@@ -213,7 +227,9 @@ pub(crate) fn update_axis(model: &mut Model) {
     let is_automatic = model.partition.zoom.is_none() && model.partition.pinned.is_none();
     model.partition.cells_per_offset = match model.partition.shows_single_records {
         true => SINGLE_CELLS,
-        false if is_automatic => offset_axis::auto_cells_per_offset(detail, cells, model.partition.per_cell),
+        false if is_automatic => {
+            offset_axis::auto_cells_per_offset(detail, cells, model.partition.per_cell)
+        }
         false => 1,
     };
 
@@ -235,13 +251,21 @@ pub(super) fn on_wheel(model: &mut Model, _: ScreenLayout, wheel: MouseWheel) ->
 }
 
 /// Handles a click.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let detail = view.partition_detail.as_deref()?;
     match view::hit_test(model, detail, frame, click.at.into()) {
         PartitionClickTarget::Replica(broker) => {
             model.cluster.broker = Some(broker);
-            Some(if click.is_double { vec![Cmd::Press("x")] } else { changes::request_broker_forecast(model) })
+            Some(if click.is_double {
+                vec![Cmd::Press("x")]
+            } else {
+                changes::request_broker_forecast(model)
+            })
         }
         PartitionClickTarget::Truncation => Some(replay_truncation(model)),
         PartitionClickTarget::Tables => Some(cycle_tables(model, 1)),

@@ -44,7 +44,9 @@ pub(super) fn hit_test(
     let y = at.y;
     let layout = current_layout(model, detail, frame);
 
-    if let Some(track) = layout.tracks.iter().find(|track| (track.y..track.y + track.height).contains(&y)) {
+    if let Some(track) =
+        layout.tracks.iter().find(|track| (track.y..track.y + track.height).contains(&y))
+    {
         return PartitionClickTarget::Replica(detail.replicas[track.index].broker);
     }
 
@@ -97,7 +99,10 @@ fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, body: Rect) {
     };
     let lines = [
         (text.as_str(), theme.bold(ColorRole::Text)),
-        ("This screen shows the replicas of one partition beside each other.", theme.fg(ColorRole::Dim)),
+        (
+            "This screen shows the replicas of one partition beside each other.",
+            theme.fg(ColorRole::Dim),
+        ),
         ("Choose one on screen 1 with ↵, or type :xray orders-0.", theme.fg(ColorRole::Client)),
     ];
     pen.draw_centered_lines(body, lines);
@@ -117,8 +122,10 @@ fn draw_summary(
     let end = frame.body.right().saturating_sub(1);
     let numbers = summary_pieces(theme, detail, frame);
     let name = detail.name.to_string();
-    let name =
-        truncate_partition_name(&name, (end - x).saturating_sub(styled_width(&numbers) + 4).max(frame.body.width / 3));
+    let name = truncate_partition_name(
+        &name,
+        (end - x).saturating_sub(styled_width(&numbers) + 4).max(frame.body.width / 3),
+    );
 
     let arrow = |exists: bool| theme.bold(if exists { ColorRole::Focus } else { ColorRole::Line });
     let title = [
@@ -131,8 +138,14 @@ fn draw_summary(
     pen.record_key(Rect::new(title_end - 2, layout.title, 3, 1), "l");
     let free_from = pen.draw_styled(title_end, layout.title, end - title_end, &numbers) + 2;
 
-    let notes = ["batches not recorded, because this screen was closed", "batches not recorded", "not recorded"];
-    if is_unrecorded && let Some(note) = notes.into_iter().find(|note| free_from + width(note) <= end) {
+    let notes = [
+        "batches not recorded, because this screen was closed",
+        "batches not recorded",
+        "not recorded",
+    ];
+    if is_unrecorded
+        && let Some(note) = notes.into_iter().find(|note| free_from + width(note) <= end)
+    {
         pen.draw_text_right(free_from, end, layout.title, note, theme.fg(ColorRole::Lag));
         return;
     }
@@ -145,7 +158,11 @@ fn draw_summary(
 }
 
 /// The leader, epoch, ISR and high watermark of a partition.
-fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayout) -> Vec<StyledText<'static>> {
+fn summary_pieces(
+    theme: &Theme,
+    detail: &PartitionDetailView,
+    frame: ScreenLayout,
+) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let strong = theme.bold(ColorRole::Text);
     let is_narrow = frame.width == WidthBreakpoint::Narrow;
@@ -154,14 +171,23 @@ fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayo
     let mut pieces = vec![styled(gap, dim)];
     match detail.leader {
         Some(leader) => {
-            pieces.push(styled(if is_narrow { "◆ " } else { "◆ leader " }, theme.fg(ColorRole::Lead)));
+            pieces.push(styled(
+                if is_narrow { "◆ " } else { "◆ leader " },
+                theme.fg(ColorRole::Lead),
+            ));
             pieces.push(styled(leader.to_string(), strong));
         }
-        None => pieces.push(styled(format!("{} no leader", glyphs::DEAD), theme.bold(ColorRole::Dead))),
+        None => {
+            pieces.push(styled(format!("{} no leader", glyphs::DEAD), theme.bold(ColorRole::Dead)))
+        }
     }
 
     let in_sync = detail.in_sync();
-    let count_style = if in_sync.running < detail.min_isr as usize { theme.bold(ColorRole::Dead) } else { strong };
+    let count_style = if in_sync.running < detail.min_isr as usize {
+        theme.bold(ColorRole::Dead)
+    } else {
+        strong
+    };
     let isr_style = if in_sync.is_metadata_outdated() { dim } else { count_style };
     let format_or_unknown = |value: Option<i64>| value.map_or(UNKNOWN.to_owned(), format_offset);
     pieces.extend([
@@ -172,16 +198,25 @@ fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayo
     ]);
     if in_sync.is_metadata_outdated() {
         let source = if is_narrow { "" } else { " in the metadata" };
-        pieces.extend([styled(source, dim), styled(format!(" ({} running)", in_sync.running), count_style)]);
+        pieces.extend([
+            styled(source, dim),
+            styled(format!(" ({} running)", in_sync.running), count_style),
+        ]);
     }
     if !is_narrow {
-        let min_isr = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
+        let min_isr =
+            if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
         pieces.extend([styled(format!("{gap}min ISR "), dim), styled(min_isr, strong)]);
     }
 
-    pieces.extend([styled(format!("{gap}HW "), dim), styled(format_or_unknown(detail.high_watermark), strong)]);
+    pieces.extend([
+        styled(format!("{gap}HW "), dim),
+        styled(format_or_unknown(detail.high_watermark), strong),
+    ]);
     match (detail.stalled_since_ms, detail.records_per_s) {
-        (Some(_), _) => pieces.push(styled(format!(" {} stalled", glyphs::HALTED), theme.fg(ColorRole::Lag))),
+        (Some(_), _) => {
+            pieces.push(styled(format!(" {} stalled", glyphs::HALTED), theme.fg(ColorRole::Lag)))
+        }
         (None, Some(rate)) => pieces.push(styled(format!(" +{}/s", format_count(rate)), dim)),
         (None, None) => {}
     }
@@ -189,7 +224,11 @@ fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayo
 }
 
 /// The colours of the newest epochs, the hatching and the scale, in pairs of pieces, the least important first.
-fn legend_pieces(theme: &Theme, detail: &PartitionDetailView, axis: &OffsetAxis) -> Vec<StyledText<'static>> {
+fn legend_pieces(
+    theme: &Theme,
+    detail: &PartitionDetailView,
+    axis: &OffsetAxis,
+) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let scale = match axis.cells_per_offset {
         ..=1 => format!("1 cell = {}", pluralize(axis.per_cell.max(1), "record")),

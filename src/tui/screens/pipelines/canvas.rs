@@ -53,13 +53,19 @@ impl PipelineNodeGrid {
         let each = area.width / u16::try_from(columns).unwrap_or(1);
         let gap = (each / 3).clamp(GAP.0, GAP.1);
         let box_width = each.saturating_sub(gap).clamp(BOX.0.min(area.width), BOX.1);
-        let fits = |height: u16, between: u16| plan.rows <= usize::from((area.height + between) / (height + between));
-        let (box_height, between) =
-            [(5, 1), (5, 0), (4, 0)].into_iter().find(|(height, between)| fits(*height, *between)).unwrap_or((4, 0));
+        let fits = |height: u16, between: u16| {
+            plan.rows <= usize::from((area.height + between) / (height + between))
+        };
+        let (box_height, between) = [(5, 1), (5, 0), (4, 0)]
+            .into_iter()
+            .find(|(height, between)| fits(*height, *between))
+            .unwrap_or((4, 0));
         let step = box_height + between;
         let rows = usize::from((area.height + between) / step).max(1);
         let slot = selected.and_then(|node| plan.slot_of(node));
-        let first = |at: usize, room: usize, all: usize| at.saturating_sub(room / 2).min(all.saturating_sub(room));
+        let first = |at: usize, room: usize, all: usize| {
+            at.saturating_sub(room / 2).min(all.saturating_sub(room))
+        };
         PipelineNodeGrid {
             area,
             box_width,
@@ -75,7 +81,8 @@ impl PipelineNodeGrid {
 
     /// The cells of a place, if it is visible.
     pub(super) fn box_area(&self, slot: &PipelineGraphPosition) -> Option<Rect> {
-        let column = slot.column.checked_sub(self.first_column).filter(|column| *column < self.columns)?;
+        let column =
+            slot.column.checked_sub(self.first_column).filter(|column| *column < self.columns)?;
         let row = slot.row.checked_sub(self.first_row).filter(|row| *row < self.rows)?;
         let column = u16::try_from(column).ok()?;
         let row = u16::try_from(row).ok()?;
@@ -85,9 +92,14 @@ impl PipelineNodeGrid {
     }
 
     /// The item at a cell.
-    pub(super) fn node_at(&self, plan: &PipelineGraphLayout, (x, y): (u16, u16)) -> Option<SelectablePipelineNode> {
-        let is_there =
-            |slot: &&PipelineGraphPosition| self.box_area(slot).is_some_and(|cells| cells.contains(Position { x, y }));
+    pub(super) fn node_at(
+        &self,
+        plan: &PipelineGraphLayout,
+        (x, y): (u16, u16),
+    ) -> Option<SelectablePipelineNode> {
+        let is_there = |slot: &&PipelineGraphPosition| {
+            self.box_area(slot).is_some_and(|cells| cells.contains(Position { x, y }))
+        };
         plan.slots.iter().filter(|slot| slot.node.is_some()).find(is_there)?.node.clone()
     }
 }
@@ -151,7 +163,8 @@ fn line_glyph(directions: u8, is_heavy: bool) -> &'static str {
         (ALONG | SOUTH, "┬"),
         (ALONG | NORTH, "┴"),
     ];
-    let found = HEAVY.iter().filter(|_| is_heavy).chain(&LIGHT).find(|(known, _)| *known == directions);
+    let found =
+        HEAVY.iter().filter(|_| is_heavy).chain(&LIGHT).find(|(known, _)| *known == directions);
     found.map_or("┼", |(_, glyph)| glyph)
 }
 
@@ -165,7 +178,8 @@ fn edge_of_segment<'a>(
     let one = pipelines.applications.get(line.application)?;
     let edge = if line.reads { one.reads.get(line.edge) } else { one.writes.get(line.edge) }?;
     let slow = pipelines.bottleneck.as_ref();
-    let waits = line.reads && slow.is_some_and(|slow| slow.application == one.name && slow.topic == edge.topic);
+    let waits = line.reads
+        && slow.is_some_and(|slow| slow.application == one.name && slow.topic == edge.topic);
     Some((edge, waits))
 }
 
@@ -192,12 +206,14 @@ pub(super) fn draw_edges(
         // A line passes through its own place between two boxes.
         let slot = &plan.slots[one.segment.to];
         if let Some(cells) = grid.box_area(slot).filter(|_| slot.node.is_none()) {
-            (cells.x..cells.right()).for_each(|x| wires.mark_cell((x, one.to.1), EAST | WEST, waits));
+            (cells.x..cells.right())
+                .for_each(|x| wires.mark_cell((x, one.to.1), EAST | WEST, waits));
         }
     }
     let theme = pen.theme;
     for ((x, y), (directions, is_heavy)) in &wires.cells {
-        let style = if *is_heavy { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
+        let style =
+            if *is_heavy { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
         pen.draw_text(*x, *y, 1, line_glyph(*directions, *is_heavy), style);
     }
     for one in drawn.iter().filter(|one| plan.slots[one.segment.to].node.is_some()) {
@@ -208,7 +224,10 @@ pub(super) fn draw_edges(
     draw_traffic_labels(pen, pipelines, plan, &drawn, &wires);
 }
 
-fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &PipelineNodeGrid) -> Vec<VisibleEdgeSegment<'a>> {
+fn visible_segments<'a>(
+    plan: &'a PipelineGraphLayout,
+    grid: &PipelineNodeGrid,
+) -> Vec<VisibleEdgeSegment<'a>> {
     let mut drawn = Vec::new();
     // Lines from different places turn at different columns, so that users can follow them.
     let mut turns: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
@@ -224,10 +243,16 @@ fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &PipelineNodeGrid) 
         let x1 = left.right();
         let x2 = right.x.saturating_sub(1);
         let turning = turns.get(&from.column);
-        let at = turning.and_then(|all| all.iter().position(|slot| *slot == segment.from)).unwrap_or(0);
+        let at =
+            turning.and_then(|all| all.iter().position(|slot| *slot == segment.from)).unwrap_or(0);
         let room = usize::from(x2.saturating_sub(x1 + 3)).max(1);
         let turn = x1 + 1 + u16::try_from(at * 2 % room).unwrap_or(0);
-        drawn.push(VisibleEdgeSegment { segment, from: (x1, left.y + 2), to: (x2, right.y + 2), turn });
+        drawn.push(VisibleEdgeSegment {
+            segment,
+            from: (x1, left.y + 2),
+            to: (x2, right.y + 2),
+            turn,
+        });
     }
     drawn
 }
@@ -265,7 +290,8 @@ fn draw_traffic_labels(
         }
         let at_end = [(near, one.to.1 - 1), (near, one.to.1 + 1)];
         let at_begin = [(far, one.from.1 - 1), (far, one.from.1 + 1)];
-        let places = if line.reads { [at_end, at_begin].concat() } else { [at_begin, at_end].concat() };
+        let places =
+            if line.reads { [at_end, at_begin].concat() } else { [at_begin, at_end].concat() };
         let is_free = |(x, y): &(u16, u16)| {
             let own = Rect { x: *x, y: *y, width: cells, height: 1 };
             wires.is_free(*x, *y, cells) && !taken.iter().any(|other| other.intersects(own))

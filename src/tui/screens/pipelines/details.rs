@@ -8,8 +8,8 @@ use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_view::{
-    ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph, PipelineTopic,
-    labeled_client_metrics,
+    ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph,
+    PipelineTopic, labeled_client_metrics,
 };
 use ratatui::layout::Rect;
 
@@ -21,12 +21,17 @@ fn find_topic<'a>(pipelines: &'a PipelineGraph, name: &str) -> Option<&'a Pipeli
 }
 
 /// The symbol and colour of an item.
-pub(super) fn node_glyph(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> (&'static str, ColorRole) {
+pub(super) fn node_glyph(
+    pipelines: &PipelineGraph,
+    node: &SelectablePipelineNode,
+) -> (&'static str, ColorRole) {
     match node {
         SelectablePipelineNode::Topic(_) => (glyphs::TOPIC, ColorRole::Sync),
         SelectablePipelineNode::Application(name) => {
             let one = pipelines.application(name);
-            match one.map(|one| (one.reads.iter().any(|edge| !edge.own), one.writes.iter().any(|edge| !edge.own))) {
+            match one.map(|one| {
+                (one.reads.iter().any(|edge| !edge.own), one.writes.iter().any(|edge| !edge.own))
+            }) {
                 Some((false, _)) => (glyphs::SOURCE, ColorRole::Client),
                 Some((true, false)) => (glyphs::SINK, ColorRole::Client),
                 _ => (glyphs::OPERATOR, ColorRole::Focus),
@@ -50,26 +55,38 @@ pub(super) fn node_kind(pipelines: &PipelineGraph, node: &SelectablePipelineNode
 /// The most important property of an item, in a few words.
 pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> String {
     match node {
-        SelectablePipelineNode::Topic(name) => find_topic(pipelines, name).map_or_else(String::new, |topic| {
-            let parts = pluralize(topic.partitions as u64, "partition");
-            match topic.severity {
-                PartitionSeverity::Healthy => parts,
-                PartitionSeverity::NoLeader => format!("{parts}, no leader"),
-                PartitionSeverity::Stalled => format!("{parts}, stalled"),
-                PartitionSeverity::MissingCopy => format!("{parts}, under-replicated"),
-            }
-        }),
+        SelectablePipelineNode::Topic(name) => {
+            find_topic(pipelines, name).map_or_else(String::new, |topic| {
+                let parts = pluralize(topic.partitions as u64, "partition");
+                match topic.severity {
+                    PartitionSeverity::Healthy => parts,
+                    PartitionSeverity::NoLeader => format!("{parts}, no leader"),
+                    PartitionSeverity::Stalled => format!("{parts}, stalled"),
+                    PartitionSeverity::MissingCopy => format!("{parts}, under-replicated"),
+                }
+            })
+        }
         SelectablePipelineNode::Application(name) => {
             let Some(one) = pipelines.application(name) else { return String::new() };
-            let bottleneck = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name);
+            let bottleneck = pipelines
+                .bottleneck
+                .as_ref()
+                .filter(|bottleneck| bottleneck.application == one.name);
             if one.throttle_ms > 0 {
                 return format!("throttled {}", format_duration(one.throttle_ms));
             }
             match (bottleneck, one.members) {
                 (Some(bottleneck), _) => {
-                    format!("{}/s of {}", format_lag(bottleneck.takes_per_s), format_lag(bottleneck.offered_per_s))
+                    format!(
+                        "{}/s of {}",
+                        format_lag(bottleneck.takes_per_s),
+                        format_lag(bottleneck.offered_per_s)
+                    )
                 }
-                (None, 0) => one.processes.first().map_or_else(String::new, |process| process.name.to_string()),
+                (None, 0) => one
+                    .processes
+                    .first()
+                    .map_or_else(String::new, |process| process.name.to_string()),
                 (None, members) => pluralize(members as u64, "member"),
             }
         }
@@ -112,7 +129,9 @@ type NodeDetailLines = Vec<(&'static str, String, ColorRole)>;
 
 fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> NodeDetailLines {
     let mut lines = Vec::new();
-    if let Some(bottleneck) = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name) {
+    if let Some(bottleneck) =
+        pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name)
+    {
         let records = format_count(bottleneck.waits);
         let age = format_duration(bottleneck.behind_ms);
         let text = format!("{records} records in {}, the oldest for {age}", bottleneck.topic);
@@ -126,11 +145,13 @@ fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> No
         ));
     }
     if one.throttle_ms > 0 {
-        let text = format!("for up to {}: it has used up a quota", format_duration(one.throttle_ms));
+        let text =
+            format!("for up to {}: it has used up a quota", format_duration(one.throttle_ms));
         lines.push(("throttled", text, ColorRole::Lag));
     }
     if !one.groups.is_empty() {
-        let text = format!("{}, {}", one.groups.join(", "), pluralize(one.members as u64, "member"));
+        let text =
+            format!("{}, {}", one.groups.join(", "), pluralize(one.members as u64, "member"));
         lines.push(("group", text, ColorRole::Text));
     }
     if !one.kind.label().is_empty() {
@@ -140,11 +161,17 @@ fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> No
         lines.push(("software", one.software.join(", "), ColorRole::Text));
     }
     if !one.processes.is_empty() {
-        let named = one.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
+        let named =
+            one.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
         lines.push(("process", named.collect::<Vec<_>>().join(", "), ColorRole::Text));
     }
-    lines.extend(labeled_client_metrics(&one.measured).into_iter().map(|(name, value)| (name, value, ColorRole::Text)));
-    let own: Vec<&str> = one.writes.iter().filter(|edge| edge.own).map(|edge| &*edge.topic).collect();
+    lines.extend(
+        labeled_client_metrics(&one.measured)
+            .into_iter()
+            .map(|(name, value)| (name, value, ColorRole::Text)),
+    );
+    let own: Vec<&str> =
+        one.writes.iter().filter(|edge| edge.own).map(|edge| &*edge.topic).collect();
     if !own.is_empty() {
         lines.push(("its own", own.join(", "), ColorRole::Text));
     }
@@ -154,10 +181,16 @@ fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> No
     lines
 }
 
-fn topic_lines(view: &ClusterView, pipelines: &PipelineGraph, topic: &PipelineTopic) -> NodeDetailLines {
+fn topic_lines(
+    view: &ClusterView,
+    pipelines: &PipelineGraph,
+    topic: &PipelineTopic,
+) -> NodeDetailLines {
     let client_names = |edges: fn(&PipelineApplication) -> &[PipelineEdge], unseen: &str| {
-        let uses_topic = |one: &&PipelineApplication| edges(one).iter().any(|edge| edge.topic == topic.name);
-        let names: Vec<&str> = pipelines.applications.iter().filter(uses_topic).map(|one| &*one.name).collect();
+        let uses_topic =
+            |one: &&PipelineApplication| edges(one).iter().any(|edge| edge.topic == topic.name);
+        let names: Vec<&str> =
+            pipelines.applications.iter().filter(uses_topic).map(|one| &*one.name).collect();
         match (names.is_empty(), view.host.attached.is_some()) {
             (false, _) => names.join(", "),
             (true, true) => unseen.to_owned(),
@@ -165,9 +198,17 @@ fn topic_lines(view: &ClusterView, pipelines: &PipelineGraph, topic: &PipelineTo
         }
     };
     vec![
-        ("partitions", node_summary(pipelines, &SelectablePipelineNode::Topic(topic.name.clone())), ColorRole::Text),
+        (
+            "partitions",
+            node_summary(pipelines, &SelectablePipelineNode::Topic(topic.name.clone())),
+            ColorRole::Text,
+        ),
         ("takes in", format!("{}/s", format_count(topic.records_per_s)), ColorRole::Text),
-        ("written by", client_names(|one| &one.writes, "Kafka names no producers: 2 shows their ids"), ColorRole::Text),
+        (
+            "written by",
+            client_names(|one| &one.writes, "Kafka names no producers: 2 shows their ids"),
+            ColorRole::Text,
+        ),
         ("read by", client_names(|one| &one.reads, "no group is known"), ColorRole::Text),
     ]
 }
@@ -181,13 +222,22 @@ struct TrafficRow<'a> {
 }
 
 /// Draws the traffic between an item and its neighbours.
-pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &SelectablePipelineNode, area: Rect) {
+pub(super) fn draw_traffic(
+    pen: &mut Pen<'_>,
+    pipelines: &PipelineGraph,
+    node: &SelectablePipelineNode,
+    area: Rect,
+) {
     let mut rows = Vec::new();
     for application in &pipelines.applications {
         let reads = application.reads.iter().map(|edge| ("reads", edge));
         for (verb, edge) in reads.chain(application.writes.iter().map(|edge| ("writes", edge))) {
             let other = match node {
-                SelectablePipelineNode::Application(name) if *name == application.name && !edge.own => &edge.topic,
+                SelectablePipelineNode::Application(name)
+                    if *name == application.name && !edge.own =>
+                {
+                    &edge.topic
+                }
                 SelectablePipelineNode::Topic(name) if *name == edge.topic => &application.name,
                 _ => continue,
             };
@@ -196,11 +246,14 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &
     }
 
     let number = |heading, value: fn(&PipelineEdge) -> Option<u64>, format: fn(u64) -> String| {
-        Column::number(heading, move |row: &TrafficRow<'_>| Cell::number(value(row.edge), format, ColorRole::Text))
+        Column::number(heading, move |row: &TrafficRow<'_>| {
+            Cell::number(value(row.edge), format, ColorRole::Text)
+        })
     };
     let columns = vec![
         Column::word("", |row: &TrafficRow<'_>| Cell::new(row.verb, ColorRole::Dim)),
-        Column::name("", |row: &TrafficRow<'_>| Cell::new(row.other, ColorRole::Text)).preferring(30),
+        Column::name("", |row: &TrafficRow<'_>| Cell::new(row.other, ColorRole::Text))
+            .preferring(30),
         number("RECORDS/S", |edge| edge.records_per_s, format_count),
         number("BYTES/S", |edge| edge.bytes_per_s, format_bytes).priority(2),
         number("LAG", |edge| edge.waits.current(), format_count),

@@ -18,6 +18,7 @@ fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     let applications = pluralize(pipelines.applications.len() as u64, "application");
     let topics = pluralize(pipelines.topics.len() as u64, "topic");
     let rate: u64 = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
-    let sentence = vec![strong_span(format!("{applications}, {topics}, {} records/s.", format_count(rate)))];
+    let sentence =
+        vec![strong_span(format!("{applications}, {topics}, {} records/s.", format_count(rate)))];
     Some(new_headline("HEALTHY", [sentence.clone(), sentence.clone(), sentence]))
 }

@@ -1,7 +1,9 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{
+    KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding,
+};
 use crate::list::input::start_filter;
 use crate::screens::dismiss_or_show_cluster;
 
@@ -21,11 +23,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .live_only()
         .with_hint(4, "t", update::sampling_hint)
         .in_menu_if(|model| !update::sampling_hint(model).is_empty()),
-    key_binding("/", "search", |model| start_filter(model, &update::NODES)).overriding_global().with_hint(
-        5,
-        "/",
-        |_| "find",
-    ),
+    key_binding("/", "search", |model| start_filter(model, &update::NODES))
+        .overriding_global()
+        .with_hint(5, "/", |_| "find"),
     pause_hint_binding(6),
     key_binding("Esc", "", dismiss_or_show_cluster).with_hint(7, "Esc", |_| "back"),
 ];

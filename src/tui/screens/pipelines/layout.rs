@@ -99,12 +99,16 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
     };
     for application in applications {
         let one = &pipelines.applications[application];
-        let own = number_of(SelectablePipelineNode::Application(one.name.clone()), &mut graph.nodes);
+        let own =
+            number_of(SelectablePipelineNode::Application(one.name.clone()), &mut graph.nodes);
         let reads = one.reads.iter().enumerate();
         let writes = one.writes.iter().enumerate();
-        let edges = reads.map(|(edge, of)| (true, edge, of)).chain(writes.map(|(edge, of)| (false, edge, of)));
+        let edges = reads
+            .map(|(edge, of)| (true, edge, of))
+            .chain(writes.map(|(edge, of)| (false, edge, of)));
         for (reads, edge, of) in edges.filter(|(_, _, of)| !of.own) {
-            let topic = number_of(SelectablePipelineNode::Topic(of.topic.clone()), &mut graph.nodes);
+            let topic =
+                number_of(SelectablePipelineNode::Topic(of.topic.clone()), &mut graph.nodes);
             let (from, to) = if reads { (topic, own) } else { (own, topic) };
             graph.edges.push((from, to, PipelineEdgeId { application, reads, edge }));
         }
@@ -185,7 +189,12 @@ fn assign_layers(graph: &IndexedPipelineGraph) -> Vec<usize> {
     // A source is beside its nearest topic.
     for node in 0..graph.nodes.len() {
         let has_source = graph.edges.iter().any(|(_, to, _)| *to == node);
-        let nearest = graph.edges.iter().filter(|(from, _, _)| *from == node).map(|(_, to, _)| layers[*to]).min();
+        let nearest = graph
+            .edges
+            .iter()
+            .filter(|(from, _, _)| *from == node)
+            .map(|(_, to, _)| layers[*to])
+            .min();
         if let Some(nearest) = nearest.filter(|_| !has_source) {
             layers[node] = nearest - 1;
         }
@@ -245,8 +254,11 @@ impl PipelineGraphLayout {
         }
         for sweep in 0..SWEEPS * 2 {
             let forward = sweep % 2 == 0;
-            let columns: Vec<usize> =
-                if forward { (0..self.columns).collect() } else { (0..self.columns).rev().collect() };
+            let columns: Vec<usize> = if forward {
+                (0..self.columns).collect()
+            } else {
+                (0..self.columns).rev().collect()
+            };
             for column in columns {
                 self.align_column(&mut order[column], forward);
             }
@@ -266,7 +278,11 @@ impl PipelineGraphLayout {
             });
             let rows: Vec<usize> = tied.map(|other| self.slots[other].row).collect();
             // Twice the row, so that the middle of two rows is an integer.
-            if rows.is_empty() { self.slots[number].row * 2 } else { rows.iter().sum::<usize>() * 2 / rows.len() }
+            if rows.is_empty() {
+                self.slots[number].row * 2
+            } else {
+                rows.iter().sum::<usize>() * 2 / rows.len()
+            }
         };
         let mut preferred_rows: Vec<(usize, usize)> =
             column.iter().map(|number| (preferred(*number), *number)).collect();
@@ -294,7 +310,10 @@ mod tests {
 
     fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> PipelineGraph {
         let edges = |topics: &[&str]| -> Vec<PipelineEdge> {
-            topics.iter().map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() }).collect()
+            topics
+                .iter()
+                .map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() })
+                .collect()
         };
         let one = |(name, reads, writes): &(&str, &[&str], &[&str])| PipelineApplication {
             name: Arc::from(*name),
@@ -302,11 +321,15 @@ mod tests {
             writes: edges(writes),
             ..PipelineApplication::default()
         };
-        let mut names: Vec<&str> =
-            applications.iter().flat_map(|(_, reads, writes)| reads.iter().chain(*writes)).copied().collect();
+        let mut names: Vec<&str> = applications
+            .iter()
+            .flat_map(|(_, reads, writes)| reads.iter().chain(*writes))
+            .copied()
+            .collect();
         names.sort_unstable();
         names.dedup();
-        let topic = |name: &str| PipelineTopic { name: Arc::from(name), ..PipelineTopic::default() };
+        let topic =
+            |name: &str| PipelineTopic { name: Arc::from(name), ..PipelineTopic::default() };
         PipelineGraph {
             applications: applications.iter().map(one).collect(),
             topics: names.into_iter().map(topic).collect(),
@@ -315,7 +338,10 @@ mod tests {
     }
 
     fn at(plan: &PipelineGraphLayout, name: &str) -> (usize, usize) {
-        let slot = plan.slots.iter().find(|slot| slot.node.as_ref().is_some_and(|node| **node.name() == *name));
+        let slot = plan
+            .slots
+            .iter()
+            .find(|slot| slot.node.as_ref().is_some_and(|node| **node.name() == *name));
         slot.map(|slot| (slot.column, slot.row)).unwrap_or_else(|| panic!("{name} has no place"))
     }
 
@@ -340,7 +366,8 @@ mod tests {
             ("d", &["t3", "t5"], &[]),
             ("e", &["t1"], &[]),
         ]));
-        let mut places: Vec<(usize, usize)> = plan.slots.iter().map(|slot| (slot.column, slot.row)).collect();
+        let mut places: Vec<(usize, usize)> =
+            plan.slots.iter().map(|slot| (slot.column, slot.row)).collect();
         places.sort_unstable();
         let count = places.len();
         places.dedup();
@@ -368,6 +395,9 @@ mod tests {
             names.iter().map(|name| (name.as_str(), &[][..], &["t"][..])).collect();
         let plan = PipelineGraphLayout::new(&pipelines(&many));
         assert_eq!(plan.omitted, 500 - NODES_MAX / 2);
-        assert_eq!(PipelineGraphLayout::new(&PipelineGraph::default()), PipelineGraphLayout::default());
+        assert_eq!(
+            PipelineGraphLayout::new(&PipelineGraph::default()),
+            PipelineGraphLayout::default()
+        );
     }
 }

@@ -48,7 +48,8 @@ pub(super) fn neighbours(
     let mut found: BTreeSet<usize> = BTreeSet::new();
     while let Some(at) = open.pop() {
         for piece in &plan.segments {
-            let (here, there) = if forward { (piece.from, piece.to) } else { (piece.to, piece.from) };
+            let (here, there) =
+                if forward { (piece.from, piece.to) } else { (piece.to, piece.from) };
             if here != at {
             } else if plan.slots[there].node.is_some() {
                 found.insert(there);
@@ -57,14 +58,16 @@ pub(super) fn neighbours(
             }
         }
     }
-    let mut slots: Vec<&PipelineGraphPosition> = found.iter().map(|slot| &plan.slots[*slot]).collect();
+    let mut slots: Vec<&PipelineGraphPosition> =
+        found.iter().map(|slot| &plan.slots[*slot]).collect();
     slots.sort_by_key(|slot| slot.row);
     slots.into_iter().filter_map(|slot| slot.node.clone()).collect()
 }
 
 /// All items with a place, in the direction of the data.
 pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
-    let mut begins: Vec<&PipelineGraphPosition> = plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
+    let mut begins: Vec<&PipelineGraphPosition> =
+        plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
     begins.sort_by_key(|slot| (slot.column, slot.row));
     let mut rows: Vec<PipelineTreeRow> = Vec::new();
     for node in begins.into_iter().filter_map(|slot| slot.node.clone()) {
@@ -74,7 +77,11 @@ pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
                 continue;
             }
             let next = neighbours(plan, &row.node, true).into_iter().rev();
-            open.extend(next.map(|node| PipelineTreeRow { node, from: Some(row.node.clone()), depth: row.depth + 1 }));
+            open.extend(next.map(|node| PipelineTreeRow {
+                node,
+                from: Some(row.node.clone()),
+                depth: row.depth + 1,
+            }));
             rows.push(row);
         }
     }
@@ -88,8 +95,12 @@ fn edge_between<'a>(
     to: &SelectablePipelineNode,
 ) -> Option<&'a PipelineEdge> {
     let (application, topic, reads) = match (from, to) {
-        (SelectablePipelineNode::Topic(topic), SelectablePipelineNode::Application(name)) => (name, topic, true),
-        (SelectablePipelineNode::Application(name), SelectablePipelineNode::Topic(topic)) => (name, topic, false),
+        (SelectablePipelineNode::Topic(topic), SelectablePipelineNode::Application(name)) => {
+            (name, topic, true)
+        }
+        (SelectablePipelineNode::Application(name), SelectablePipelineNode::Topic(topic)) => {
+            (name, topic, false)
+        }
         _ => return None,
     };
     let one = pipelines.application(application)?;
@@ -97,14 +108,21 @@ fn edge_between<'a>(
 }
 
 /// The traffic from the item above, or else the first that the row writes, and the most important fact about it.
-fn row_summary<'a>(pipelines: &'a PipelineGraph, row: &PipelineTreeRow) -> (Option<&'a PipelineEdge>, String) {
+fn row_summary<'a>(
+    pipelines: &'a PipelineGraph,
+    row: &PipelineTreeRow,
+) -> (Option<&'a PipelineEdge>, String) {
     let short = details::node_summary(pipelines, &row.node);
     if let Some(from) = &row.from {
         return (edge_between(pipelines, from, &row.node), short);
     }
     let SelectablePipelineNode::Application(name) = &row.node else { return (None, short) };
-    let writes: Vec<&PipelineEdge> =
-        pipelines.application(name).into_iter().flat_map(|one| &one.writes).filter(|edge| !edge.own).collect();
+    let writes: Vec<&PipelineEdge> = pipelines
+        .application(name)
+        .into_iter()
+        .flat_map(|one| &one.writes)
+        .filter(|edge| !edge.own)
+        .collect();
     let topics: Vec<&str> = writes.iter().map(|edge| &*edge.topic).collect();
     let topics = if topics.is_empty() { short } else { format!("writes {}", topics.join(", ")) };
     (writes.first().copied(), topics)
@@ -120,16 +138,22 @@ fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
         .preferring(50),
         Column::number("RECORDS/S", |row: &PipelineTreeRow| {
             let edge = row_summary(pipelines, row).0;
-            let rate = edge.map(|edge| edge.records_per_s.map_or_else(|| LOADING.to_owned(), format_lag));
+            let rate =
+                edge.map(|edge| edge.records_per_s.map_or_else(|| LOADING.to_owned(), format_lag));
             Cell::new(rate.unwrap_or_default(), ColorRole::Sync)
         }),
         Column::number("LAG", |row: &PipelineTreeRow| {
-            let lag = row_summary(pipelines, row).0.and_then(|edge| edge.waits.current()).filter(|lag| *lag > 0);
+            let lag = row_summary(pipelines, row)
+                .0
+                .and_then(|edge| edge.waits.current())
+                .filter(|lag| *lag > 0);
             Cell::new(lag.map(format_count).unwrap_or_default(), ColorRole::Lag)
         })
         .at_least(6),
-        Column::text("", 12, |row: &PipelineTreeRow| Cell::new(row_summary(pipelines, row).1, ColorRole::Dim))
-            .priority(1),
+        Column::text("", 12, |row: &PipelineTreeRow| {
+            Cell::new(row_summary(pipelines, row).1, ColorRole::Dim)
+        })
+        .priority(1),
     ]
 }
 
@@ -145,7 +169,11 @@ pub(super) fn draw_list_and_details(
     let plan = PipelineGraphLayout::new(pipelines);
     let rows = build_rows(&plan);
     let index = rows.iter().position(|row| row.node == *selected).unwrap_or(0);
-    let omitted = if plan.omitted > 0 { format!("{} quieter ones are left out", plan.omitted) } else { String::new() };
+    let omitted = if plan.omitted > 0 {
+        format!("{} quieter ones are left out", plan.omitted)
+    } else {
+        String::new()
+    };
     let list = List::new(columns(pipelines), rows)
         .with_cursor(&model.pipelines.list, index)
         .interactive(&NODES, ListFocus::Focused)
@@ -153,7 +181,8 @@ pub(super) fn draw_list_and_details(
         .name_shown_elsewhere(true);
 
     let detail_rows = DETAIL_ROWS.min(frame.body.height / 3);
-    let [above, below] = stack(frame.body, [(1, detail_rows), (0, list.full_height()), (1, u16::MAX)]);
+    let [above, below] =
+        stack(frame.body, [(1, detail_rows), (0, list.full_height()), (1, u16::MAX)]);
     list.draw(pen, above);
 
     let inside = Panel::new(&**selected.name()).draw(pen, below);

@@ -12,7 +12,9 @@ mod state;
 mod update;
 mod view;
 
-pub(crate) use state::{PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen, SelectablePipelineNode};
+pub(crate) use state::{
+    PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen, SelectablePipelineNode,
+};
 
 pub(crate) use update::{on_sample_reply, request_sample};
 

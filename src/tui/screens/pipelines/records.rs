@@ -13,7 +13,9 @@ use crate::screens::records::format_timestamp;
 use crate::theme::ColorRole;
 use crate::widgets::json;
 use kafkarium_view::ClusterView;
-use kafkarium_view::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
+use kafkarium_view::record_pairs::{
+    PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord,
+};
 use ratatui::layout::{Margin, Rect};
 use serde_json::Value;
 
@@ -26,7 +28,9 @@ pub(super) fn format_topics(sampling: &PipelineSamplePaneState, name: &str) -> S
         Some(Ok(tap)) if !tap.reads.is_empty() && !tap.writes.is_empty() => {
             format!("{} ► {}", tap.reads.join(", "), tap.writes.join(", "))
         }
-        Some(Ok(tap)) => tap.reads.iter().chain(&tap.writes).cloned().collect::<Vec<_>>().join(", "),
+        Some(Ok(tap)) => {
+            tap.reads.iter().chain(&tap.writes).cloned().collect::<Vec<_>>().join(", ")
+        }
         _ => String::new(),
     }
 }
@@ -70,22 +74,32 @@ fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &PipelineRecordSample,
     fn first_record(pair: &PipelineRecordPair) -> Option<&SampledPipelineRecord> {
         pair.before.as_ref().or(pair.after.as_ref())
     }
-    let text_or_dash = |text: Option<String>, role| Cell::new(text.unwrap_or_else(|| NO_RECORD.to_owned()), role);
+    let text_or_dash =
+        |text: Option<String>, role| Cell::new(text.unwrap_or_else(|| NO_RECORD.to_owned()), role);
 
     let mut columns = vec![
         Column::word("TIME", move |pair: &&PipelineRecordPair| {
             // The records are recent, so hours and minutes are known.
             let time = first_record(pair).map(|record| format_timestamp(view, record.timestamp));
-            text_or_dash(time.and_then(|time| time.rsplit(':').next().map(str::to_owned)), ColorRole::Dim)
+            text_or_dash(
+                time.and_then(|time| time.rsplit(':').next().map(str::to_owned)),
+                ColorRole::Dim,
+            )
         }),
         Column::text("KEY", 3, move |pair: &&PipelineRecordPair| {
-            text_or_dash(first_record(pair).and_then(|record| record.key.clone()), ColorRole::Client)
+            text_or_dash(
+                first_record(pair).and_then(|record| record.key.clone()),
+                ColorRole::Client,
+            )
         })
         .preferring(14),
     ];
     if !tap.reads.is_empty() || tap.writes.is_empty() {
         columns.push(Column::text("READ", 8, move |pair: &&PipelineRecordPair| {
-            text_or_dash(pair.before.as_ref().map(|record| format_value(record.value.as_deref())), ColorRole::Text)
+            text_or_dash(
+                pair.before.as_ref().map(|record| format_value(record.value.as_deref())),
+                ColorRole::Text,
+            )
         }));
     }
     if !tap.writes.is_empty() {
@@ -103,24 +117,33 @@ fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &PipelineRecordSample,
 }
 
 /// The new record: all of it, or only its new fields if both are JSON objects.
-fn format_output_record(before: Option<&SampledPipelineRecord>, after: &SampledPipelineRecord) -> String {
-    let object = |record: &SampledPipelineRecord| match serde_json::from_str(record.value.as_deref()?) {
-        Ok(Value::Object(fields)) => Some(fields),
-        _ => None,
-    };
+fn format_output_record(
+    before: Option<&SampledPipelineRecord>,
+    after: &SampledPipelineRecord,
+) -> String {
+    let object =
+        |record: &SampledPipelineRecord| match serde_json::from_str(record.value.as_deref()?) {
+            Ok(Value::Object(fields)) => Some(fields),
+            _ => None,
+        };
     let value = after.value.as_deref();
     if before.is_some_and(|before| before.value.as_deref() == value) {
         return "the same".to_owned();
     }
-    let (Some(old), Some(new)) = (before.and_then(object), object(after)) else { return format_value(value) };
+    let (Some(old), Some(new)) = (before.and_then(object), object(after)) else {
+        return format_value(value);
+    };
     let shares_fields = new.iter().any(|(name, value)| old.get(name) == Some(value));
     if !shares_fields {
         return format_value(value);
     }
     let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
-    let gone =
-        old.keys().filter(|name| !new.contains_key(*name)).map(|name| format!("without {}", to_single_line(name)));
-    let parts: Vec<String> = changed.map(|(name, value)| format_field(name, value)).chain(gone).collect();
+    let gone = old
+        .keys()
+        .filter(|name| !new.contains_key(*name))
+        .map(|name| format!("without {}", to_single_line(name)));
+    let parts: Vec<String> =
+        changed.map(|(name, value)| format_field(name, value)).chain(gone).collect();
     if parts.is_empty() { "the same".to_owned() } else { format!("… {}", parts.join(", ")) }
 }
 
@@ -139,7 +162,12 @@ pub(super) fn sampled_application<'a>(
     selected: &'a SelectablePipelineNode,
 ) -> Option<(&'a PipelineSamplePaneState, &'a str)> {
     let SelectablePipelineNode::Application(name) = selected else { return None };
-    model.pipelines.sampling.as_ref().filter(|_| model.past.is_none()).map(|sampling| (sampling, &**name))
+    model
+        .pipelines
+        .sampling
+        .as_ref()
+        .filter(|_| model.past.is_none())
+        .map(|sampling| (sampling, &**name))
 }
 
 #[cfg(test)]
@@ -153,7 +181,11 @@ mod tests {
     #[test]
     fn json_shows_only_changed_fields_and_other_values_show_in_full() {
         for (before, after, expected) in [
-            (r#"{"total":2}"#, r#"{"total":2,"country":"NL","tier":3}"#, r#"… country: "NL", tier: 3"#),
+            (
+                r#"{"total":2}"#,
+                r#"{"total":2,"country":"NL","tier":3}"#,
+                r#"… country: "NL", tier: 3"#,
+            ),
             (r#"{"total":2,"card":"4"}"#, r#"{"total":2}"#, "… without card"),
             (r#"{"total":2}"#, r#"{ "total": 2 }"#, "the same"),
             (r#"{"total":2}"#, r#"{"sum":2,"of":[1]}"#, "{sum: 2, of: [1]}"),
@@ -161,7 +193,11 @@ mod tests {
             ("a", "A\n", r"A\n"),
             (r#"{"total":2}"#, "2", "2"),
         ] {
-            assert_eq!(format_output_record(Some(&record(before)), &record(after)), expected, "{before} {after}");
+            assert_eq!(
+                format_output_record(Some(&record(before)), &record(after)),
+                expected,
+                "{before} {after}"
+            );
         }
         assert_eq!(format_output_record(None, &record(r#"{"a":1}"#)), "{a: 1}");
         assert_eq!(format_output_record(None, &SampledPipelineRecord::default()), "– tombstone");

@@ -70,7 +70,9 @@ impl PipelineSamplePaneState {
         let Some(request) = &mut self.request else { return };
         request.has_response = true;
         let result = match reply {
-            Reply::Done { data, .. } => serde_json::from_value(data).map_err(|error| error.to_string()),
+            Reply::Done { data, .. } => {
+                serde_json::from_value(data).map_err(|error| error.to_string())
+            }
             Reply::Failed { reason, .. } => Err(reason),
         };
         self.response = Some((Arc::clone(&request.name), result));
@@ -82,12 +84,16 @@ impl PipelinesScreen {
     pub fn selected_node(&self, pipelines: &PipelineGraph) -> Option<SelectablePipelineNode> {
         let is_there = |node: &&SelectablePipelineNode| match node {
             SelectablePipelineNode::Application(name) => pipelines.application(name).is_some(),
-            SelectablePipelineNode::Topic(name) => pipelines.topics.iter().any(|topic| topic.name == *name),
+            SelectablePipelineNode::Topic(name) => {
+                pipelines.topics.iter().any(|topic| topic.name == *name)
+            }
         };
         let slow = pipelines.bottleneck.as_ref().map(|slow| &slow.application);
         // An application with only topics of its own has no place in the graph.
-        let is_tied = |one: &&PipelineApplication| one.reads.iter().chain(&one.writes).any(|edge| !edge.own);
-        let first = || slow.or_else(|| pipelines.applications.iter().find(is_tied).map(|one| &one.name));
+        let is_tied =
+            |one: &&PipelineApplication| one.reads.iter().chain(&one.writes).any(|edge| !edge.own);
+        let first =
+            || slow.or_else(|| pipelines.applications.iter().find(is_tied).map(|one| &one.name));
         self.chosen
             .as_ref()
             .filter(is_there)

@@ -21,8 +21,11 @@ use std::sync::Arc;
 pub(super) static NODES: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.pipelines.list),
     select: |model, index| {
-        let rows =
-            model.view.pipelines.as_deref().map(|pipelines| list::build_rows(&PipelineGraphLayout::new(pipelines)));
+        let rows = model
+            .view
+            .pipelines
+            .as_deref()
+            .map(|pipelines| list::build_rows(&PipelineGraphLayout::new(pipelines)));
         model.pipelines.chosen = rows.into_iter().flatten().nth(index).map(|row| row.node);
         Vec::new()
     },
@@ -38,9 +41,11 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     if is_list && !to.is_horizontal() {
         return move_in_focused(model, to);
     }
-    if let Some(next) =
-        if is_list { list_node_after_move(&plan, &selected, to) } else { node_after_move(&plan, &selected, to) }
-    {
+    if let Some(next) = if is_list {
+        list_node_after_move(&plan, &selected, to)
+    } else {
+        node_after_move(&plan, &selected, to)
+    } {
         model.pipelines.chosen = Some(next);
     }
     Vec::new()
@@ -75,7 +80,8 @@ fn node_after_move(
             slots.min_by_key(|slot| slot.row.abs_diff(here.row))
         }
         _ => {
-            let mut column: Vec<&PipelineGraphPosition> = nodes().filter(|slot| slot.column == here.column).collect();
+            let mut column: Vec<&PipelineGraphPosition> =
+                nodes().filter(|slot| slot.column == here.column).collect();
             column.sort_by_key(|slot| slot.row);
             let at = column.iter().position(|slot| slot.row == here.row)?;
             column.get(to.target_index(at, column.len(), 5)).copied()
@@ -97,14 +103,22 @@ fn application_group(model: &Model, name: &str) -> Option<Arc<str>> {
 pub(super) fn enter_key_hint(model: &Model) -> &'static str {
     match selected_node(model) {
         Some(SelectablePipelineNode::Topic(_)) => "topic",
-        Some(SelectablePipelineNode::Application(name)) if application_group(model, &name).is_some() => "group",
+        Some(SelectablePipelineNode::Application(name))
+            if application_group(model, &name).is_some() =>
+        {
+            "group"
+        }
         _ => "",
     }
 }
 
 /// What `b` does, in a word.
 pub(super) fn browse_key_hint(model: &Model) -> &'static str {
-    if matches!(selected_node(model), Some(SelectablePipelineNode::Topic(_))) { "records" } else { "" }
+    if matches!(selected_node(model), Some(SelectablePipelineNode::Topic(_))) {
+        "records"
+    } else {
+        ""
+    }
 }
 
 /// Opens a topic on the Topics screen, or the application's group on the Groups screen.
@@ -133,8 +147,11 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     if model.view.pipelines.is_some()
         && !is_loading
         && std::mem::take(&mut model.pipelines.is_choice_unchecked)
-        && let Some(chosen) =
-            model.pipelines.chosen.clone().filter(|chosen| selected_node(model).as_ref() != Some(chosen))
+        && let Some(chosen) = model
+            .pipelines
+            .chosen
+            .clone()
+            .filter(|chosen| selected_node(model).as_ref() != Some(chosen))
     {
         let text = format!("No client of {} was seen in the last minute.", chosen.name());
         show_toast(model, HeadlineSeverity::Notice, text, String::new());
@@ -151,7 +168,9 @@ pub(super) fn browse_topic(model: &mut Model) -> Vec<Cmd> {
 /// What `t` does, in a word.
 pub(super) fn sampling_hint(model: &Model) -> &'static str {
     match selected_node(model) {
-        Some(SelectablePipelineNode::Application(_)) if model.pipelines.sampling.is_some() => "rates",
+        Some(SelectablePipelineNode::Application(_)) if model.pipelines.sampling.is_some() => {
+            "rates"
+        }
         Some(SelectablePipelineNode::Application(_)) => "records",
         _ => "",
     }
@@ -178,18 +197,28 @@ const RECORDS: usize = 60;
 
 /// Requests the records of the selected application, if they are shown and there may be newer ones.
 pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
-    if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.sampling.is_none() {
+    if model.screen != Screen::Pipelines
+        || model.past.is_some()
+        || model.pipelines.sampling.is_none()
+    {
         return Vec::new();
     }
-    let Some(SelectablePipelineNode::Application(name)) = selected_node(model) else { return Vec::new() };
+    let Some(SelectablePipelineNode::Application(name)) = selected_node(model) else {
+        return Vec::new();
+    };
     let now_ms = model.now_ms;
     let cluster_ms = model.view.at_ms;
-    let interval_ms = if model.view.host.world.is_some() { SIM_POLL_INTERVAL_MS } else { POLL_INTERVAL_MS };
+    let interval_ms =
+        if model.view.host.world.is_some() { SIM_POLL_INTERVAL_MS } else { POLL_INTERVAL_MS };
     let Some(sampling) = &mut model.pipelines.sampling else { return Vec::new() };
     let is_due = sampling.request.as_ref().is_none_or(|request| {
         let since_ms = now_ms.saturating_sub(request.at_ms);
         let may_be_newer = since_ms >= interval_ms && request.cluster_ms != cluster_ms;
-        if request.has_response { request.name != name || may_be_newer } else { since_ms >= REQUEST_TIMEOUT_MS }
+        if request.has_response {
+            request.name != name || may_be_newer
+        } else {
+            since_ms >= REQUEST_TIMEOUT_MS
+        }
     });
     if !is_due {
         return Vec::new();
@@ -200,7 +229,8 @@ pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
         ..kafkarium_command::ShowPipelineRecordsArgs::default()
     };
     let line = Command::Pipelines { name: Some(name.to_string()), tapping: options }.to_string();
-    sampling.request = Some(PipelineSampleRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
+    sampling.request =
+        Some(PipelineSampleRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
     vec![Cmd::Query(line)]
 }
 
@@ -228,18 +258,26 @@ fn select_first_match(model: &mut Model) {
 /// The items whose name contains the typed text; none without a text.
 pub(super) fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
     let filter = &model.pipelines.list.filter;
-    let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else { return Vec::new() };
-    let nodes = list::build_rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);
+    let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else {
+        return Vec::new();
+    };
+    let nodes =
+        list::build_rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);
     nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
 }
 
 /// A click selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let shown = Arc::clone(&model.view);
     let pipelines = shown.pipelines.as_deref().filter(|_| !view::uses_list_layout(frame))?;
     let plan = PipelineGraphLayout::new(pipelines);
     let selected = model.pipelines.selected_node(pipelines);
-    let found = PipelineNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at);
+    let found = PipelineNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref())
+        .node_at(&plan, click.at);
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
 }

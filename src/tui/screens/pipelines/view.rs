@@ -35,8 +35,14 @@ fn panel_areas(frame: ScreenLayout) -> (Rect, Rect, Rect) {
     let body = frame.body;
     let below = if frame.height == HeightBreakpoint::Tall { 9 } else { 7 };
     let graph = Rect { height: body.height.saturating_sub(below), ..body };
-    let left = Rect { y: graph.bottom(), height: below.min(body.height), width: body.width * 9 / 20, ..body };
-    let right = Rect { x: left.right() + 1, width: body.width.saturating_sub(left.width + 1), ..left };
+    let left = Rect {
+        y: graph.bottom(),
+        height: below.min(body.height),
+        width: body.width * 9 / 20,
+        ..body
+    };
+    let right =
+        Rect { x: left.right() + 1, width: body.width.saturating_sub(left.width + 1), ..left };
     (graph, left, right)
 }
 
@@ -57,21 +63,34 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let plan = PipelineGraphLayout::new(pipelines);
     let grid = PipelineNodeGrid::new(&plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panel_areas(frame);
-    Panel::new("Producers and consumers").with_note(hidden_nodes_summary(&plan, &grid)).focused(true).draw(pen, panel);
+    Panel::new("Producers and consumers")
+        .with_note(hidden_nodes_summary(&plan, &grid))
+        .focused(true)
+        .draw(pen, panel);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
-    let boxes: Vec<_> =
-        plan.slots.iter().filter_map(|slot| Some((slot.node.as_ref()?, grid.box_area(slot)?))).collect();
+    let boxes: Vec<_> = plan
+        .slots
+        .iter()
+        .filter_map(|slot| Some((slot.node.as_ref()?, grid.box_area(slot)?)))
+        .collect();
     let name_cells = boxes.first().map_or(0, |(_, cells)| cells.width.saturating_sub(4));
-    let names = shorten_names(boxes.iter().map(|(node, _)| Cow::from(&**node.name())).collect(), name_cells);
+    let names = shorten_names(
+        boxes.iter().map(|(node, _)| Cow::from(&**node.name())).collect(),
+        name_cells,
+    );
     for ((node, cells), name) in boxes.iter().zip(&names) {
         draw_node(pen, pipelines, &plan, (node, name), *cells, **node == selected);
     }
 
-    let inside = Panel::new(&**selected.name()).with_note(details::node_kind(pipelines, &selected)).draw(pen, left);
+    let inside = Panel::new(&**selected.name())
+        .with_note(details::node_kind(pipelines, &selected))
+        .draw(pen, left);
     details::draw_node_details(pen, view, pipelines, &selected, inside);
     match sampled_application(model, &selected) {
         Some((sampling, name)) => {
-            let inside = Panel::new("Records").with_note(records::format_topics(sampling, name)).draw(pen, right);
+            let inside = Panel::new("Records")
+                .with_note(records::format_topics(sampling, name))
+                .draw(pen, right);
             records::draw_sampled_records(pen, view, sampling, name, inside);
         }
         None => details::draw_traffic(pen, pipelines, &selected, right),
@@ -116,11 +135,14 @@ fn draw_node(
     ];
     let inside = pen.draw_border(cells, border, false, &title, &[]);
     let topic = match node {
-        SelectablePipelineNode::Topic(name) => pipelines.topics.iter().find(|topic| topic.name == *name),
+        SelectablePipelineNode::Topic(name) => {
+            pipelines.topics.iter().find(|topic| topic.name == *name)
+        }
         SelectablePipelineNode::Application(_) => None,
     };
-    let health =
-        topic.map(|topic| mark::partition_health_indicator(topic.severity)).map(|mark| (mark.glyph, mark.role));
+    let health = topic
+        .map(|topic| mark::partition_health_indicator(topic.severity))
+        .map(|mark| (mark.glyph, mark.role));
     if let Some((_, role)) = health.filter(|_| !is_selected) {
         // Topics store data.
         for y in inside.y..inside.bottom() {
@@ -146,16 +168,20 @@ fn draw_node(
         return;
     }
     let application = match node {
-        SelectablePipelineNode::Application(name) => pipelines.application(name).map(|one| &one.history),
+        SelectablePipelineNode::Application(name) => {
+            pipelines.application(name).map(|one| &one.history)
+        }
         SelectablePipelineNode::Topic(_) => None,
     };
     let history = topic.map(|topic| &topic.history).or(application);
-    let returns = plan.back_edges.iter().find(|line| is_application_node(pipelines, line.application, node));
+    let returns =
+        plan.back_edges.iter().find(|line| is_application_node(pipelines, line.application, node));
     if let Some(line) = returns {
         let one = &pipelines.applications[line.application];
         let edge = if line.reads { one.reads.get(line.edge) } else { one.writes.get(line.edge) };
         let verb = if line.reads { "reads" } else { "writes" };
-        let text = edge.map_or_else(String::new, |edge| format!("{} {verb} {}", glyphs::SINK, edge.topic));
+        let text =
+            edge.map_or_else(String::new, |edge| format!("{} {verb} {}", glyphs::SINK, edge.topic));
         let text = truncate_middle(&text, inside.width);
         pen.draw_text(inside.x, inside.y + 2, inside.width, &text, theme.fg(ColorRole::Dim));
     } else if let Some(history) = history {
@@ -164,7 +190,11 @@ fn draw_node(
     }
 }
 
-fn is_application_node(pipelines: &PipelineGraph, application: usize, node: &SelectablePipelineNode) -> bool {
+fn is_application_node(
+    pipelines: &PipelineGraph,
+    application: usize,
+    node: &SelectablePipelineNode,
+) -> bool {
     pipelines
         .applications
         .get(application)
@@ -180,10 +210,13 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
             ["Requesting the groups…", ""]
         }
         (true, _) if is_refused => ["The cluster does not show its groups to this user.", ""],
-        (true, _) => ["No group reads anything here now.", "Kafka reports no producers to other clients."],
-        (false, true) => {
-            ["No client has written or read in the last minute.", ":demo starts a load and a group that reads it."]
+        (true, _) => {
+            ["No group reads anything here now.", "Kafka reports no producers to other clients."]
         }
+        (false, true) => [
+            "No client has written or read in the last minute.",
+            ":demo starts a load and a group that reads it.",
+        ],
         (false, false) => ["No client has written or read in the last minute.", ""],
     };
     for (line, y) in lines.into_iter().zip(body.y + body.height / 3..) {

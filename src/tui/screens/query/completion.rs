@@ -89,13 +89,16 @@ impl JsonFieldCompletions {
                 }
             }
             // The first item stands for all.
-            Value::Array(items) => items.iter().take(1).for_each(|item| self.collect_fields(item, below("0"))),
+            Value::Array(items) => {
+                items.iter().take(1).for_each(|item| self.collect_fields(item, below("0")))
+            }
             _ => {}
         }
     }
 
     fn add_field(&mut self, path: Vec<String>, name: &str) {
-        if self.count < FIELDS_MAX && self.by_path.entry(path).or_default().insert(name.to_owned()) {
+        if self.count < FIELDS_MAX && self.by_path.entry(path).or_default().insert(name.to_owned())
+        {
             self.count += 1;
         }
     }
@@ -115,11 +118,16 @@ pub(crate) struct SqlSuggestions {
 }
 
 /// The suggestions for the end of a text, which is the part before the cursor.
-pub(crate) fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldCompletions) -> SqlSuggestions {
+pub(crate) fn suggest(
+    before: &str,
+    topics: &[Arc<str>],
+    fields: &JsonFieldCompletions,
+) -> SqlSuggestions {
     let from = |rest: &str| before.chars().count() - rest.chars().count();
     let matching = |typed: &str, items: &mut dyn Iterator<Item = String>| -> Vec<String> {
         let typed = typed.to_lowercase();
-        let begins = |word: &String| word.trim_start_matches(['"', '\'']).to_lowercase().starts_with(&typed);
+        let begins =
+            |word: &String| word.trim_start_matches(['"', '\'']).to_lowercase().starts_with(&typed);
         items.filter(begins).take(SUGGESTIONS_MAX).collect()
     };
     if let Some(quote) = find_unclosed_quote(before) {
@@ -129,22 +137,46 @@ pub(crate) fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldCompl
         let items = if head.ends_with("ago(") {
             matching(typed, &mut AGO_SPANS.iter().map(|ago| format!("{ago}')")))
         } else {
-            let known = json_path_before(head).map(|path| fields.fields_at(&path)).unwrap_or_default();
-            matching(typed, &mut known.into_iter().map(|name| format!("{}'", name.replace('\'', "''"))))
+            let known =
+                json_path_before(head).map(|path| fields.fields_at(&path)).unwrap_or_default();
+            matching(
+                typed,
+                &mut known.into_iter().map(|name| format!("{}'", name.replace('\'', "''"))),
+            )
         };
         return SqlSuggestions { from: from(typed), items };
     }
-    let is_of_word = |character: char| character.is_alphanumeric() || ['_', '.', '-', '"'].contains(&character);
+    let is_of_word =
+        |character: char| character.is_alphanumeric() || ['_', '.', '-', '"'].contains(&character);
     let typed = &before[before.trim_end_matches(is_of_word).len()..];
     let head = before[..before.len() - typed.len()].trim_end();
     if let Some(path) = json_path_before(before.trim_end()) {
-        let known = fields.fields_at(&path).into_iter().map(|name| format!("'{}'", name.replace('\'', "''")));
-        return SqlSuggestions { from: before.chars().count(), items: known.take(SUGGESTIONS_MAX).collect() };
+        let known = fields
+            .fields_at(&path)
+            .into_iter()
+            .map(|name| format!("'{}'", name.replace('\'', "''")));
+        return SqlSuggestions {
+            from: before.chars().count(),
+            items: known.take(SUGGESTIONS_MAX).collect(),
+        };
     }
-    let last = head.rsplit(|character: char| !character.is_alphanumeric()).next().unwrap_or_default().to_lowercase();
-    if ["from", "join"].contains(&&*last) && !head.is_empty() && head.len() < before.len() - typed.len() {
-        let names = topics.iter().map(|name| quote_table_name(name)).chain(CLUSTER_TABLES.map(str::to_owned));
-        return SqlSuggestions { from: from(typed), items: matching(typed.trim_matches('"'), &mut names.into_iter()) };
+    let last = head
+        .rsplit(|character: char| !character.is_alphanumeric())
+        .next()
+        .unwrap_or_default()
+        .to_lowercase();
+    if ["from", "join"].contains(&&*last)
+        && !head.is_empty()
+        && head.len() < before.len() - typed.len()
+    {
+        let names = topics
+            .iter()
+            .map(|name| quote_table_name(name))
+            .chain(CLUSTER_TABLES.map(str::to_owned));
+        return SqlSuggestions {
+            from: from(typed),
+            items: matching(typed.trim_matches('"'), &mut names.into_iter()),
+        };
     }
     if typed.is_empty() {
         return SqlSuggestions { from: before.chars().count(), items: Vec::new() };
@@ -161,7 +193,10 @@ pub(crate) fn quote_table_name(name: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || character == '_';
     let is_word = KEYWORDS.contains(&&*name.to_lowercase())
         || ["table", "order", "group", "index", "values"].contains(&&*name.to_lowercase());
-    if name.chars().all(is_plain) && !name.starts_with(|character: char| character.is_ascii_digit()) && !is_word {
+    if name.chars().all(is_plain)
+        && !name.starts_with(|character: char| character.is_ascii_digit())
+        && !is_word
+    {
         name.to_owned()
     } else {
         format!("\"{}\"", name.replace('"', "\"\""))
@@ -192,7 +227,9 @@ fn json_path_before(text: &str) -> Option<Vec<String>> {
             rest = rest[..from].trim_end();
             quoted[from + 1..].to_owned()
         } else {
-            let head = rest.trim_end_matches(|character: char| character.is_alphanumeric() || character == '_');
+            let head = rest.trim_end_matches(|character: char| {
+                character.is_alphanumeric() || character == '_'
+            });
             let word = rest[head.len()..].to_owned();
             rest = head.trim_end();
             word
@@ -218,7 +255,10 @@ mod tests {
     fn suggested(before: &str) -> (usize, Vec<String>) {
         let mut fields = JsonFieldCompletions::default();
         fields.add_record_fields(&DisplayRecord {
-            value: Some(r#"{"city":"Bern","items":[{"sku":1,"it's":2}],"customer":{"name":"x"}}"#.to_owned()),
+            value: Some(
+                r#"{"city":"Bern","items":[{"sku":1,"it's":2}],"customer":{"name":"x"}}"#
+                    .to_owned(),
+            ),
             headers: vec![("trace".to_owned(), "1".to_owned())],
             ..DisplayRecord::default()
         });
@@ -229,7 +269,8 @@ mod tests {
 
     #[test]
     fn fields_are_suggested_by_their_path() {
-        let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
+        let words =
+            |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
         assert_eq!(suggested("select value->>'c"), (16, words(&["city'", "customer'"])));
         assert_eq!(suggested("select value->>"), (15, words(&["'city'", "'customer'", "'items'"])));
         assert_eq!(suggested("select value->'customer'->>'").1, ["name'"]);
@@ -241,7 +282,10 @@ mod tests {
 
     #[test]
     fn topics_are_suggested_with_the_quotes_that_they_need() {
-        assert_eq!(suggested("select * from ord"), (14, vec!["orders".to_owned(), "\"orders-dlq\"".to_owned()]));
+        assert_eq!(
+            suggested("select * from ord"),
+            (14, vec!["orders".to_owned(), "\"orders-dlq\"".to_owned()])
+        );
         assert_eq!(suggested("select * from \"orders-").1, ["\"orders-dlq\""]);
         assert!(suggested("select * from ").1.len() == 8);
         assert_eq!(suggested("select count(*) from orders wh").1, ["where"]);

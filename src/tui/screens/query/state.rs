@@ -40,7 +40,12 @@ pub struct SqlScreen {
 impl SqlScreen {
     /// A new query in the editor.
     pub fn new(topic: &str, sql: String) -> SqlScreen {
-        SqlScreen { topic: Arc::from(topic), input: Input::new(sql), is_typing: true, ..SqlScreen::default() }
+        SqlScreen {
+            topic: Arc::from(topic),
+            input: Input::new(sql),
+            is_typing: true,
+            ..SqlScreen::default()
+        }
     }
 
     /// How many records are still needed to find fields.

@@ -25,7 +25,8 @@ pub(super) static RESULT: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.query.as_mut()?.rows),
     select: |model, index| {
         if let Some(query) = &mut model.query {
-            let rows = query.result().map(|result| result_list(query, result).keys(|(index, _)| *index));
+            let rows =
+                query.result().map(|result| result_list(query, result).keys(|(index, _)| *index));
             query.rows.select_among(rows.unwrap_or_default(), index);
             query.is_typing = false;
         }
@@ -37,7 +38,10 @@ pub(super) static RESULT: ListSpec = ListSpec {
 pub(crate) fn open_topic_query(model: &mut Model, topic: &str) -> Vec<Cmd> {
     let sql = match topic {
         "" => String::new(),
-        topic => format!("select * from {} where timestamp > ago('5 min') limit 100", quote_table_name(topic)),
+        topic => format!(
+            "select * from {} where timestamp > ago('5 min') limit 100",
+            quote_table_name(topic)
+        ),
     };
     open_editor(model, topic, sql)
 }
@@ -66,8 +70,11 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
     }
     model.screen = Screen::Topics;
     model.query = Some(SqlScreen::new(topic, sql));
-    let fields =
-        TopicTailRequest { topic: topic.to_owned(), direction: TailDirection::Backward, ..TopicTailRequest::default() };
+    let fields = TopicTailRequest {
+        topic: topic.to_owned(),
+        direction: TailDirection::Backward,
+        ..TopicTailRequest::default()
+    };
     let mut cmds = vec![Cmd::CloseTail, Cmd::RequestTopics(String::new())];
     cmds.extend((!topic.is_empty()).then_some(Cmd::Read(fields)));
     cmds
@@ -122,8 +129,9 @@ pub(super) fn request_saved_queries(_: &mut Model) -> Vec<Cmd> {
 pub(super) fn copy_result(model: &mut Model) -> Vec<Cmd> {
     let Some(result) = model.query.as_ref().and_then(SqlScreen::result) else { return Vec::new() };
     let mut lines = vec![result.columns.join("\t")];
-    let row =
-        |row: &Vec<kafkarium_view::SqlCell>| row.iter().map(|cell| cell.text.as_str()).collect::<Vec<_>>().join("\t");
+    let row = |row: &Vec<kafkarium_view::SqlCell>| {
+        row.iter().map(|cell| cell.text.as_str()).collect::<Vec<_>>().join("\t")
+    };
     lines.extend(result.rows.iter().map(row));
     vec![Cmd::Copy(lines.join("\n"))]
 }
@@ -161,7 +169,11 @@ pub(super) fn typing_keys(model: &Model) -> Option<&'static [KeyLabel<'static>]>
 }
 
 /// A click gives the keys to the editor or the result.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let height = super::view::editor_height(model, frame);
     let query = model.query.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
     query.is_typing = click.at.1 < frame.body.y + height;
@@ -175,7 +187,10 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         match key.code {
             KeyCode::Esc => query.save_name = None,
             KeyCode::Enter => {
-                let cmd = Cmd::SaveQuery { name: name.value().trim().to_owned(), sql: query.input.value().to_owned() };
+                let cmd = Cmd::SaveQuery {
+                    name: name.value().trim().to_owned(),
+                    sql: query.input.value().to_owned(),
+                };
                 query.save_name = None;
                 return Some(vec![cmd]);
             }
@@ -210,7 +225,8 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 
 /// Requests topics whose names contain the typed text.
 fn request_topic_suggestions(query: &SqlScreen) -> Vec<Cmd> {
-    let is_of_name = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
+    let is_of_name =
+        |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
     let before = query.text_before_cursor();
     let typed = &before[before.trim_end_matches(is_of_name).len()..];
     vec![Cmd::RequestTopics(typed.to_owned())]
@@ -232,7 +248,8 @@ fn accept_suggestion(query: &mut SqlScreen) {
 
 /// Moves the cursor to the same place of the line above or below.
 fn move_cursor_vertically(query: &mut SqlScreen, down: bool) {
-    let lines: Vec<usize> = query.input.value().split('\n').map(|line| line.chars().count()).collect();
+    let lines: Vec<usize> =
+        query.input.value().split('\n').map(|line| line.chars().count()).collect();
     let mut line = 0;
     let mut column = query.input.cursor();
     while column > lines[line] {
@@ -266,5 +283,8 @@ pub(crate) fn open_saved_queries_menu(model: &mut Model, names: &[String]) -> Ve
         let cmd = Cmd::OpenQuery(name.clone());
         MenuItem { key, text, note: String::new(), cmd }
     };
-    changes::open_menu(model, Actions { title: "Saved queries".to_owned(), items: keys.zip(names).map(item).collect() })
+    changes::open_menu(
+        model,
+        Actions { title: "Saved queries".to_owned(), items: keys.zip(names).map(item).collect() },
+    )
 }

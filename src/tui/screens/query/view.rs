@@ -73,7 +73,8 @@ fn wrap_input(query: &SqlScreen, cells: u16) -> WrappedEditorText {
 
 /// The rows of the query, with its title and its suggestions.
 pub(super) fn editor_height(model: &Model, frame: ScreenLayout) -> u16 {
-    let rows = model.query.as_ref().map_or(1, |query| wrap_input(query, editor_width(frame)).rows.len());
+    let rows =
+        model.query.as_ref().map_or(1, |query| wrap_input(query, editor_width(frame)).rows.len());
     let most = LINES_MAX.min(usize::from(frame.body.height / 3).max(1));
     rows.min(most) as u16 + 2
 }
@@ -90,7 +91,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Scr
     draw_editor(pen, query, Rect { height, ..frame.body }, editor_width(frame));
     let Some(result) = query.result() else { return };
 
-    let mut area = Rect { y: frame.body.y + height, height: frame.body.height - height, ..frame.body };
+    let mut area =
+        Rect { y: frame.body.y + height, height: frame.body.height - height, ..frame.body };
     if !result.problem.is_empty() {
         let text = Rect { y: area.y, height: area.height.min(4), ..inside(area) };
         let y = pen.draw_paragraph(
@@ -122,7 +124,10 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Scr
 fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
     let theme = pen.theme;
     let has_keys = query.is_typing || query.save_name.is_some();
-    let inside = Panel::new("SQL").with_status(query_status_text(pen, query)).focused(has_keys).draw(pen, area);
+    let inside = Panel::new("SQL")
+        .with_status(query_status_text(pen, query))
+        .focused(has_keys)
+        .draw(pen, area);
     let WrappedEditorText { rows, cursor } = wrap_input(query, cells);
     let capacity = usize::from(inside.height.saturating_sub(1));
     let first = scroll_offset_for(0, cursor.0, capacity);
@@ -130,7 +135,12 @@ fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
         pen.draw_text(inside.x, y, cells, row, theme.fg(ColorRole::Text));
     }
     if query.is_typing && query.save_name.is_none() {
-        let at = Rect { x: inside.x + cursor.1, y: inside.y + (cursor.0 - first) as u16, width: 1, height: 1 };
+        let at = Rect {
+            x: inside.x + cursor.1,
+            y: inside.y + (cursor.0 - first) as u16,
+            width: 1,
+            height: 1,
+        };
         let style = theme.fg(ColorRole::Text).add_modifier(Modifier::REVERSED);
         pen.buffer.set_style(at.intersection(pen.buffer.area), style);
     }
@@ -144,7 +154,13 @@ fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
     let words: Vec<&str> = suggestions.iter().map(|word| word.trim_matches('\'')).collect();
     if let Some((first, others)) = words.split_first() {
         let x = pen.draw_keys(inside.x, y, cells, &[("Tab", first)]) + KEY_GAP;
-        pen.draw_text(x, y, inside.right().saturating_sub(x), &others.join("  "), theme.fg(ColorRole::Faint));
+        pen.draw_text(
+            x,
+            y,
+            inside.right().saturating_sub(x),
+            &others.join("  "),
+            theme.fg(ColorRole::Faint),
+        );
     }
 }
 
@@ -168,7 +184,9 @@ fn query_status_text(pen: &Pen<'_>, query: &SqlScreen) -> Vec<StyledText<'static
         }
     }
     let (role, text) = match (&query.state.result, query.state.percent) {
-        (None, percent) => (ColorRole::Lag, format!("{} reading, {} %", glyphs::STARTING, percent.unwrap_or(0))),
+        (None, percent) => {
+            (ColorRole::Lag, format!("{} reading, {} %", glyphs::STARTING, percent.unwrap_or(0)))
+        }
         (Some(result), _) if !result.problem.is_empty() => {
             (ColorRole::Dead, format!("{} asks again", glyphs::ATTENTION))
         }
@@ -179,19 +197,27 @@ fn query_status_text(pen: &Pen<'_>, query: &SqlScreen) -> Vec<StyledText<'static
 }
 
 /// The rows of a result with their indexes, from the first visible column on.
-pub(super) fn result_list<'a>(query: &'a SqlScreen, result: &'a SqlResult) -> List<'a, (usize, &'a Vec<SqlCell>)> {
+pub(super) fn result_list<'a>(
+    query: &'a SqlScreen,
+    result: &'a SqlResult,
+) -> List<'a, (usize, &'a Vec<SqlCell>)> {
     let is_null = |cell: &SqlCell| cell.number.is_none() && cell.text == "null";
     let column = |(priority, index): (u8, usize)| {
         let cell = move |(_, row): &(usize, &'a Vec<SqlCell>)| {
             let cell = &row[index];
             // The list sorts by whole numbers.
             let millionths = cell.number.map(|number| (number * 1e6) as i128);
-            Cell::new(&*cell.text, if is_null(cell) { ColorRole::Dim } else { ColorRole::Text }).sorted_as(millionths)
+            Cell::new(&*cell.text, if is_null(cell) { ColorRole::Dim } else { ColorRole::Text })
+                .sorted_as(millionths)
         };
         let heading = result.columns[index].as_str();
-        let is_number = result.rows.iter().all(|row| row[index].number.is_some() || is_null(&row[index]));
-        let column =
-            if is_number { Column::number(heading, cell) } else { Column::text(heading, TEXT_CELLS_MIN, cell) };
+        let is_number =
+            result.rows.iter().all(|row| row[index].number.is_some() || is_null(&row[index]));
+        let column = if is_number {
+            Column::number(heading, cell)
+        } else {
+            Column::text(heading, TEXT_CELLS_MIN, cell)
+        };
         column.preferring(TEXT_CELLS_PREFERRED).priority(priority).sortable()
     };
 
@@ -213,11 +239,15 @@ fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
     let points: Vec<ChartPoint> = result.rows.iter().filter_map(point).collect();
     let title = result.columns.last().map_or("", String::as_str);
     if points.is_empty() {
-        let text = format!("A chart draws the last column, {title}, and there is no number in it. v shows the table.");
+        let text = format!(
+            "A chart draws the last column, {title}, and there is no number in it. v shows the table."
+        );
         pen.draw_text(area.x, area.y, area.width, &text, theme.fg(ColorRole::Dim));
         return;
     }
-    for (y, line) in (area.y..area.bottom()).zip(render_chart(&points, title, area.width, area.height)) {
+    for (y, line) in
+        (area.y..area.bottom()).zip(render_chart(&points, title, area.width, area.height))
+    {
         pen.draw_text(area.x, y, area.width, &line, theme.fg(ColorRole::Sync));
     }
 }

@@ -1,11 +1,14 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::headline::sentence::{StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span};
+use crate::headline::sentence::{
+    StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
+};
 use crate::numbers::format_duration;
 use kafkarium_base::format::capitalize;
 use kafkarium_view::{
-    BrokerId, ClusterView, ExplanationSubject, PartitionSeverity, QuorumMemberView, QuorumOutage, QuorumState,
+    BrokerId, ClusterView, ExplanationSubject, PartitionSeverity, QuorumMemberView, QuorumOutage,
+    QuorumState,
 };
 
 /// How long the headline reports an election.
@@ -33,7 +36,9 @@ fn quorum_lost_headline(view: &ClusterView, election: &QuorumOutage, ago: &str) 
     let votes = match (up, voters) {
         (0, 1) => "the only voter is down".to_owned(),
         (0, _) => format!("all {voters} voters are down"),
-        (1, _) if up < needed => format!("only 1 of {voters} voters is up, and {needed} are needed"),
+        (1, _) if up < needed => {
+            format!("only 1 of {voters} voters is up, and {needed} are needed")
+        }
         _ if up < needed => format!("only {up} of {voters} voters are up, and {needed} are needed"),
         _ if *reachable <= 1 => "the voters cannot reach each other".to_owned(),
         _ => format!("only {reachable} of {voters} voters are connected, and {needed} are needed"),
@@ -46,7 +51,10 @@ fn quorum_lost_headline(view: &ClusterView, election: &QuorumOutage, ago: &str) 
     });
 
     let short = error_span(format!("{}.", capitalize(&votes)));
-    let long = vec![error_span(format!("There has been no controller for {ago}: {votes}.")), consequence.clone()];
+    let long = vec![
+        error_span(format!("There has been no controller for {ago}: {votes}.")),
+        consequence.clone(),
+    ];
     new_headline("NO CONTROLLER", [vec![short.clone()], vec![short, consequence], long])
 }
 
@@ -60,7 +68,9 @@ fn isolated_leader_headline(
         || "It resigns soon.".to_owned(),
         |at_ms| format!("It resigns in {}.", format_duration(at_ms.saturating_sub(view.at_ms))),
     );
-    let Some((broker, votes, _)) = election.candidates.iter().find(|(broker, ..)| *broker != leader) else {
+    let Some((broker, votes, _)) =
+        election.candidates.iter().find(|(broker, ..)| *broker != leader)
+    else {
         return new_headline(
             "CUT OFF",
             [
@@ -80,7 +90,11 @@ fn isolated_leader_headline(
     };
     let QuorumOutage { epoch, needed, .. } = election;
     let missing = needed.saturating_sub(*votes);
-    let makes = if missing == 1 { "one more makes a majority.".to_owned() } else { format!("{missing} are needed.") };
+    let makes = if missing == 1 {
+        "one more makes a majority.".to_owned()
+    } else {
+        format!("{missing} are needed.")
+    };
     let own = match votes {
         0 => "and writes its own vote".to_owned(),
         1 => "with its own vote".to_owned(),
@@ -89,7 +103,9 @@ fn isolated_leader_headline(
     new_headline(
         "ELECTION",
         [
-            vec![strong_span(format!("{leader} is cut off; {broker} has {votes} of {needed} votes."))],
+            vec![strong_span(format!(
+                "{leader} is cut off; {broker} has {votes} of {needed} votes."
+            ))],
             vec![
                 strong_span(format!("Controller {leader} is cut off. ")),
                 plain_span(format!("Voter {broker} is a candidate in epoch {epoch}: ")),
@@ -104,30 +120,46 @@ fn isolated_leader_headline(
     )
 }
 
-fn split_vote_headline(view: &ClusterView, election: &QuorumOutage, split: &[(BrokerId, usize)]) -> StatusHeadline {
+fn split_vote_headline(
+    view: &ClusterView,
+    election: &QuorumOutage,
+    split: &[(BrokerId, usize)],
+) -> StatusHeadline {
     let needed = election.needed;
     let epoch = view.quorum.as_ref().map_or(election.epoch, |quorum| quorum.epoch);
-    let epoch =
-        if election.candidates.iter().any(|(.., is_pre_vote)| *is_pre_vote) { election.epoch - 1 } else { epoch };
+    let epoch = if election.candidates.iter().any(|(.., is_pre_vote)| *is_pre_vote) {
+        election.epoch - 1
+    } else {
+        epoch
+    };
     let score: Vec<String> = split.iter().map(|(_, votes)| votes.to_string()).collect();
-    let tally: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
+    let tally: Vec<String> =
+        split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
     let tally = tally.join(", ");
     let next = match election.next {
         Some((broker, at_ms)) => {
-            format!("Voter {broker} tries again in {}.", format_duration(at_ms.saturating_sub(view.at_ms)))
+            format!(
+                "Voter {broker} tries again in {}.",
+                format_duration(at_ms.saturating_sub(view.at_ms))
+            )
         }
         None => "Each tries again after a wait of its own.".to_owned(),
     };
     new_headline(
         "SPLIT VOTE",
         [
-            vec![strong_span(format!("Epoch {epoch}: votes split {}, no winner.", score.join(" to ")))],
+            vec![strong_span(format!(
+                "Epoch {epoch}: votes split {}, no winner.",
+                score.join(" to ")
+            ))],
             vec![
                 strong_span(format!("No winner in epoch {epoch}: {tally}, {needed} needed. ")),
                 waiting_span(next.clone()),
             ],
             vec![
-                strong_span(format!("The votes for epoch {epoch} are split: {tally}, and {needed} are needed. ")),
+                strong_span(format!(
+                    "The votes for epoch {epoch} are split: {tally}, and {needed} are needed. "
+                )),
                 waiting_span(next),
             ],
         ],
@@ -138,17 +170,25 @@ fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
     let QuorumOutage { epoch, needed, .. } = election;
     let (broker, votes, is_pre_vote) = election.candidates[0];
     let missing = needed.saturating_sub(votes);
-    let makes =
-        if missing == 1 { "one more makes a majority".to_owned() } else { format!("{missing} more are needed") };
+    let makes = if missing == 1 {
+        "one more makes a majority".to_owned()
+    } else {
+        format!("{missing} more are needed")
+    };
     let stands = if is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
-    let own = if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
+    let own =
+        if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
     new_headline(
         "ELECTION",
         [
-            vec![strong_span(format!("Voter {broker} is a candidate in epoch {epoch}: {votes} of {needed}."))],
+            vec![strong_span(format!(
+                "Voter {broker} is a candidate in epoch {epoch}: {votes} of {needed}."
+            ))],
             vec![
                 strong_span(format!("No controller for {ago}. ")),
-                plain_span(format!("Voter {broker} {stands} epoch {epoch}: {votes} of {needed} votes.")),
+                plain_span(format!(
+                    "Voter {broker} {stands} epoch {epoch}: {votes} of {needed} votes."
+                )),
             ],
             vec![
                 strong_span(format!("No controller for {ago}. ")),
@@ -164,10 +204,15 @@ fn no_controller_headline(ago: &str) -> StatusHeadline {
         "ELECTION",
         [
             vec![strong_span(format!("No controller for {ago}; the voters elect one."))],
-            vec![strong_span(format!("No controller for {ago}. ")), plain_span("The voters elect a new one.")],
             vec![
                 strong_span(format!("No controller for {ago}. ")),
-                plain_span("The voters elect a new one. Until then, no partition can get a new leader."),
+                plain_span("The voters elect a new one."),
+            ],
+            vec![
+                strong_span(format!("No controller for {ago}. ")),
+                plain_span(
+                    "The voters elect a new one. Until then, no partition can get a new leader.",
+                ),
             ],
         ],
     )
@@ -192,7 +237,10 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
             format!("Before it {} led.", before.leader),
             format!("Voter {} led before and had lost the majority.", before.leader),
         ),
-        _ => (format!("It took {gap}."), format!("There was no controller for {gap}, so changes had to wait.")),
+        _ => (
+            format!("It took {gap}."),
+            format!("There was no controller for {gap}, so changes had to wait."),
+        ),
     };
     let votes = quorum.ballots.iter().find(|ballot| ballot.is_won && ballot.epoch == epoch);
     let votes = votes.map_or_else(String::new, |ballot| {
@@ -204,11 +252,15 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
         [
             vec![strong_span(format!("Voter {leader} has led epoch {epoch} for {ago}."))],
             vec![
-                strong_span(format!("Voter {leader} was elected for epoch {epoch} {ago} ago{votes}. ")),
+                strong_span(format!(
+                    "Voter {leader} was elected for epoch {epoch} {ago} ago{votes}. "
+                )),
                 plain_span(took),
             ],
             vec![
-                strong_span(format!("Voter {leader} was elected for epoch {epoch} {ago} ago{votes}. ")),
+                strong_span(format!(
+                    "Voter {leader} was elected for epoch {epoch} {ago} ago{votes}. "
+                )),
                 plain_span(gap),
             ],
         ],
@@ -218,8 +270,9 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
 
 /// On the Quorum screen, when nothing is wrong.
 pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
-    let is_electing =
-        |replica: &QuorumMemberView| matches!(replica.state, QuorumState::Prospective | QuorumState::Candidate);
+    let is_electing = |replica: &QuorumMemberView| {
+        matches!(replica.state, QuorumState::Prospective | QuorumState::Candidate)
+    };
     let quorum = view.quorum.as_ref().filter(|quorum| !quorum.replicas.iter().any(is_electing))?;
     let term = quorum.terms.last().filter(|term| term.until_ms.is_none())?;
     let since = format_duration(view.at_ms.saturating_sub(term.from_ms));
@@ -235,11 +288,15 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
         [
             vec![strong_span(format!("{leader} is the controller, epoch {epoch}, for {since}."))],
             vec![
-                strong_span(format!("Voter {leader} has been the controller for {since}, epoch {epoch}. ")),
+                strong_span(format!(
+                    "Voter {leader} has been the controller for {since}, epoch {epoch}. "
+                )),
                 plain_span(format!("Of {voters} voters {may}.")),
             ],
             vec![
-                strong_span(format!("Voter {leader} has been the active controller for {since}, in epoch {epoch}. ")),
+                strong_span(format!(
+                    "Voter {leader} has been the active controller for {since}, in epoch {epoch}. "
+                )),
                 plain_span(format!("Of {voters} voters {may} before changes stop.")),
             ],
         ],

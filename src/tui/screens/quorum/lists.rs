@@ -11,7 +11,8 @@ use crate::screen::Screen;
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_view::{
-    ClusterView, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumView, VoteHistoryEntry,
+    ClusterView, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumView,
+    VoteHistoryEntry,
 };
 use ratatui::layout::{Margin, Rect};
 
@@ -40,7 +41,8 @@ pub(super) fn draw_quorum_lists(
         return;
     }
     let left = Rect { width: (area.width / 2).saturating_sub(1), ..area };
-    let right = Rect { x: left.right() + 2, width: area.width.saturating_sub(left.width + 2), ..area };
+    let right =
+        Rect { x: left.right() + 2, width: area.width.saturating_sub(left.width + 2), ..area };
     let ribbon_rows = if area.height >= 10 { 3 } else { 2 };
     draw_controller_history(pen, view, quorum, Rect { height: ribbon_rows, ..left });
     let y = left.y + ribbon_rows + 1;
@@ -54,10 +56,13 @@ pub(super) fn draw_quorum_lists(
 fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, area: Rect) {
     let theme = pen.theme;
     let first_ms = quorum.terms.first().map_or(view.at_ms, |term| term.from_ms);
-    let span_ms = view.at_ms.saturating_sub(first_ms).clamp(HISTORY_MIN_MS, HISTORY_MAX_MS).min(view.at_ms);
+    let span_ms =
+        view.at_ms.saturating_sub(first_ms).clamp(HISTORY_MIN_MS, HISTORY_MAX_MS).min(view.at_ms);
     let from_ms = view.at_ms - span_ms;
-    let details =
-        [styled(format!("last {}", format_round_duration(span_ms.next_multiple_of(1_000))), theme.fg(ColorRole::Dim))];
+    let details = [styled(
+        format!("last {}", format_round_duration(span_ms.next_multiple_of(1_000))),
+        theme.fg(ColorRole::Dim),
+    )];
     pen.draw_heading(area, area.y, "Past controllers", &details);
     let election = view.health.election.as_ref();
     let tail = election.map_or_else(String::new, |election| match election.candidates.is_empty() {
@@ -74,10 +79,12 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         let x = column(term.from_ms);
         let until = column(term.until_ms.unwrap_or(view.at_ms)).max(x + 1);
         // A narrow gap separates the epochs.
-        let available = if until > x + 2 { until - x - u16::from(term.until_ms.is_some()) } else { until - x };
+        let available =
+            if until > x + 2 { until - x - u16::from(term.until_ms.is_some()) } else { until - x };
         let style = theme.quorum_epoch_style(term.epoch);
         let text = format!(" {}  {}", term.epoch, view.node_name(term.leader));
-        let text = if width(&text) > available { format!("{} {}", term.epoch, term.leader) } else { text };
+        let text =
+            if width(&text) > available { format!("{} {}", term.epoch, term.leader) } else { text };
         let text = if width(&text) > available { String::new() } else { text };
         let filler = if style.bg.is_some() || term.epoch % 2 != 0 { " " } else { glyphs::ABOVE_HW };
         for y in area.y + 1..area.bottom() {
@@ -105,7 +112,9 @@ fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
             Cell::new(format!("{} → {}", request.from, request.to), ColorRole::Text)
         }),
         Column::text("", 10, |request: &&InFlightQuorumRequestView| match request.lost {
-            Some(reason) => Cell::new(format!("{}, {reason} {}", request.detail, glyphs::DEAD), ColorRole::Dead),
+            Some(reason) => {
+                Cell::new(format!("{}, {reason} {}", request.detail, glyphs::DEAD), ColorRole::Dead)
+            }
             None => Cell::new(request.detail.clone(), ColorRole::Dim),
         }),
     ];
@@ -115,18 +124,29 @@ fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
 }
 
 /// The newest records, or the latest votes.
-fn draw_records_or_votes(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &QuorumView, area: Rect) {
+fn draw_records_or_votes(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    quorum: &QuorumView,
+    area: Rect,
+) {
     if area.height < 2 {
         return;
     }
 
     let area = area.outer(Margin::new(1, 0));
-    let panel = |title, other| Panel::new(title).with_keys((model.screen == Screen::Quorum).then_some(("v", other)));
+    let panel = |title, other| {
+        Panel::new(title).with_keys((model.screen == Screen::Quorum).then_some(("v", other)))
+    };
     let reason = |own| if view.host.attached.is_some() { NOT_EXPOSED_LABEL } else { own };
     if model.quorum.shows_votes {
         List::new(vote_columns(view), &quorum.votes)
             .titled(panel("Votes asked for", "records"))
-            .if_empty(reason("no voter asked for votes since these brokers started"), ColorRole::Dim)
+            .if_empty(
+                reason("no voter asked for votes since these brokers started"),
+                ColorRole::Dim,
+            )
             .draw(pen, area);
     } else {
         List::new(record_columns(view), &quorum.records)
@@ -142,9 +162,15 @@ fn age_cell(view: &ClusterView, at_ms: u64) -> Cell<'static> {
 
 fn record_columns(view: &ClusterView) -> Vec<Column<'_, &MetadataRecordRow>> {
     vec![
-        Column::number("", |record: &&MetadataRecordRow| Cell::new(format_offset(record.offset), ColorRole::Text)),
-        Column::word("", |record: &&MetadataRecordRow| Cell::new(format!("epoch {}", record.epoch), ColorRole::Dim)),
-        Column::text("", 16, |record: &&MetadataRecordRow| Cell::new(record.text.to_string(), ColorRole::Text)),
+        Column::number("", |record: &&MetadataRecordRow| {
+            Cell::new(format_offset(record.offset), ColorRole::Text)
+        }),
+        Column::word("", |record: &&MetadataRecordRow| {
+            Cell::new(format!("epoch {}", record.epoch), ColorRole::Dim)
+        }),
+        Column::text("", 16, |record: &&MetadataRecordRow| {
+            Cell::new(record.text.to_string(), ColorRole::Text)
+        }),
         Column::number("", |record: &&MetadataRecordRow| match record.is_committed {
             true => age_cell(view, record.at_ms),
             false => Cell::new("not committed", ColorRole::Lag),
@@ -158,11 +184,16 @@ fn vote_columns(view: &ClusterView) -> Vec<Column<'_, &VoteHistoryEntry>> {
             Cell::new(if vote.is_pre_vote { "pre-vote" } else { "vote" }, ColorRole::Dim)
         }),
         Column::word("", |vote: &&VoteHistoryEntry| {
-            Cell::new(format!("{} asks {} for epoch {}", vote.candidate, vote.voter, vote.epoch), ColorRole::Text)
+            Cell::new(
+                format!("{} asks {} for epoch {}", vote.candidate, vote.voter, vote.epoch),
+                ColorRole::Text,
+            )
         }),
         Column::text("", 9, |vote: &&VoteHistoryEntry| match &vote.rejection {
             None => Cell::new("granted", ColorRole::Sync).with_glyph(glyphs::DONE, ColorRole::Sync),
-            Some(reason) => Cell::new(reason.clone(), ColorRole::Dead).with_glyph(glyphs::DEAD, ColorRole::Dead),
+            Some(reason) => {
+                Cell::new(reason.clone(), ColorRole::Dead).with_glyph(glyphs::DEAD, ColorRole::Dead)
+            }
         }),
         Column::number("", |vote: &&VoteHistoryEntry| age_cell(view, vote.at_ms)).priority(1),
     ]

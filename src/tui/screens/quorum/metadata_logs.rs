@@ -42,13 +42,18 @@ struct MetadataLogAxis {
 
 impl MetadataLogAxis {
     fn new(quorum: &QuorumView, x: u16, cells: u16) -> MetadataLogAxis {
-        let known = || quorum.replicas.iter().filter(|replica| replica.state != QuorumState::Unknown);
+        let known =
+            || quorum.replicas.iter().filter(|replica| replica.state != QuorumState::Unknown);
         let end = known().map(|replica| replica.log_end).max().unwrap_or(0);
-        let alive = known()
-            .filter(|replica| matches!(replica.reach, QuorumReachability::Majority | QuorumReachability::Minority));
-        let shared = |replica: &QuorumMemberView| replica.cut_at.unwrap_or(replica.log_end).min(replica.log_end);
+        let alive = known().filter(|replica| {
+            matches!(replica.reach, QuorumReachability::Majority | QuorumReachability::Minority)
+        });
+        let shared = |replica: &QuorumMemberView| {
+            replica.cut_at.unwrap_or(replica.log_end).min(replica.log_end)
+        };
         let worst = alive.map(|replica| end - shared(replica)).max().unwrap_or(0);
-        let span = SPANS.into_iter().find(|span| worst * 4 <= span * 3).unwrap_or(SPANS[SPANS.len() - 1]);
+        let span =
+            SPANS.into_iter().find(|span| worst * 4 <= span * 3).unwrap_or(SPANS[SPANS.len() - 1]);
         let count = span.min(end).max(1);
         // Separate records all have the same width.
         let wide = i64::from(cells.max(1));
@@ -73,7 +78,8 @@ impl MetadataLogAxis {
 
     /// The column of the high watermark.
     fn watermark_column(&self) -> u16 {
-        let index = (self.committed - self.first).clamp(0, self.count) * i64::from(self.cells) / self.count;
+        let index =
+            (self.committed - self.first).clamp(0, self.count) * i64::from(self.cells) / self.count;
         self.x + u16::try_from(index).unwrap_or(self.cells)
     }
 
@@ -134,7 +140,8 @@ pub(super) fn draw_metadata_logs(
     let x = area.x + NAME_CELLS;
     let cells = area.width.saturating_sub(NAME_CELLS + note_cells + 2).max(8);
     let axis = MetadataLogAxis::new(quorum, x, cells);
-    let newest = format!("newest {}, coloured by epoch", pluralize(axis.count.unsigned_abs(), "record"));
+    let newest =
+        format!("newest {}, coloured by epoch", pluralize(axis.count.unsigned_abs(), "record"));
     let details = [styled(newest, theme.fg(ColorRole::Dim))];
     pen.draw_heading(area, area.y, "Metadata log", &details);
     let mut y = area.y + 1;
@@ -145,7 +152,15 @@ pub(super) fn draw_metadata_logs(
     let top = y;
     for replica in quorum.replicas.iter().take(shape.lanes) {
         let (rows, gap) = if replica.is_voter { (shape.rows, shape.gap) } else { (1, 0) };
-        draw_replica_log(pen, view, quorum, replica, axis, Rect { y, height: rows, ..area }, note_cells);
+        draw_replica_log(
+            pen,
+            view,
+            quorum,
+            replica,
+            axis,
+            Rect { y, height: rows, ..area },
+            note_cells,
+        );
         y += rows + gap;
     }
     for row in top..y {
@@ -169,14 +184,25 @@ fn draw_committed_label(
     let x = (axis.watermark_column() + 2).min(area.right().saturating_sub(width(&text)));
     pen.draw_text(axis.watermark_column(), area.y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     // At the end of the axis there is more room at the left of the line.
-    let x = if x <= axis.watermark_column() { axis.watermark_column().saturating_sub(width(&text) + 1) } else { x };
+    let x = if x <= axis.watermark_column() {
+        axis.watermark_column().saturating_sub(width(&text) + 1)
+    } else {
+        x
+    };
     pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.bold(ColorRole::Text));
     let hidden: Vec<&QuorumMemberView> = quorum.replicas.iter().skip(shape.lanes).collect();
     if !hidden.is_empty() {
         let behind = hidden.iter().filter_map(|replica| replica.behind).max().unwrap_or(0);
         let observers = pluralize(hidden.len() as u64, "observer");
-        let text = format!("and {observers}, with a lag of at most {}", pluralize(behind, "record"));
-        pen.draw_text(area.x, area.y, x.saturating_sub(area.x + 2), &text, theme.fg(ColorRole::Dim));
+        let text =
+            format!("and {observers}, with a lag of at most {}", pluralize(behind, "record"));
+        pen.draw_text(
+            area.x,
+            area.y,
+            x.saturating_sub(area.x + 2),
+            &text,
+            theme.fg(ColorRole::Dim),
+        );
     }
 }
 
@@ -267,7 +293,12 @@ fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLog
 }
 
 /// The epoch at its first records, and the part that is only in a snapshot.
-fn draw_epoch_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogAxis, lane: Rect) {
+fn draw_epoch_labels(
+    pen: &mut Pen<'_>,
+    replica: &QuorumMemberView,
+    axis: MetadataLogAxis,
+    lane: Rect,
+) {
     let theme = pen.theme;
     let end = axis.first + axis.count;
     for (index, (epoch, first)) in replica.epochs.iter().enumerate() {
@@ -277,8 +308,8 @@ fn draw_epoch_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: Metada
         if from >= until {
             continue;
         }
-        let cells =
-            (axis.column_of(until - 1) + axis.cells_per_record().max(1)).saturating_sub(axis.column_of(from) + 1);
+        let cells = (axis.column_of(until - 1) + axis.cells_per_record().max(1))
+            .saturating_sub(axis.column_of(from) + 1);
         let long = format!("epoch {epoch}");
         let short = format!("e{epoch}");
         let text = if width(&long) < cells { long } else { short };
@@ -303,7 +334,11 @@ fn draw_epoch_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: Metada
 }
 
 /// The notes on a log, the most important first.
-fn replica_notes(replica: &QuorumMemberView, quorum: &QuorumView, role: ColorRole) -> Vec<(String, ColorRole)> {
+fn replica_notes(
+    replica: &QuorumMemberView,
+    quorum: &QuorumView,
+    role: ColorRole,
+) -> Vec<(String, ColorRole)> {
     let mut notes = Vec::new();
     match replica.reach {
         QuorumReachability::Down => notes.push(("down".to_owned(), ColorRole::Dead)),
@@ -317,10 +352,15 @@ fn replica_notes(replica: &QuorumMemberView, quorum: &QuorumView, role: ColorRol
     }
     let open = replica.uncommitted_record_count(quorum.committed);
     if open > 0 && replica.cut_at.is_none() {
-        notes.push((format!("{open} not committed"), if role == ColorRole::Sync { ColorRole::Dim } else { role }));
+        notes.push((
+            format!("{open} not committed"),
+            if role == ColorRole::Sync { ColorRole::Dim } else { role },
+        ));
     }
     match replica.behind {
-        Some(0) if replica.state == QuorumState::Leader => notes.push(("leads".to_owned(), ColorRole::Dim)),
+        Some(0) if replica.state == QuorumState::Leader => {
+            notes.push(("leads".to_owned(), ColorRole::Dim))
+        }
         Some(0) => notes.push(("lag 0".to_owned(), ColorRole::Dim)),
         Some(behind) => notes.push((format!("lag {behind}"), ColorRole::Lag)),
         None => {}
@@ -338,8 +378,12 @@ pub(super) fn replica_glyph(replica: &QuorumMemberView) -> (&'static str, ColorR
         (QuorumReachability::Suspended, _) => (glyphs::HALTED, ColorRole::Lag, "suspended"),
         (QuorumReachability::Unknown, _) => ("?", ColorRole::Dim, "unknown"),
         (_, QuorumState::Unknown) => (glyphs::STARTING, ColorRole::Lag, "starting"),
-        (QuorumReachability::Minority, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Dead, "cut off"),
-        (QuorumReachability::Minority, _) if !replica.cut_from.is_empty() => (glyphs::DEAD, ColorRole::Dead, "cut off"),
+        (QuorumReachability::Minority, QuorumState::Leader) => {
+            (glyphs::CONTROLLER, ColorRole::Dead, "cut off")
+        }
+        (QuorumReachability::Minority, _) if !replica.cut_from.is_empty() => {
+            (glyphs::DEAD, ColorRole::Dead, "cut off")
+        }
         (_, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
         (_, QuorumState::Candidate) => (glyphs::VOTER, ColorRole::Lead, "candidate"),
         (_, QuorumState::Prospective) => (glyphs::VOTER, ColorRole::Lead, "prospective"),

@@ -34,9 +34,17 @@ pub(super) fn toggle_vote_history(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click on a voter's card selects it; a double click opens its actions.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     model.cluster.broker = Some(view::voter_at(&model.view, frame, click.at)?);
-    Some(if click.is_double { vec![Cmd::Press("x")] } else { changes::request_broker_forecast(model) })
+    Some(if click.is_double {
+        vec![Cmd::Press("x")]
+    } else {
+        changes::request_broker_forecast(model)
+    })
 }
 
 fn voter_ids(model: &Model) -> Vec<BrokerId> {
@@ -61,22 +69,35 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 
 /// The commands on the selected voter.
 pub(super) fn actions(model: &Model) -> Actions {
-    let describe = MenuItem::command('d', "describe", "the quorum as a client sees it", "quorum describe".to_owned());
+    let describe = MenuItem::command(
+        'd',
+        "describe",
+        "the quorum as a client sees it",
+        "quorum describe".to_owned(),
+    );
     let Some(card) = changes::selected_broker(model).filter(|_| model.view.host.can.faults) else {
         return Actions { title: String::new(), items: vec![describe] };
     };
 
     let id = card.id;
     let mut items = changes::broker_menu_items(&model.view, &card);
-    let others: Vec<String> =
-        voter_ids(model).into_iter().filter(|other| *other != id).map(|other| other.to_string()).collect();
+    let others: Vec<String> = voter_ids(model)
+        .into_iter()
+        .filter(|other| *other != id)
+        .map(|other| other.to_string())
+        .collect();
     if !others.is_empty() {
         let line = format!("link cut {id} {}", others.join(","));
         items.push(MenuItem::command('i', "cut off", "from all other voters, both ways", line));
     }
     if model.view.host.world.is_some() {
         let line = "elect align".to_owned();
-        items.push(MenuItem::command('v', "split the vote", "all election timers end at once", line));
+        items.push(MenuItem::command(
+            'v',
+            "split the vote",
+            "all election timers end at once",
+            line,
+        ));
     }
     items.push(describe);
     Actions { title: format!("Voter {id}"), items }

@@ -22,8 +22,8 @@ use crate::numbers::{UNKNOWN, format_duration, format_offset};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_view::{
-    BrokerId, CandidateVotes, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, ViewTimeMode,
-    VoterAnswer,
+    BrokerId, CandidateVotes, ClusterView, QuorumMemberView, QuorumReachability, QuorumState,
+    QuorumView, ViewTimeMode, VoterAnswer,
 };
 use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
@@ -51,7 +51,8 @@ fn is_bordered(frame: ScreenLayout) -> bool {
 }
 
 fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
-    let body = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
+    let body =
+        Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
     let bordered = is_bordered(frame);
     let is_spacious = body.height >= 32;
     let card_rows = match (bordered, is_spacious) {
@@ -62,8 +63,11 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
     let ballot_rows = if is_spacious { 2 } else { 1 };
     let ballots = u16::try_from(quorum.ballots.len().clamp(1, BALLOTS_MAX)).unwrap_or(1);
     let votes = 1 + ballots * ballot_rows + u16::from(bordered);
-    let (around, bottom_least) =
-        if bordered { (3, if is_spacious { 8 } else { 7 }) } else { (1 + u16::from(body.height >= 18), 2) };
+    let (around, bottom_least) = if bordered {
+        (3, if is_spacious { 8 } else { 7 })
+    } else {
+        (1 + u16::from(body.height >= 18), 2)
+    };
     let available = body.height.saturating_sub(card_rows + votes + around + bottom_least);
     let voters = quorum.replicas.iter().filter(|replica| replica.is_voter).count();
     let all = quorum.replicas.len();
@@ -72,10 +76,15 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
         tall + lanes.saturating_sub(voters) as u16
     };
     let fits = |lanes: usize, rows: u16, gap: u16| rows_of(lanes, rows, gap) <= available;
-    let shapes: &[(u16, u16)] = if bordered { &[(3, 1), (2, 1), (1, 1), (1, 0)] } else { &[(1, 0)] };
+    let shapes: &[(u16, u16)] =
+        if bordered { &[(3, 1), (2, 1), (1, 1), (1, 0)] } else { &[(1, 0)] };
     // Lanes for as many replicas as fit come before higher lanes.
-    let lanes = (voters..=all).rev().find(|lanes| fits(*lanes, 1, 0)).unwrap_or(voters.min(usize::from(available)));
-    let (lane_rows, lane_gap) = shapes.iter().copied().find(|(rows, gap)| fits(lanes, *rows, *gap)).unwrap_or((1, 0));
+    let lanes = (voters..=all)
+        .rev()
+        .find(|lanes| fits(*lanes, 1, 0))
+        .unwrap_or(voters.min(usize::from(available)));
+    let (lane_rows, lane_gap) =
+        shapes.iter().copied().find(|(rows, gap)| fits(lanes, *rows, *gap)).unwrap_or((1, 0));
     let log_rows = around + rows_of(lanes, lane_rows, lane_gap);
     let mut y = body.y;
     let mut take = |height: u16| {
@@ -100,8 +109,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let layout = layout(quorum, frame);
     draw_voter_cards(pen, model, view, quorum, layout.cards, is_bordered(frame));
     draw_votes(pen, view, quorum, &layout, is_bordered(frame));
-    let shape =
-        metadata_logs::MetadataLogChartLayout { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
+    let shape = metadata_logs::MetadataLogChartLayout {
+        rows: layout.lane_rows,
+        gap: layout.lane_gap,
+        lanes: layout.lanes,
+    };
     // A heading needs a row below it.
     if layout.log.height > 1 {
         metadata_logs::draw_metadata_logs(pen, view, quorum, layout.log, shape, frame);
@@ -119,22 +131,32 @@ fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
 /// Its activity, in a sentence without a full stop.
 fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &QuorumView) -> String {
     let left = |word: &str| match &replica.timer {
-        Some(timer) => format!("{word} in {}", format_duration(timer.at_ms.saturating_sub(view.at_ms) / 10 * 10)),
+        Some(timer) => format!(
+            "{word} in {}",
+            format_duration(timer.at_ms.saturating_sub(view.at_ms) / 10 * 10)
+        ),
         None => String::new(),
     };
     // At full speed it would flicker.
-    let is_slow = !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
+    let is_slow =
+        !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
     let epoch = replica.epoch;
     match (replica.reach, replica.state) {
-        (QuorumReachability::Down | QuorumReachability::Suspended, QuorumState::Leader) => format!("led epoch {epoch}"),
+        (QuorumReachability::Down | QuorumReachability::Suspended, QuorumState::Leader) => {
+            format!("led epoch {epoch}")
+        }
         (QuorumReachability::Down | QuorumReachability::Suspended, _) => "no answer".to_owned(),
         (QuorumReachability::Unknown, _) => "no controller reports it".to_owned(),
         (_, QuorumState::Unknown) => "reads its log".to_owned(),
-        (QuorumReachability::Minority, QuorumState::Leader) => format!("leads epoch {epoch}, {}", left("resigns")),
+        (QuorumReachability::Minority, QuorumState::Leader) => {
+            format!("leads epoch {epoch}, {}", left("resigns"))
+        }
         (_, QuorumState::Leader) => {
             let since = quorum.terms.iter().rev().find(|term| term.leader == replica.broker);
             let since = since.map(|term| format_duration(view.at_ms.saturating_sub(term.from_ms)));
-            since.map_or(format!("leads epoch {epoch}"), |since| format!("leads epoch {epoch} for {since}"))
+            since.map_or(format!("leads epoch {epoch}"), |since| {
+                format!("leads epoch {epoch} for {since}")
+            })
         }
         (_, QuorumState::Candidate) => match &replica.timer {
             Some(timer) if timer.why == "election backoff" => {
@@ -144,7 +166,8 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
         },
         (_, QuorumState::Prospective) => format!("asks for pre-votes for epoch {}", epoch + 1),
         (_, QuorumState::Follower | QuorumState::Observer) => {
-            let leader = replica.leader.map_or_else(|| UNKNOWN.to_owned(), |leader| leader.to_string());
+            let leader =
+                replica.leader.map_or_else(|| UNKNOWN.to_owned(), |leader| leader.to_string());
             match is_slow && replica.is_voter && replica.timer.is_some() {
                 true => format!("follows {leader}, times out {}", left("").trim()),
                 false => format!("follows {leader}"),
@@ -155,7 +178,11 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
 }
 
 /// The voter whose card is at a place.
-pub(super) fn voter_at(view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<BrokerId> {
+pub(super) fn voter_at(
+    view: &ClusterView,
+    frame: ScreenLayout,
+    (x, y): (u16, u16),
+) -> Option<BrokerId> {
     let quorum = view.quorum.as_ref()?;
     let area = layout(quorum, frame).cards;
     if !area.contains(Position { x, y }) {
@@ -224,10 +251,15 @@ fn draw_small_card(
         pen.draw_text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
     let inside = Rect { x: card.x + 1, width: card.width.saturating_sub(1), ..card };
-    let name =
-        |text: String| [styled(format!("{glyph} {text} "), theme.bold(role)), styled(word, theme.fg(ColorRole::Dim))];
+    let name = |text: String| {
+        [
+            styled(format!("{glyph} {text} "), theme.bold(role)),
+            styled(word, theme.fg(ColorRole::Dim)),
+        ]
+    };
     let long = name(view.node_name(replica.broker).to_string());
-    let name = if styled_width(&long) > inside.width { name(replica.broker.to_string()) } else { long };
+    let name =
+        if styled_width(&long) > inside.width { name(replica.broker.to_string()) } else { long };
     pen.draw_styled(inside.x, inside.y, inside.width, &name);
     let text = replica_status(view, replica, quorum);
     let text = if width(&text) > inside.width {
@@ -275,7 +307,8 @@ fn draw_big_card(
     let mut y = inside.y + if is_tall { 2 } else { 1 };
     let mut row = |pen: &mut Pen<'_>, name: &str, value: &[StyledText<'_>]| {
         if y < inside.bottom() {
-            let x = pen.draw_text(inside.x, y, 11, name, theme.fg(ColorRole::Dim)).max(inside.x + 11);
+            let x =
+                pen.draw_text(inside.x, y, 11, name, theme.fg(ColorRole::Dim)).max(inside.x + 11);
             pen.draw_styled(x, y, inside.right().saturating_sub(x), value);
         }
         y += 1;
@@ -283,15 +316,23 @@ fn draw_big_card(
     let value = theme.fg(ColorRole::Text);
     let number = theme.bold(ColorRole::Text);
     let open = replica.uncommitted_record_count(quorum.committed);
-    let beyond =
-        if open > 0 && inside.width >= 34 && !is_tall { format!("  {open} not committed") } else { String::new() };
+    let beyond = if open > 0 && inside.width >= 34 && !is_tall {
+        format!("  {open} not committed")
+    } else {
+        String::new()
+    };
     if is_tall {
         row(pen, "epoch", &[styled(replica.epoch.to_string(), number)]);
     } else {
-        let vote = styled(format!("  vote {}", format_voted_for(replica)), theme.fg(ColorRole::Dim));
+        let vote =
+            styled(format!("  vote {}", format_voted_for(replica)), theme.fg(ColorRole::Dim));
         row(pen, "epoch", &[styled(replica.epoch.to_string(), number), vote]);
     }
-    row(pen, "log end", &[styled(format_offset(replica.log_end), number), styled(beyond, theme.fg(ColorRole::Dim))]);
+    row(
+        pen,
+        "log end",
+        &[styled(format_offset(replica.log_end), number), styled(beyond, theme.fg(ColorRole::Dim))],
+    );
     row(pen, "watermark", &[styled(format_offset(replica.high_watermark), value)]);
     if is_tall {
         row(pen, "voted for", &[styled(format_voted_for(replica), number)]);
@@ -310,7 +351,9 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
         Some(VoterAnswer::Granted) if ballot.candidate == voter => {
             (format!("{} own vote", glyphs::DONE), ColorRole::Lead)
         }
-        Some(VoterAnswer::Granted) => (format!("{} votes for {}", glyphs::DONE, ballot.candidate), ColorRole::Lead),
+        Some(VoterAnswer::Granted) => {
+            (format!("{} votes for {}", glyphs::DONE, ballot.candidate), ColorRole::Lead)
+        }
         Some(VoterAnswer::Requested) => ("vote asked".to_owned(), ColorRole::Lag),
         Some(VoterAnswer::Refused(_)) => (format!("{} refuses", glyphs::DEAD), ColorRole::Dead),
         Some(VoterAnswer::Silent(_)) => ("no answer".to_owned(), ColorRole::Faint),
@@ -326,26 +369,40 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
     pen.draw_text(inside.x + 1, inside.y, inside.width, &text, theme.bold(role));
 }
 
-fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout: &QuorumScreenLayout, bordered: bool) {
+fn draw_votes(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    quorum: &QuorumView,
+    layout: &QuorumScreenLayout,
+    bordered: bool,
+) {
     let area = layout.votes;
     let theme = pen.theme;
     let count = voters(quorum).count();
     let title = match quorum.ballots.first() {
         Some(ballot) if ballot.is_pre_vote => format!("Pre-votes for epoch {}", ballot.epoch),
-        Some(ballot) if ballot.is_won => format!("Votes for epoch {}, won by {}", ballot.epoch, ballot.candidate),
+        Some(ballot) if ballot.is_won => {
+            format!("Votes for epoch {}, won by {}", ballot.epoch, ballot.candidate)
+        }
         Some(ballot) => format!("Votes for epoch {}", ballot.epoch),
         None => format!("Votes for epoch {}", quorum.epoch),
     };
-    let details = [styled(format!("majority = {} of {count}", quorum.needed), theme.fg(ColorRole::Dim))];
+    let details =
+        [styled(format!("majority = {} of {count}", quorum.needed), theme.fg(ColorRole::Dim))];
     pen.draw_heading(area, area.y, title, &details);
     if quorum.ballots.is_empty() {
         let is_outside = view.host.attached.is_some();
-        let reason = if is_outside { lists::NOT_EXPOSED_LABEL } else { "the votes of this epoch are no longer known" };
+        let reason = if is_outside {
+            lists::NOT_EXPOSED_LABEL
+        } else {
+            "the votes of this epoch are no longer known"
+        };
         pen.draw_text(area.x, area.y + 1, area.width, reason, theme.fg(ColorRole::Dim));
         return;
     }
     let bar_at = area.x + TALLY_CELLS;
-    let each = (area.right().saturating_sub(bar_at + 1) / u16::try_from(count.max(1)).unwrap_or(1)).max(4);
+    let each =
+        (area.right().saturating_sub(bar_at + 1) / u16::try_from(count.max(1)).unwrap_or(1)).max(4);
     let needed = u16::try_from(quorum.needed).unwrap_or(1);
     let mark_at = bar_at + needed * each;
     let many = quorum.ballots.len() > 1;
@@ -367,7 +424,8 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
     }
     if bordered {
         let text = "majority";
-        let x = mark_at.saturating_sub(width(text) / 2).min(area.right().saturating_sub(width(text)));
+        let x =
+            mark_at.saturating_sub(width(text) / 2).min(area.right().saturating_sub(width(text)));
         pen.draw_text(x, y, width(text), text, theme.bold(ColorRole::Text));
     }
 }
@@ -416,13 +474,23 @@ fn draw_ballot_bar(
             VoterAnswer::Granted if cells < width(&name) + 4 => {
                 (format!("{} {voter}", glyphs::DONE), theme.badge_style(granted), granted)
             }
-            VoterAnswer::Granted => (format!("{} {name}", glyphs::DONE), theme.badge_style(granted), granted),
-            VoterAnswer::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
-            VoterAnswer::Unknown => (format!("· {voter}"), theme.fg(ColorRole::Dim), ColorRole::Line),
-            VoterAnswer::Refused(reason) => {
-                (format_rejected_vote(*voter, reason, cells), theme.fg(ColorRole::Dead), ColorRole::DeadLow)
+            VoterAnswer::Granted => {
+                (format!("{} {name}", glyphs::DONE), theme.badge_style(granted), granted)
             }
-            VoterAnswer::Silent(reason) => (format!("– {voter}, {reason}"), theme.fg(ColorRole::Dim), ColorRole::Line),
+            VoterAnswer::Requested => {
+                (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow)
+            }
+            VoterAnswer::Unknown => {
+                (format!("· {voter}"), theme.fg(ColorRole::Dim), ColorRole::Line)
+            }
+            VoterAnswer::Refused(reason) => (
+                format_rejected_vote(*voter, reason, cells),
+                theme.fg(ColorRole::Dead),
+                ColorRole::DeadLow,
+            ),
+            VoterAnswer::Silent(reason) => {
+                (format!("– {voter}, {reason}"), theme.fg(ColorRole::Dim), ColorRole::Line)
+            }
         };
         if *vote == VoterAnswer::Granted {
             for row in area.rows() {

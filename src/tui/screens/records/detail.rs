@@ -10,7 +10,8 @@ use crate::glyphs;
 use crate::list::draw_scrollbar;
 use crate::numbers::{format_age, format_count, format_offset, pluralize};
 use crate::pen::{
-    Pen, StyledText, escape_unprintable, split_to_width, styled, styled_width, truncate_partition_name, width,
+    Pen, StyledText, escape_unprintable, split_to_width, styled, styled_width,
+    truncate_partition_name, width,
 };
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::json::StyledJsonLine;
@@ -53,7 +54,10 @@ pub struct RecordDetail {
 impl RecordDetail {
     /// The ids of records begin again.
     pub(super) fn forget_record(&mut self) {
-        *self = RecordDetail { is_focused: self.is_focused && !self.is_expanded, ..RecordDetail::default() };
+        *self = RecordDetail {
+            is_focused: self.is_focused && !self.is_expanded,
+            ..RecordDetail::default()
+        };
     }
 
     /// The first line when the last one is visible.
@@ -82,7 +86,9 @@ impl RecordDetail {
             text.extend(line.iter().map(|(_, piece)| squeeze(piece)));
             line_ends.push(text.len());
         }
-        self.matches.extend(text.match_indices(&wanted).map(|(at, _)| line_ends.partition_point(|end| *end <= at)));
+        self.matches.extend(
+            text.match_indices(&wanted).map(|(at, _)| line_ends.partition_point(|end| *end <= at)),
+        );
         self.matches.dedup();
     }
 
@@ -103,7 +109,9 @@ impl RecordDetail {
         match (self.shown_match, self.matches.len() as u64) {
             _ if self.search.is_empty() => String::new(),
             (_, 0) => format!("/{}: not found", self.search),
-            (Some(shown), count) => format!("/{}: line {} of {}", self.search, shown + 1, format_count(count)),
+            (Some(shown), count) => {
+                format!("/{}: line {} of {}", self.search, shown + 1, format_count(count))
+            }
             (None, count) => format!("/{}: {}", self.search, pluralize(count, "line")),
         }
     }
@@ -125,7 +133,11 @@ fn label(text: &str) -> (ColorRole, String) {
     (ColorRole::Dim, format!("{text:<LABEL_CELLS$}"))
 }
 
-fn record_lines(record: &DisplayRecord, format: RecordDisplayFormat, cells: u16) -> Vec<StyledJsonLine> {
+fn record_lines(
+    record: &DisplayRecord,
+    format: RecordDisplayFormat,
+    cells: u16,
+) -> Vec<StyledJsonLine> {
     let mut lines = Vec::new();
     let key = match format.format_whole(RecordPart::key(record)) {
         Some(key) => (ColorRole::Client, key),
@@ -151,7 +163,12 @@ fn record_lines(record: &DisplayRecord, format: RecordDisplayFormat, cells: u16)
 }
 
 /// Adds the pieces of a line as lines of at most `cells` cells. Those after the first are indented.
-fn push_wrapped(lines: &mut Vec<StyledJsonLine>, pieces: StyledJsonLine, indent: usize, cells: u16) {
+fn push_wrapped(
+    lines: &mut Vec<StyledJsonLine>,
+    pieces: StyledJsonLine,
+    indent: usize,
+    cells: u16,
+) {
     let blank = || vec![(ColorRole::Text, " ".repeat(indent))];
     let indented_cells = cells.saturating_sub(indent as u16).max(1);
     let mut line = Vec::new();
@@ -159,7 +176,8 @@ fn push_wrapped(lines: &mut Vec<StyledJsonLine>, pieces: StyledJsonLine, indent:
 
     for (role, text) in &pieces {
         for (index, paragraph) in text.split('\n').enumerate() {
-            let first = if index == 0 && room > 1 { split_to_width(paragraph, room)[0] } else { "" };
+            let first =
+                if index == 0 && room > 1 { split_to_width(paragraph, room)[0] } else { "" };
             room = room.saturating_sub(width(first));
             line.push((*role, first.to_owned()));
 
@@ -192,7 +210,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView
         _ => String::new(),
     };
     let position = format!("-{} @ {}", record.partition, format_offset(record.offset));
-    let name_cells = area.width.saturating_sub(width(&position) + width(&status) + TITLE_MARGIN_CELLS);
+    let name_cells =
+        area.width.saturating_sub(width(&position) + width(&status) + TITLE_MARGIN_CELLS);
     Panel::new(format!("{}{position}", truncate_partition_name(&screen.topic, name_cells)))
         .with_note(screen.format.name())
         .with_keys([("v", screen.format.next().name())])
@@ -202,7 +221,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView
     draw_scrollbar(pen, Rect { x: rows.right(), width: 1, ..rows }, &visible, total);
 
     let name = screen.selected_partition();
-    let partition = view.partition.as_ref().filter(|partition| name.as_ref() == Some(&partition.row.name));
+    let partition =
+        view.partition.as_ref().filter(|partition| name.as_ref() == Some(&partition.row.name));
     for (index, y) in visible.zip(rows.y..) {
         let Some(index) = index.checked_sub(LINES_ABOVE) else {
             pen.draw_styled(rows.x, y, rows.width, &time_text(pen, record, view));
@@ -213,9 +233,15 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView
         }
 
         let pieces = match (detail.lines.get(index), partition) {
-            (Some(line), _) => line.iter().map(|(role, text)| styled(text.as_str(), theme.fg(*role))).collect(),
-            (None, Some(partition)) if index == detail.lines.len() => replicas_text(pen, partition, record.offset),
-            (None, Some(partition)) => consumed_by_groups_text(pen, partition, record.offset, rows.width),
+            (Some(line), _) => {
+                line.iter().map(|(role, text)| styled(text.as_str(), theme.fg(*role))).collect()
+            }
+            (None, Some(partition)) if index == detail.lines.len() => {
+                replicas_text(pen, partition, record.offset)
+            }
+            (None, Some(partition)) => {
+                consumed_by_groups_text(pen, partition, record.offset, rows.width)
+            }
             (None, None) => Vec::new(),
         };
         pen.draw_styled(rows.x, y, rows.width, &pieces);
@@ -223,7 +249,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView
 }
 
 /// `time     12-02 09:14:03.120 JST   29 d ago   epoch 3   aborted`
-fn time_text(pen: &Pen<'_>, record: &DisplayRecord, view: &ClusterView) -> Vec<StyledText<'static>> {
+fn time_text(
+    pen: &Pen<'_>,
+    record: &DisplayRecord,
+    view: &ClusterView,
+) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut time = super::format_timestamp(view, record.timestamp_ms);
     let mut notes = String::new();
@@ -254,13 +284,19 @@ fn time_text(pen: &Pen<'_>, record: &DisplayRecord, view: &ClusterView) -> Vec<S
 }
 
 /// The brokers that have the record.
-fn replicas_text(pen: &Pen<'_>, partition: &PartitionCommittedOffsetsView, record: i64) -> Vec<StyledText<'static>> {
+fn replicas_text(
+    pen: &Pen<'_>,
+    partition: &PartitionCommittedOffsetsView,
+    record: i64,
+) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("replicas ", theme.fg(ColorRole::Dim))];
     for replica in &partition.row.replicas {
         // It was read, so it is committed: every in-sync replica has it, even if its last known log end is older.
-        let is_down = matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
-        let is_in_log = replica.log_end.is_some_and(|end| end > record) && replica.log_start <= record;
+        let is_down =
+            matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
+        let is_in_log =
+            replica.log_end.is_some_and(|end| end > record) && replica.log_start <= record;
         let has = is_in_log || (replica.in_isr && !is_down && replica.log_start <= record);
         let (glyph, role) = match replica.role {
             _ if !has => (glyphs::DEAD, ColorRole::Dead),
@@ -302,7 +338,8 @@ fn consumed_by_groups_text(
     }
 
     if styled_width(&pieces) > cells + 3 {
-        let done = partition.groups.iter().filter(|(_, committed)| *committed > record).count() as u64;
+        let done =
+            partition.groups.iter().filter(|(_, committed)| *committed > record).count() as u64;
         let all = pluralize(partition.groups.len() as u64, "group");
         pieces.truncate(1);
         pieces.push(styled(format!("{} of {all}", format_count(done)), theme.fg(ColorRole::Text)));

@@ -115,7 +115,8 @@ fn format_hex(bytes: &[u8]) -> String {
 /// Lines with the position, the bytes, and those of them that are ASCII.
 fn hex_dump(bytes: &[u8], per_line: usize) -> Vec<StyledJsonLine> {
     let line = |(index, bytes): (usize, &[u8])| {
-        let ascii = bytes.iter().map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' });
+        let ascii =
+            bytes.iter().map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' });
         vec![
             (ColorRole::Dim, format!("{:06x}  ", index * per_line)),
             (ColorRole::Text, format!("{:<1$} ", format_hex(bytes), 3 * per_line)),
@@ -146,8 +147,11 @@ mod tests {
     #[test]
     fn a_long_key_and_a_null_header_are_visible_in_every_format() {
         let headers = vec![("none".to_owned(), None)];
-        let original =
-            RawRecordFields { key: Some(42_i64.to_be_bytes().to_vec()), value: Some(vec![0xff, b'a']), headers };
+        let original = RawRecordFields {
+            key: Some(42_i64.to_be_bytes().to_vec()),
+            value: Some(vec![0xff, b'a']),
+            headers,
+        };
         let record = DisplayRecord {
             key: Some("\0\0\0\0\0\0\0*".to_owned()),
             value: Some(r"\xffa".to_owned()),
@@ -160,7 +164,11 @@ mod tests {
             (RecordDisplayFormat::Hex, "00 00 00 00 00 00 00 2a", "ff 61"),
             (RecordDisplayFormat::Numbers, "42 (long)  2.08e-322 (double)", "-159 (short)"),
         ] {
-            let parts = [RecordPart::key(&record), RecordPart::value(&record), RecordPart::header(&record, 0)];
+            let parts = [
+                RecordPart::key(&record),
+                RecordPart::value(&record),
+                RecordPart::header(&record, 0),
+            ];
             let expected = [Some(key.to_owned()), Some(value.to_owned()), None];
             assert_eq!(parts.map(|part| format.format_single_line(part)), expected);
             assert_eq!(parts.map(|part| format.format_whole(part)), expected);

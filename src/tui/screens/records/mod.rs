@@ -28,7 +28,9 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,
-    request: |model, want| want.partition = model.records.as_ref().and_then(RecordsScreen::selected_partition),
+    request: |model, want| {
+        want.partition = model.records.as_ref().and_then(RecordsScreen::selected_partition)
+    },
     on_view,
     on_cluster_change: |model| model.records = None,
     on_key: update::on_key,
@@ -41,5 +43,9 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
 };
 
 /// One of its records on the whole screen.
-pub(crate) const RECORD_SPEC: ScreenSpec =
-    ScreenSpec { name: "Record", keys: ScreenKeymap(keys::RECORD_KEYS), help: help::RECORD_PARAGRAPHS, ..SPEC };
+pub(crate) const RECORD_SPEC: ScreenSpec = ScreenSpec {
+    name: "Record",
+    keys: ScreenKeymap(keys::RECORD_KEYS),
+    help: help::RECORD_PARAGRAPHS,
+    ..SPEC
+};

@@ -32,8 +32,12 @@ impl RecordsQueryFieldEdit {
                 "where ",
                 "key ~ \"eu-\" and value.total > 100, partition = 2, time > 5m ago, header.source = web, or just text",
             ),
-            RecordsQueryBarField::Offset => ("offset ", "12840 in every partition, 2:12840 in one, start, end"),
-            RecordsQueryBarField::Time if view.host.world.is_some() => ("time ", "10s ago, or T 4.2s"),
+            RecordsQueryBarField::Offset => {
+                ("offset ", "12840 in every partition, 2:12840 in one, start, end")
+            }
+            RecordsQueryBarField::Time if view.host.world.is_some() => {
+                ("time ", "10s ago, or T 4.2s")
+            }
             RecordsQueryBarField::Time => ("time ", "10m ago, 7d ago, 12:04:31, or 01-31 09:00"),
         }
     }
@@ -42,7 +46,11 @@ impl RecordsQueryFieldEdit {
     ///
     /// # Errors
     /// Why the text is invalid, in a few words.
-    pub(super) fn apply(&self, query: &RecordsQuery, view: &ClusterView) -> Result<RecordsQuery, String> {
+    pub(super) fn apply(
+        &self,
+        query: &RecordsQuery,
+        view: &ClusterView,
+    ) -> Result<RecordsQuery, String> {
         let text = self.input.value().trim();
         let mut query = query.clone();
         match self.field {
@@ -76,7 +84,8 @@ impl RecordsQueryFieldEdit {
 fn parse_offset(text: &str) -> Result<(Option<i32>, TailStart), String> {
     let (partition, offset) = match text.split_once([':', '@']) {
         Some((partition, offset)) => {
-            let partition = partition.trim().parse::<i32>().ok().filter(|partition| *partition >= 0);
+            let partition =
+                partition.trim().parse::<i32>().ok().filter(|partition| *partition >= 0);
             (Some(partition.ok_or("write OFFSET, or PARTITION:OFFSET")?), offset)
         }
         None => (None, text),
@@ -100,7 +109,8 @@ fn parse_time_input(text: &str, view: &ClusterView) -> Result<i64, String> {
     };
 
     let joined: String = virtual_time.split_whitespace().collect();
-    let since = parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
+    let since =
+        parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
     let since = since.ok_or_else(|| format!("`{text}` is not a time: write T 4.2s"))?;
     Ok(view.wall_ms.saturating_sub_unsigned(view.at_ms).saturating_add(since))
 }
@@ -116,7 +126,11 @@ pub(super) fn format_start(start: RecordsStart, view: &ClusterView) -> String {
             super::format_timestamp(view, time_ms)
         }
         RecordsStart::At(TailStart::Time(time_ms)) => {
-            format!("{} {}", format_date_and_time(view, time_ms, 0), view.time_zone.abbreviation(time_ms))
+            format!(
+                "{} {}",
+                format_date_and_time(view, time_ms, 0),
+                view.time_zone.abbreviation(time_ms)
+            )
         }
     }
 }

@@ -62,7 +62,8 @@ pub(crate) fn open_records(model: &mut Model, request: TopicTailRequest) -> Vec<
 
 fn open(model: &mut Model, mut screen: RecordsScreen) -> Vec<Cmd> {
     screen.last_view_ms = model.view.at_ms;
-    screen.opened_from = model.visible_records_screen().map_or(model.screen, |open| open.opened_from);
+    screen.opened_from =
+        model.visible_records_screen().map_or(model.screen, |open| open.opened_from);
 
     let stop_query = model.query.take().map(|_| Cmd::RunSql(None));
     model.records = Some(screen);
@@ -72,19 +73,26 @@ fn open(model: &mut Model, mut screen: RecordsScreen) -> Vec<Cmd> {
 
 /// A key of movement: along the records, the lines of one, or the brokers.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let (Some(frame), Some(screen)) = (model.layout(), &mut model.records) else { return Vec::new() };
+    let (Some(frame), Some(screen)) = (model.layout(), &mut model.records) else {
+        return Vec::new();
+    };
     let (_, area) = list_and_record_areas(screen, frame);
 
     match to {
-        SelectionMove::Left if screen.detail.is_expanded => screen.select(screen.selected_index().saturating_sub(1)),
-        SelectionMove::Right if screen.detail.is_expanded => screen.select(screen.selected_index() + 1),
+        SelectionMove::Left if screen.detail.is_expanded => {
+            screen.select(screen.selected_index().saturating_sub(1))
+        }
+        SelectionMove::Right if screen.detail.is_expanded => {
+            screen.select(screen.selected_index() + 1)
+        }
         SelectionMove::Left | SelectionMove::Right => {
             return changes::select_adjacent_broker(model, to == SelectionMove::Right);
         }
         _ if screen.detail.is_focused => {
             let last = screen.detail.max_first_line(area);
             let page = area.height.saturating_sub(2).max(1);
-            screen.detail.first_line = to.target_index(screen.detail.first_line.min(last), last + 1, page.into());
+            screen.detail.first_line =
+                to.target_index(screen.detail.first_line.min(last), last + 1, page.into());
         }
         SelectionMove::First | SelectionMove::Last => screen.select_end(to == SelectionMove::First),
         // An empty list may have records before its start.
@@ -105,7 +113,9 @@ pub(super) fn typing_keys(model: &Model) -> Option<&'static [KeyLabel<'static>]>
 
 /// Between the records and the selected one.
 pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
-    change(model, |screen| screen.detail.is_focused = !screen.detail.is_focused && !screen.is_empty())
+    change(model, |screen| {
+        screen.detail.is_focused = !screen.detail.is_focused && !screen.is_empty()
+    })
 }
 
 /// Gives the whole screen to the selected record, or back to the list.
@@ -164,7 +174,9 @@ fn open_prompt(model: &mut Model, field: RecordsQueryBarField, text: String) -> 
     if time::reject_read_in_past(model) {
         return Vec::new();
     }
-    change(model, |screen| screen.prompt = Some(RecordsQueryFieldEdit { field, input: Input::new(text) }))
+    change(model, |screen| {
+        screen.prompt = Some(RecordsQueryFieldEdit { field, input: Input::new(text) })
+    })
 }
 
 /// Opens the SQL editor for the topic, which replaces its records.
@@ -241,15 +253,22 @@ pub(super) fn open_resend_form(model: &mut Model) -> Vec<Cmd> {
 
 /// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
 pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
-    let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else { return Vec::new() };
+    let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else {
+        return Vec::new();
+    };
     let mut bytes = record.original_bytes();
-    let headers = bytes.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default()));
+    let headers = bytes
+        .headers
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default()));
     let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
-        let text = "This record does not say where it came from: its headers name no topic.".to_owned();
+        let text =
+            "This record does not say where it came from: its headers name no topic.".to_owned();
         show_toast(model, HeadlineSeverity::Notice, text, "r sends one like it.".to_owned());
         return Vec::new();
     };
-    let headers = record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
+    let headers =
+        record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
     bytes.headers.retain(|(name, _)| !is_error_header(name));
     let partition = origin.partition.unwrap_or(-1);
     let original = Some(Box::new(bytes));
@@ -309,14 +328,22 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) {
 /// Pastes text into the field that the user edits.
 pub(super) fn on_paste(model: &mut Model, text: &str) {
     let Some(screen) = &mut model.records else { return };
-    if let Some(input) = screen.detail.search_input.as_mut().or(screen.prompt.as_mut().map(|prompt| &mut prompt.input))
+    if let Some(input) = screen
+        .detail
+        .search_input
+        .as_mut()
+        .or(screen.prompt.as_mut().map(|prompt| &mut prompt.input))
     {
         insert_text(input, text.lines().next().unwrap_or_default());
     }
 }
 
 /// A click below the list gives the keys to the selected record, and a double click the whole screen.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let screen = model.records.as_mut().filter(|_| click.at.1 > frame.body.y)?;
     screen.detail.is_focused = !screen.is_empty();
     Some(if click.is_double { toggle_whole_record(model) } else { Vec::new() })
@@ -329,7 +356,12 @@ pub(crate) fn on_tail_update(model: &mut Model, update: TailUpdate) {
 
     if screen.topic_change.take_if(|change| *change == TopicChange::Replaced).is_some() {
         let title = format!("{} was deleted and created again.", screen.topic);
-        show_toast(model, HeadlineSeverity::Notice, title, "The list has the records of the new topic.".to_owned());
+        show_toast(
+            model,
+            HeadlineSeverity::Notice,
+            title,
+            "The list has the records of the new topic.".to_owned(),
+        );
     }
 }
 

@@ -21,7 +21,9 @@ use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_cluster_time, format_count, format_date_and_time, format_offset};
+use crate::numbers::{
+    UNKNOWN, format_cluster_time, format_count, format_date_and_time, format_offset,
+};
 use crate::pen::{Pen, styled, truncate_end, truncate_middle, width, wrap};
 use crate::text_input::draw_input;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
@@ -38,7 +40,8 @@ const START_CELLS_MIN: u16 = 20;
 
 /// The areas of the list and the record, below the query bar.
 pub(super) fn list_and_record_areas(screen: &RecordsScreen, frame: ScreenLayout) -> (Rect, Rect) {
-    let body = Rect { y: frame.body.y + 1, height: frame.body.height.saturating_sub(1), ..frame.body };
+    let body =
+        Rect { y: frame.body.y + 1, height: frame.body.height.saturating_sub(1), ..frame.body };
     if screen.detail.is_expanded {
         return (Rect::ZERO, if screen.detail.search_input.is_some() { body } else { frame.body });
     }
@@ -64,7 +67,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 
     if screen.detail.is_expanded {
         if let Some(input) = &screen.detail.search_input {
-            let x = pen.draw_text(bar.x + 1, bar.y, bar.width, "search ", theme.bold(ColorRole::Focus));
+            let x =
+                pen.draw_text(bar.x + 1, bar.y, bar.width, "search ", theme.bold(ColorRole::Focus));
             draw_input(pen, x, bar.y, bar.width / 2, input, true);
         }
         return;
@@ -77,8 +81,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         _ => (glyphs::HALTED, ColorRole::Dim, "f follows"),
     };
     let order = if screen.is_newest_first() { "newest first   " } else { "oldest first   " };
-    let details = [styled(order, theme.fg(ColorRole::Dim)), styled(format!("{glyph} {word}"), theme.fg(role))];
-    record_list(screen, view).titled(Panel::new(&*screen.topic).with_details(details)).draw(pen, list);
+    let details = [
+        styled(order, theme.fg(ColorRole::Dim)),
+        styled(format!("{glyph} {word}"), theme.fg(role)),
+    ];
+    record_list(screen, view)
+        .titled(Panel::new(&*screen.topic).with_details(details))
+        .draw(pen, list);
 
     pen.set_background(bar, ThemeBackgroundRole::Raised);
     match &screen.prompt {
@@ -99,11 +108,14 @@ fn draw_prompt(
     let row = body.inner(Margin::new(1, 0));
     let (label, examples) = prompt.label_and_examples(view);
     let x = pen.draw_text(row.x, row.y, row.width, label, theme.bold(ColorRole::Focus));
-    let x = draw_input(pen, x, row.y, (body.width / 2).min(row.right() - x), &prompt.input, true) + 1;
+    let x =
+        draw_input(pen, x, row.y, (body.width / 2).min(row.right() - x), &prompt.input, true) + 1;
 
     let (text, role) = match prompt.apply(&screen.query, view) {
         _ if prompt.input.value().trim().is_empty() => (examples.to_owned(), ColorRole::Dim),
-        Ok(query) => (format!("{} from {}", glyphs::DONE, format_start(query.start, view)), ColorRole::Sync),
+        Ok(query) => {
+            (format!("{} from {}", glyphs::DONE, format_start(query.start, view)), ColorRole::Sync)
+        }
         Err(reason) => (format!("{} {reason}", glyphs::DEAD), ColorRole::Dead),
     };
     if x + width(&text) <= row.right() {
@@ -122,7 +134,8 @@ fn draw_query(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, row
     let theme = pen.theme;
     let (role, status) = format_status(screen);
     let status = truncate_end(&status, row.width.saturating_sub(START_CELLS_MIN));
-    let until = pen.draw_text_right(row.x, row.right(), row.y, &status, theme.fg(role)).saturating_sub(2);
+    let until =
+        pen.draw_text_right(row.x, row.right(), row.y, &status, theme.fg(role)).saturating_sub(2);
 
     let request = &screen.query.request;
     let parts = [
@@ -135,14 +148,21 @@ fn draw_query(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, row
     for (label, value) in parts.iter().filter(|(_, value)| !value.is_empty()) {
         let Some(cells @ 3..) = until.checked_sub(x + width(label)) else { break };
         x = pen.draw_text(x, row.y, width(label), label, theme.fg(ColorRole::Focus));
-        x = pen.draw_text(x, row.y, cells, &truncate_middle(value, cells), theme.bold(ColorRole::Text)) + 3;
+        x = pen.draw_text(
+            x,
+            row.y,
+            cells,
+            &truncate_middle(value, cells),
+            theme.bold(ColorRole::Text),
+        ) + 3;
     }
 }
 
 /// Why records are missing, or `412 match of 71,204 read`, or how many are beyond the list.
 fn format_status(screen: &RecordsScreen) -> (ColorRole, String) {
     let edges = TailDirection::BOTH.map(|direction| screen.window.edge(direction));
-    let problem = edges.iter().map(|edge| edge.problem.as_str()).find(|problem| !problem.is_empty());
+    let problem =
+        edges.iter().map(|edge| edge.problem.as_str()).find(|problem| !problem.is_empty());
     let problem = match screen.topic_change {
         Some(TopicChange::Deleted) => Some("the topic was deleted, and these records with it"),
         _ => problem,
@@ -155,10 +175,13 @@ fn format_status(screen: &RecordsScreen) -> (ColorRole, String) {
         let progress = match screen.percent_read() {
             percent if screen.is_stopped => format!(", stopped at {percent} %"),
             percent if screen.is_searching() => format!(", {percent} %   Esc stops"),
-            percent if edges.iter().any(|edge| edge.left > Some(0)) => format!(", {percent} % so far"),
+            percent if edges.iter().any(|edge| edge.left > Some(0)) => {
+                format!(", {percent} % so far")
+            }
             _ => String::new(),
         };
-        let counts = format!("{} match of {} read", format_count(screen.matched), format_count(screen.read));
+        let counts =
+            format!("{} match of {} read", format_count(screen.matched), format_count(screen.read));
         return (ColorRole::Text, counts + &progress);
     }
 
@@ -166,13 +189,21 @@ fn format_status(screen: &RecordsScreen) -> (ColorRole, String) {
     let [newer, older] = edges.map(|edge| edge.left.filter(|left| *left > 0));
     let newer = newer.filter(|_| !screen.is_following());
     let beyond = [(older, "older"), (newer, "newer")];
-    let beyond =
-        Vec::from_iter(beyond.iter().filter_map(|(left, word)| Some(format!("{} {word}", format_count((*left)?)))));
-    let text = if beyond.is_empty() { String::new() } else { format!("up to {} not listed", beyond.join(" and ")) };
+    let beyond = Vec::from_iter(
+        beyond.iter().filter_map(|(left, word)| Some(format!("{} {word}", format_count((*left)?)))),
+    );
+    let text = if beyond.is_empty() {
+        String::new()
+    } else {
+        format!("up to {} not listed", beyond.join(" and "))
+    };
     (ColorRole::Dim, text)
 }
 
-fn record_list<'a>(screen: &'a RecordsScreen, view: &'a ClusterView) -> List<'a, &'a DisplayRecord> {
+fn record_list<'a>(
+    screen: &'a RecordsScreen,
+    view: &'a ClusterView,
+) -> List<'a, &'a DisplayRecord> {
     let format = screen.format;
     let shown_ms = screen.selected_record().map_or(view.wall_ms, |record| record.timestamp_ms);
     let time_heading = match view.host.world {
@@ -181,8 +212,12 @@ fn record_list<'a>(screen: &'a RecordsScreen, view: &'a ClusterView) -> List<'a,
     };
 
     let columns = vec![
-        Column::number("PARTITION", |record: &&DisplayRecord| Cell::new(record.partition.to_string(), ColorRole::Dim)),
-        Column::number("OFFSET", |record: &&DisplayRecord| Cell::new(format_offset(record.offset), ColorRole::Text)),
+        Column::number("PARTITION", |record: &&DisplayRecord| {
+            Cell::new(record.partition.to_string(), ColorRole::Dim)
+        }),
+        Column::number("OFFSET", |record: &&DisplayRecord| {
+            Cell::new(format_offset(record.offset), ColorRole::Text)
+        }),
         Column::word(time_heading, |record: &&DisplayRecord| {
             Cell::new(format_timestamp(view, record.timestamp_ms), ColorRole::Dim)
         }),
@@ -193,7 +228,9 @@ fn record_list<'a>(screen: &'a RecordsScreen, view: &'a ClusterView) -> List<'a,
         .preferring(18),
         Column::data("VALUE", 9, move |record: &&DisplayRecord| {
             let cell = match format.format_single_line(RecordPart::value(record)) {
-                Some(value) if record.transaction == RecordTransaction::Aborted => Cell::new(value, ColorRole::Dim),
+                Some(value) if record.transaction == RecordTransaction::Aborted => {
+                    Cell::new(value, ColorRole::Dim)
+                }
                 Some(value) => Cell::new(value, ColorRole::Text),
                 None => Cell::new("∅ tombstone", ColorRole::Dim),
             };

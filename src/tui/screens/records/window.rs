@@ -82,7 +82,9 @@ impl RecordWindow {
 
     /// The index of a record, or else of the next newer one, or else of the newest.
     pub(super) fn index_of(&self, id: RecordId) -> usize {
-        self.records.partition_point(|(known, _)| *known < id).min(self.records.len().saturating_sub(1))
+        self.records
+            .partition_point(|(known, _)| *known < id)
+            .min(self.records.len().saturating_sub(1))
     }
 
     /// The weight of the records between the one at an index and an edge.
@@ -123,15 +125,26 @@ impl RecordWindow {
     }
 
     /// Gives each record of an open transaction the result of the first marker of its producer after it.
-    fn decide_open_transactions(&mut self, new: &[TransactionMarker], direction: TailDirection, hides_aborted: bool) {
+    fn decide_open_transactions(
+        &mut self,
+        new: &[TransactionMarker],
+        direction: TailDirection,
+        hides_aborted: bool,
+    ) {
         for (_, record) in &mut self.records {
             let RecordTransaction::Open { producer_id } = record.transaction else { continue };
-            let own =
-                new.iter().filter(|marker| (marker.partition, marker.producer_id) == (record.partition, producer_id));
+            let own = new.iter().filter(|marker| {
+                (marker.partition, marker.producer_id) == (record.partition, producer_id)
+            });
             let later = own.chain(self.markers.get(&(record.partition, producer_id)));
 
-            match later.filter(|marker| marker.offset > record.offset).min_by_key(|marker| marker.offset) {
-                Some(marker) if marker.is_commit => record.transaction = RecordTransaction::Committed,
+            match later
+                .filter(|marker| marker.offset > record.offset)
+                .min_by_key(|marker| marker.offset)
+            {
+                Some(marker) if marker.is_commit => {
+                    record.transaction = RecordTransaction::Committed
+                }
                 Some(_) => record.transaction = RecordTransaction::Aborted,
                 None => {}
             }
@@ -141,7 +154,8 @@ impl RecordWindow {
             self.markers.clear();
         }
         for marker in new {
-            let lowest = self.markers.entry((marker.partition, marker.producer_id)).or_insert(*marker);
+            let lowest =
+                self.markers.entry((marker.partition, marker.producer_id)).or_insert(*marker);
             if direction == TailDirection::Backward {
                 *lowest = *marker;
             }
@@ -161,9 +175,14 @@ impl RecordWindow {
 
         let mut beyond = self.weight_beyond(index, direction);
         while self.weight > MAX_RECORDS {
-            let outermost =
-                if direction == TailDirection::Forward { self.records.back() } else { self.records.front() };
-            let Some((_, record)) = outermost.filter(|(_, record)| beyond >= margin + weight_of(record)) else {
+            let outermost = if direction == TailDirection::Forward {
+                self.records.back()
+            } else {
+                self.records.front()
+            };
+            let Some((_, record)) =
+                outermost.filter(|(_, record)| beyond >= margin + weight_of(record))
+            else {
                 return;
             };
             let partition = record.partition;

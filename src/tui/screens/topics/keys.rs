@@ -2,7 +2,8 @@
 
 use super::update;
 use crate::key_binding::{
-    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if, pause_hint_binding,
+    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
+    pause_hint_binding,
 };
 use crate::keymap::{NEW_TOPIC, PRODUCE, REVERSE, SORT};
 use crate::list::input::filter_focused;
@@ -19,7 +20,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .live_only()
         .with_hint(2, "b", |model| label_if(is_on_topic(model), "records"))
         .in_menu(),
-    key_binding("c", "", update::browse_records).with_requirement(KeyBindingRequirement::Cluster).live_only(),
+    key_binding("c", "", update::browse_records)
+        .with_requirement(KeyBindingRequirement::Cluster)
+        .live_only(),
     PRODUCE.with_hint(3, "p", |model| label_if(is_on_topic(model), "produce")),
     key_binding("e", "edit the topic or setting", update::open_alter_topic_form)
         .with_requirement(KeyBindingRequirement::Change)
@@ -27,12 +30,19 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .live_only()
         .with_hint(4, "e", |model| label_if(has_topic(model), "edit"))
         .in_menu(),
-    key_binding("/", "filter", |model| filter_focused(model, &update::TOPICS)).with_hint(5, "/", |_| "filter"),
+    key_binding("/", "filter", |model| filter_focused(model, &update::TOPICS)).with_hint(
+        5,
+        "/",
+        |_| "filter",
+    ),
     NEW_TOPIC.with_hint(6, "n", |model| label_if(!model.topics.is_settings_focused, "new")),
     hint_only_binding("x", 7, |model| label_if(has_topic(model), "actions"))
         .with_requirement(KeyBindingRequirement::Cluster),
     key_binding("Tab", "topics, settings", update::switch_focus).with_hint(8, "Tab", |model| {
-        label_if(has_topic(model), if model.topics.is_settings_focused { "topics" } else { "settings" })
+        label_if(
+            has_topic(model),
+            if model.topics.is_settings_focused { "topics" } else { "settings" },
+        )
     }),
     key_binding("⇧Tab", "", update::switch_focus),
     SORT.with_hint(9, "s", |model| label_if(has_topic(model), "sort")),

@@ -17,7 +17,9 @@ use kafkarium_view::TopicsViewRequest;
 /// The name, keys and handlers of the Topics screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Topics",
-    tab: key_binding("5", "topics and their settings", |model| super::show_screen(model, Screen::Topics)),
+    tab: key_binding("5", "topics and their settings", |model| {
+        super::show_screen(model, Screen::Topics)
+    }),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,
@@ -37,7 +39,9 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
         });
     },
     on_view: update::on_view,
-    on_cluster_change: |model| (model.topics, model.records, model.query) = (TopicsScreen::default(), None, None),
+    on_cluster_change: |model| {
+        (model.topics, model.records, model.query) = (TopicsScreen::default(), None, None)
+    },
     actions: update::actions,
     draw: view::draw,
     ..super::DEFAULTS

@@ -13,9 +13,13 @@ use crate::pen::width;
 use crate::screen::Screen;
 use crate::screens::pipelines::SelectablePipelineNode;
 use crate::screens::{cluster, query, records};
-use crate::update::actions::{dismiss_notices, open_form, open_new_topic_form, reject_if_read_only};
+use crate::update::actions::{
+    dismiss_notices, open_form, open_new_topic_form, reject_if_read_only,
+};
 use crate::update::changes;
-use kafkarium_view::{PartitionName, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView};
+use kafkarium_view::{
+    PartitionName, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView,
+};
 use std::sync::Arc;
 
 pub(super) static TOPICS: ListSpec = ListSpec {
@@ -31,7 +35,8 @@ pub(super) static TOPICS: ListSpec = ListSpec {
 pub(super) static SETTINGS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.topics.settings),
     select: |model, index| {
-        let names = selected_topic_detail(model).map(|detail| setting_list(model, detail).keys(|setting| setting.name));
+        let names = selected_topic_detail(model)
+            .map(|detail| setting_list(model, detail).keys(|setting| setting.name));
         model.topics.settings.select_among(names.unwrap_or_default(), index);
         model.topics.is_settings_focused = true;
         Vec::new()
@@ -107,7 +112,10 @@ pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
 
 /// Deletes the selected topic, after a confirmation.
 pub(super) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
-    selected_topic(model).map(|name| Cmd::Run(changes::delete_topic_command(&name))).into_iter().collect()
+    selected_topic(model)
+        .map(|name| Cmd::Run(changes::delete_topic_command(&name)))
+        .into_iter()
+        .collect()
 }
 
 /// Shows Kafka's own topics, or hides them.
@@ -119,7 +127,8 @@ pub(super) fn toggle_internal_topics(model: &mut Model) -> Vec<Cmd> {
 
 /// Between the topics and the settings of one.
 pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
-    model.topics.is_settings_focused = !model.topics.is_settings_focused && selected_topic(model).is_some();
+    model.topics.is_settings_focused =
+        !model.topics.is_settings_focused && selected_topic(model).is_some();
     Vec::new()
 }
 
@@ -136,7 +145,8 @@ pub(super) fn open_alter_topic_form(model: &mut Model) -> Vec<Cmd> {
         model.topics.is_edit_pending = true;
         return Vec::new();
     };
-    let setting = selected_setting(model).map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or_default()));
+    let setting = selected_setting(model)
+        .map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or_default()));
     let form = alter_topic_form(detail, setting, &view);
     open_form(model, form)
 }
@@ -146,7 +156,12 @@ pub(super) fn actions(model: &Model) -> Actions {
     let Some(detail) = selected_topic_detail(model) else { return Actions::default() };
     let name = &detail.row.name;
     let mut items = vec![
-        MenuItem::command('i', "describe", "partitions with leaders and offsets", format!("topic describe {name}")),
+        MenuItem::command(
+            'i',
+            "describe",
+            "partitions with leaders and offsets",
+            format!("topic describe {name}"),
+        ),
         MenuItem::command(
             's',
             "settings",
@@ -154,9 +169,16 @@ pub(super) fn actions(model: &Model) -> Actions {
             format!("config describe topic {name} --all"),
         ),
     ];
-    if let Some(setting) = selected_setting(model).filter(|setting| setting.set_by == TopicConfigSourceView::Topic) {
+    if let Some(setting) =
+        selected_setting(model).filter(|setting| setting.set_by == TopicConfigSourceView::Topic)
+    {
         let line = format!("config alter topic {name} --delete {}", setting.name);
-        items.push(MenuItem::command('b', format!("{} back", setting.name), "use the cluster's value", line));
+        items.push(MenuItem::command(
+            'b',
+            format!("{} back", setting.name),
+            "use the cluster's value",
+            line,
+        ));
     }
     let replicas = detail.row.replicas;
     if (replicas as usize) < model.view.brokers.len() {
@@ -168,9 +190,19 @@ pub(super) fn actions(model: &Model) -> Actions {
         items.push(MenuItem::command('-', "one replica fewer", "of every partition", line));
     }
     if model.view.brokers.len() > 1 {
-        items.push(MenuItem::command('m', "spread", "equal shares for all brokers", format!("spread {name}")));
+        items.push(MenuItem::command(
+            'm',
+            "spread",
+            "equal shares for all brokers",
+            format!("spread {name}"),
+        ));
     }
-    items.push(MenuItem::command('D', "delete", "with all its records", changes::delete_topic_command(name)));
+    items.push(MenuItem::command(
+        'D',
+        "delete",
+        "with all its records",
+        changes::delete_topic_command(name),
+    ));
     Actions { title: format!("Topic {name}"), items }
 }
 
@@ -180,7 +212,8 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(topics) = &view.topics else { return cmds };
 
-    let selected = topics.detail.as_ref().map(|detail| (topics.selected_index, Arc::clone(&detail.row.name)));
+    let selected =
+        topics.detail.as_ref().map(|detail| (topics.selected_index, Arc::clone(&detail.row.name)));
     model.topics.list.sync_window(topics.total, selected, |index| topic_name_at(topics, index));
     model.topics.list.measure_names(topics.rows.iter().map(|row| width(&row.name)));
     model.topics.is_settings_focused &= topics.total > 0;

@@ -17,7 +17,8 @@ use crate::layout::ScreenLayout;
 use crate::list::{Cell, Column, List, ListFocus, ListOrder};
 use crate::model::Model;
 use crate::numbers::{
-    UNKNOWN, format_count, format_duration_with_days, format_lag, format_offset, format_size, pluralize,
+    UNKNOWN, format_count, format_duration_with_days, format_lag, format_offset, format_size,
+    pluralize,
 };
 use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
@@ -25,8 +26,8 @@ use crate::widgets::panel::{Panel, inside, stack};
 use crate::widgets::sparkline;
 use kafkarium_view::Measured;
 use kafkarium_view::{
-    ClusterView, PartitionSeverity, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow,
-    TopicSort,
+    ClusterView, PartitionSeverity, TopicConfigRow, TopicConfigSourceView, TopicDetail,
+    TopicListView, TopicRow, TopicSort,
 };
 use ratatui::layout::Rect;
 
@@ -39,35 +40,53 @@ const SETTINGS_ROWS_MIN: u16 = 2;
 const DESCRIPTION_ROWS_MAX: u16 = 4;
 
 fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow>> {
-    let count = |number: u32| Cell::number(Some(number), |number| format_offset(number.into()), ColorRole::Text);
+    let count = |number: u32| {
+        Cell::number(Some(number), |number| format_offset(number.into()), ColorRole::Text)
+    };
     // An attached cluster may not return the settings.
-    let setting = |row: &TopicRow, cell| if row.has_settings { cell } else { Cell::new(UNKNOWN, ColorRole::Dim) };
+    let setting = |row: &TopicRow, cell| {
+        if row.has_settings { cell } else { Cell::new(UNKNOWN, ColorRole::Dim) }
+    };
 
     vec![
         Column::name("NAME", |row: &&'a TopicRow| {
             let (glyph, role, _) = topic_health(row);
-            Cell::new(&*row.name, if row.internal { ColorRole::Dim } else { ColorRole::Text }).with_glyph(glyph, role)
+            Cell::new(&*row.name, if row.internal { ColorRole::Dim } else { ColorRole::Text })
+                .with_glyph(glyph, role)
         })
         .sortable(),
         Column::number("PARTITIONS", move |row: &&TopicRow| count(row.partitions)).sortable(),
-        Column::number("RECORDS", |row: &&TopicRow| Cell::number(row.records, format_count, ColorRole::Text)),
+        Column::number("RECORDS", |row: &&TopicRow| {
+            Cell::number(row.records, format_count, ColorRole::Text)
+        }),
         Column::number("LAG", move |row: &&TopicRow| {
             let of_other_groups = has_unmeasured_groups.then_some(Measured::Unknown);
-            Cell::measured(Measured::max([row.lag].into_iter().chain(of_other_groups)), format_lag, ColorRole::Text)
+            Cell::measured(
+                Measured::max([row.lag].into_iter().chain(of_other_groups)),
+                format_lag,
+                ColorRole::Text,
+            )
         })
         .at_least(5),
         Column::number("REPLICAS", move |row: &&TopicRow| count(row.replicas)).priority(3),
-        Column::number("MIN ISR", move |row: &&TopicRow| setting(row, count(row.min_isr))).priority(4),
-        Column::number("RECORDS/S", |row: &&TopicRow| Cell::new(format_lag(row.records_per_s), ColorRole::Text))
-            .priority(2)
-            .sortable(),
+        Column::number("MIN ISR", move |row: &&TopicRow| setting(row, count(row.min_isr)))
+            .priority(4),
+        Column::number("RECORDS/S", |row: &&TopicRow| {
+            Cell::new(format_lag(row.records_per_s), ColorRole::Text)
+        })
+        .priority(2)
+        .sortable(),
         Column::picture("", (14, 14), draw_rate_history).priority(6),
-        Column::number("SIZE", |row: &&TopicRow| Cell::number(row.bytes, format_size, ColorRole::Text))
-            .at_least(8)
-            .priority(1)
-            .sortable(),
-        Column::word("CLEANUP", move |row: &&'a TopicRow| setting(row, Cell::new(&*row.cleanup, ColorRole::Text)))
-            .priority(5),
+        Column::number("SIZE", |row: &&TopicRow| {
+            Cell::number(row.bytes, format_size, ColorRole::Text)
+        })
+        .at_least(8)
+        .priority(1)
+        .sortable(),
+        Column::word("CLEANUP", move |row: &&'a TopicRow| {
+            setting(row, Cell::new(&*row.cleanup, ColorRole::Text))
+        })
+        .priority(5),
         Column::word(HEALTH, |row: &&TopicRow| {
             let (_, role, text) = topic_health(row);
             Cell::new(text, role)
@@ -78,7 +97,9 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
 
 /// The order that the host has to sort by, and whether it is reversed.
 pub(super) fn host_order(order: Option<&ListOrder>) -> (TopicSort, bool) {
-    let Some(ListOrder { heading, is_descending }) = order else { return (TopicSort::WorstFirst, false) };
+    let Some(ListOrder { heading, is_descending }) = order else {
+        return (TopicSort::WorstFirst, false);
+    };
     match heading.as_str() {
         "NAME" => (TopicSort::Name, *is_descending),
         "PARTITIONS" => (TopicSort::Partitions, !is_descending),
@@ -96,11 +117,17 @@ fn draw_rate_history(pen: &mut Pen<'_>, row: &&TopicRow, area: Rect) {
 /// The symbol, role and text of a topic's state.
 fn topic_health(row: &TopicRow) -> (&'static str, ColorRole, String) {
     match row.severity {
-        PartitionSeverity::NoLeader => (glyphs::DEAD, ColorRole::Dead, format!("{} without leader", row.no_leader)),
-        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag, format!("{} stalled", row.stalled)),
-        PartitionSeverity::MissingCopy => {
-            (glyphs::OUT_OF_SYNC, ColorRole::Lag, format!("{} under-replicated", row.under_replicated))
+        PartitionSeverity::NoLeader => {
+            (glyphs::DEAD, ColorRole::Dead, format!("{} without leader", row.no_leader))
         }
+        PartitionSeverity::Stalled => {
+            (glyphs::ATTENTION, ColorRole::Lag, format!("{} stalled", row.stalled))
+        }
+        PartitionSeverity::MissingCopy => (
+            glyphs::OUT_OF_SYNC,
+            ColorRole::Lag,
+            format!("{} under-replicated", row.under_replicated),
+        ),
         PartitionSeverity::Healthy if row.moving > 0 => {
             (glyphs::STARTING, ColorRole::Sync, format!("{} reassigning", row.moving))
         }
@@ -109,10 +136,15 @@ fn topic_health(row: &TopicRow) -> (&'static str, ColorRole, String) {
 }
 
 /// The settings of a topic, as the user has filtered and sorted them.
-pub(super) fn setting_list<'a>(model: &'a Model, detail: &'a TopicDetail) -> List<'a, &'a TopicConfigRow> {
+pub(super) fn setting_list<'a>(
+    model: &'a Model,
+    detail: &'a TopicDetail,
+) -> List<'a, &'a TopicConfigRow> {
     let is_default = |setting: &TopicConfigRow| setting.set_by == TopicConfigSourceView::Default;
     let is_own = |setting: &TopicConfigRow| setting.set_by == TopicConfigSourceView::Topic;
-    let role = move |setting: &TopicConfigRow| if is_default(setting) { ColorRole::Dim } else { ColorRole::Text };
+    let role = move |setting: &TopicConfigRow| {
+        if is_default(setting) { ColorRole::Dim } else { ColorRole::Text }
+    };
 
     let columns = vec![
         Column::name("SETTING", move |setting: &&TopicConfigRow| {
@@ -120,18 +152,27 @@ pub(super) fn setting_list<'a>(model: &'a Model, detail: &'a TopicDetail) -> Lis
         })
         .sortable(),
         Column::text("VALUE", 12, move |setting: &&TopicConfigRow| {
-            Cell::new(format_setting(setting.name, setting.value.as_deref()), role(setting)).bold_if(is_own(setting))
+            Cell::new(format_setting(setting.name, setting.value.as_deref()), role(setting))
+                .bold_if(is_own(setting))
         })
         .preferring(24),
-        Column::word("SET BY", |setting: &&TopicConfigRow| Cell::new(config_source_label(setting), ColorRole::Dim))
-            .sortable(),
+        Column::word("SET BY", |setting: &&TopicConfigRow| {
+            Cell::new(config_source_label(setting), ColorRole::Dim)
+        })
+        .sortable(),
         Column::word("DEFAULT", move |setting: &&TopicConfigRow| {
-            let default =
-                if is_default(setting) { String::new() } else { format_setting(setting.name, setting.default) };
+            let default = if is_default(setting) {
+                String::new()
+            } else {
+                format_setting(setting.name, setting.default)
+            };
             Cell::new(default, ColorRole::Dim)
         })
         .priority(1),
-        Column::text("MEANING", 30, |setting: &&TopicConfigRow| Cell::new(setting.doc, ColorRole::Dim)).priority(2),
+        Column::text("MEANING", 30, |setting: &&TopicConfigRow| {
+            Cell::new(setting.doc, ColorRole::Dim)
+        })
+        .priority(2),
     ];
     List::new(columns, &detail.settings).arranged(&model.topics.settings, |setting| setting.name)
 }
@@ -158,7 +199,10 @@ fn format_setting(name: &str, value: Option<&str>) -> String {
         Ok(ms @ 0..) if is_time => format_duration_with_days(ms.unsigned_abs()),
         Ok(bytes @ 0..) if is_size => {
             let units = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
-            let (unit, word) = units.into_iter().find(|(unit, _)| bytes > 0 && bytes % unit == 0).unwrap_or((1, "B"));
+            let (unit, word) = units
+                .into_iter()
+                .find(|(unit, _)| bytes > 0 && bytes % unit == 0)
+                .unwrap_or((1, "B"));
             format!("{} {word}", format_offset(bytes / unit))
         }
         Ok(number) => format_offset(number),
@@ -170,7 +214,8 @@ fn format_setting(name: &str, value: Option<&str>) -> String {
 /// `24 partitions, 9.8 GiB`
 fn format_totals(topics: &TopicListView, shows_internal: bool) -> String {
     let shown = [topics.own].into_iter().chain(shows_internal.then_some(topics.internal));
-    let partitions = pluralize(shown.clone().map(|totals| u64::from(totals.partitions)).sum(), "partition");
+    let partitions =
+        pluralize(shown.clone().map(|totals| u64::from(totals.partitions)).sum(), "partition");
     match shown.map(|totals| totals.bytes).sum() {
         Some(bytes) => format!("{partitions}, {}", format_size(bytes)),
         None => partitions,
@@ -181,17 +226,23 @@ fn format_totals(topics: &TopicListView, shows_internal: bool) -> String {
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(topics) = &view.topics else { return };
     let screen = &model.topics;
-    let internal = format!("{} {} internal", if screen.internal { "hides" } else { "shows" }, topics.internal.topics);
+    let internal = format!(
+        "{} {} internal",
+        if screen.internal { "hides" } else { "shows" },
+        topics.internal.topics
+    );
     let panel = Panel::new("Topics")
         .with_note(
-            crate::attached::format_unmeasured_groups(view).unwrap_or_else(|| format_totals(topics, screen.internal)),
+            crate::attached::format_unmeasured_groups(view)
+                .unwrap_or_else(|| format_totals(topics, screen.internal)),
         )
         .with_keys((topics.internal.topics > 0).then_some(("i", internal.as_str())));
     let empty_text = match topics.internal.topics {
         0 => "No topic yet: n creates one.",
         _ => "Only Kafka's own topics so far: i shows them, n creates one.",
     };
-    let has_unmeasured_groups = view.host.attached.as_ref().is_some_and(|attached| attached.unmeasured_groups > 0);
+    let has_unmeasured_groups =
+        view.host.attached.as_ref().is_some_and(|attached| attached.unmeasured_groups > 0);
     let list = List::new(topic_columns(has_unmeasured_groups), &topics.rows)
         .window(topics.first_row, topics.total)
         .with_cursor(&screen.list, screen.list.index)
@@ -220,8 +271,11 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
 
     // The description has the same rows for every setting, so that the list does not move.
     let description = list.selected_row().map(|setting| setting.doc).filter(|_| is_focused);
-    let longest = || detail.settings.iter().map(|setting| wrap(setting.doc, inside(area).width).len()).max();
-    let rows = description.and_then(|_| longest()).map_or(0, |rows| (rows as u16).min(DESCRIPTION_ROWS_MAX) + 1);
+    let longest =
+        || detail.settings.iter().map(|setting| wrap(setting.doc, inside(area).width).len()).max();
+    let rows = description
+        .and_then(|_| longest())
+        .map_or(0, |rows| (rows as u16).min(DESCRIPTION_ROWS_MAX) + 1);
     let [above, below] = stack(area, [(1, rows.min(area.height / 3)), (0, u16::MAX)]);
     list.draw(pen, above);
 

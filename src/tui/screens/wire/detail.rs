@@ -12,7 +12,8 @@ use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
 use crate::theme::ColorRole;
 use kafkarium_view::{
-    NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
+    NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState,
+    NetworkMessagesView,
 };
 use ratatui::layout::{Margin, Rect};
 use std::ops::Range;
@@ -49,7 +50,11 @@ impl WireDetailPanelLayout {
             wanted => (rows / 3).min(u16::try_from(wanted + 1).unwrap_or(u16::MAX)),
         };
         let list = Rect { y: area.y + 2, height: rows.saturating_sub(dump_rows), ..area };
-        WireDetailPanelLayout { list, dump: Rect { y: list.bottom(), height: dump_rows, ..area }, meaning }
+        WireDetailPanelLayout {
+            list,
+            dump: Rect { y: list.bottom(), height: dump_rows, ..area },
+            meaning,
+        }
     }
 }
 
@@ -57,7 +62,9 @@ impl WireDetailPanelLayout {
 fn first_hex_row(model: &Model, detail: &NetworkMessageDetail, height: u16) -> usize {
     let rows = usize::from(height.saturating_sub(1));
     let wanted = selected_byte_range(model, detail).map_or(0, |range| range.start / BYTES_PER_ROW);
-    wanted.saturating_sub(rows / 2).min(detail.bytes.len().div_ceil(BYTES_PER_ROW).saturating_sub(rows))
+    wanted
+        .saturating_sub(rows / 2)
+        .min(detail.bytes.len().div_ceil(BYTES_PER_ROW).saturating_sub(rows))
 }
 
 /// The bytes of the selected field.
@@ -67,28 +74,50 @@ fn selected_byte_range(model: &Model, detail: &NetworkMessageDetail) -> Option<R
 }
 
 /// The innermost field with the byte at a cell.
-pub(crate) fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
+pub(crate) fn field_at(
+    model: &Model,
+    wire: &NetworkMessagesView,
+    area: Rect,
+    x: u16,
+    y: u16,
+) -> Option<usize> {
     let detail = wire.detail.as_ref()?;
     let layout = WireDetailPanelLayout::new(detail, area);
     let row = y.checked_sub(layout.dump.y + 1).filter(|_| layout.dump.contains((x, y).into()))?;
     let column = usize::from(x.checked_sub(layout.dump.x + 5)?) / 3;
     let row = first_hex_row(model, detail, layout.dump.height) + usize::from(row);
     let byte = row * BYTES_PER_ROW + column.min(BYTES_PER_ROW - 1);
-    let has = |field: &NetworkMessageField| field.range.as_ref().is_some_and(|range| range.contains(&byte));
+    let has = |field: &NetworkMessageField| {
+        field.range.as_ref().is_some_and(|range| range.contains(&byte))
+    };
     detail.fields.iter().rposition(has)
 }
 
-pub(crate) fn draw_message_detail(pen: &mut Pen<'_>, model: &Model, wire: &NetworkMessagesView, area: Rect) {
+pub(crate) fn draw_message_detail(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    wire: &NetworkMessagesView,
+    area: Rect,
+) {
     let theme = pen.theme;
-    let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else { return };
+    let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else {
+        return;
+    };
     let kind = if message.is_response { "answer" } else { "request" };
     let ends = format!("{} → {}   {kind}", message.from, message.to);
     let text = format!("{ends} {}", message.correlation_id);
     let text = if width(&text) <= area.width { text } else { ends };
-    pen.draw_text(area.x, area.y, area.width, &truncate_middle(&text, area.width), theme.bold(ColorRole::Client));
+    pen.draw_text(
+        area.x,
+        area.y,
+        area.width,
+        &truncate_middle(&text, area.width),
+        theme.bold(ColorRole::Client),
+    );
     let (text, role) = delivery_status(message);
     pen.draw_text(area.x, area.y + 1, area.width, &text, theme.fg(role));
-    let WireDetailPanelLayout { list, dump: bytes, meaning } = WireDetailPanelLayout::new(detail, area);
+    let WireDetailPanelLayout { list, dump: bytes, meaning } =
+        WireDetailPanelLayout::new(detail, area);
     draw_fields(pen, model, detail, list);
     draw_hex_dump(pen, model, detail, bytes);
     let y = area.bottom().saturating_sub(u16::try_from(meaning.len()).unwrap_or(0));
@@ -103,14 +132,20 @@ fn delivery_status(message: &NetworkMessageRow) -> (String, ColorRole) {
         format!("{}.{} ms", us / 1_000, us / 100 % 10)
     };
     match (message.state, message.error) {
-        (NetworkMessageState::Dropped(_, reason), _) => (format!("never arrives: {reason}"), ColorRole::Dead),
+        (NetworkMessageState::Dropped(_, reason), _) => {
+            (format!("never arrives: {reason}"), ColorRole::Dead)
+        }
         (_, Some(error)) => (error.to_owned(), ColorRole::Dead),
-        (NetworkMessageState::Delivered(at_us), None) => (format!("arrived after {}", took(at_us)), ColorRole::Sync),
+        (NetworkMessageState::Delivered(at_us), None) => {
+            (format!("arrived after {}", took(at_us)), ColorRole::Sync)
+        }
         (NetworkMessageState::InFlight(Some(at_us)), None) => {
             (format!("in flight, arrives after {}", took(at_us)), ColorRole::Lag)
         }
         (NetworkMessageState::InFlight(None), None) => ("in flight".to_owned(), ColorRole::Lag),
-        (NetworkMessageState::Held, None) => ("held by the link until it is released".to_owned(), ColorRole::Lag),
+        (NetworkMessageState::Held, None) => {
+            ("held by the link until it is released".to_owned(), ColorRole::Lag)
+        }
     }
 }
 
@@ -133,7 +168,10 @@ fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, 
 
     List::new(columns, &detail.fields)
         .with_cursor(&model.wire.fields, model.wire.fields.index)
-        .interactive(&FIELDS, ListFocus::focused_or(model.wire.is_detail_focused, ListFocus::Unfocused))
+        .interactive(
+            &FIELDS,
+            ListFocus::focused_or(model.wire.is_detail_focused, ListFocus::Unfocused),
+        )
         .if_empty("It cannot be written as bytes.", ColorRole::Dim)
         .draw(pen, area.outer(Margin::new(1, 0)));
 }
@@ -150,14 +188,18 @@ fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail
     for (row, y) in (first..all).zip(area.y + 1..area.bottom()) {
         let from = row * BYTES_PER_ROW;
         let bytes = &detail.bytes[from..(from + BYTES_PER_ROW).min(detail.bytes.len())];
-        let mut x = pen.draw_text(area.x, y, 5, &format!("{from:04x} "), theme.fg(ColorRole::Faint));
+        let mut x =
+            pen.draw_text(area.x, y, 5, &format!("{from:04x} "), theme.fg(ColorRole::Faint));
         for (index, byte) in bytes.iter().enumerate() {
             let is_marked = marked.as_ref().is_some_and(|range| range.contains(&(from + index)));
-            let style = if is_marked { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Text) };
+            let style =
+                if is_marked { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Text) };
             x = pen.draw_text(x, y, 2, &format!("{byte:02x}"), style) + 1;
         }
-        let text: String =
-            bytes.iter().map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' }).collect();
+        let text: String = bytes
+            .iter()
+            .map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' })
+            .collect();
         let x = area.x + 6 + 3 * u16::try_from(BYTES_PER_ROW).unwrap_or(8);
         pen.draw_text(x, y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
     }

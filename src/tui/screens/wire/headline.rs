@@ -3,7 +3,9 @@
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
 use super::view::in_flight_messages;
-use crate::headline::sentence::{StatusHeadline, key_hint_span, new_headline, plain_span, strong_span};
+use crate::headline::sentence::{
+    StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
+};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_view::{ClusterView, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
 
@@ -25,7 +27,10 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
                     strong_span("Time is paused, nothing is in flight. "),
                     key_hint_span(". steps to the next message."),
                 ],
-                vec![strong_span(long), key_hint_span(". steps to the arrival of the next message, Space runs.")],
+                vec![
+                    strong_span(long),
+                    key_hint_span(". steps to the arrival of the next message, Space runs."),
+                ],
             ],
         ));
     };
@@ -50,7 +55,10 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
     Some(new_headline(
         "STEP",
         [
-            vec![strong_span(format!("{many} in flight. ")), key_hint_span(format!(". delivers {what}."))],
+            vec![
+                strong_span(format!("{many} in flight. ")),
+                key_hint_span(format!(". delivers {what}.")),
+            ],
             vec![
                 strong_span(format!("Time is paused with {many} in flight. ")),
                 key_hint_span(". delivers the next: "),
@@ -78,7 +86,10 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
         "MESSAGES",
         [
             vec![strong_span(format!("{many} in {span}, {losses}."))],
-            vec![strong_span(format!("{many} in the last {span}, {losses}. ")), key_hint_span("Space stops them.")],
+            vec![
+                strong_span(format!("{many} in the last {span}, {losses}. ")),
+                key_hint_span("Space stops them."),
+            ],
             vec![
                 strong_span(format!("{many} in the last {span}, {losses}. ")),
                 key_hint_span(format!("Space stops time, {stops}/ filters.")),
@@ -88,7 +99,11 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 fn format_dropped_count(wire: &NetworkMessagesView) -> String {
-    let lost = wire.messages.iter().filter(|message| matches!(message.state, NetworkMessageState::Dropped(..))).count();
+    let lost = wire
+        .messages
+        .iter()
+        .filter(|message| matches!(message.state, NetworkMessageState::Dropped(..)))
+        .count();
     let failed = wire.messages.iter().filter(|message| message.error.is_some()).count();
     match (lost, failed) {
         (0, 0) => "none lost, no error".to_owned(),

@@ -3,7 +3,8 @@
 use super::state::selected_message;
 use super::update;
 use crate::key_binding::{
-    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if, pause_hint_binding,
+    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
+    pause_hint_binding,
 };
 use crate::keymap::{CONSUME, NEW_TOPIC, PRODUCE};
 use crate::list::input::start_filter;
@@ -39,13 +40,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Step)
         .with_hint(6, "b", |model| label_if(shown_message(model).is_some(), "break on API"))
         .in_menu_if(|model| shown_message(model).is_some()),
-    key_binding("/", "filter: API, broker, client", |model| start_filter(model, &update::MESSAGES)).with_hint(
-        7,
-        "/",
-        |_| "filter",
-    ),
-    key_binding("z", "show heartbeats", update::toggle_heartbeats)
-        .with_hint(9, "z", |model| if model.wire.shows_routine { "hide routine" } else { "show all" }),
+    key_binding("/", "filter: API, broker, client", |model| start_filter(model, &update::MESSAGES))
+        .with_hint(7, "/", |_| "filter"),
+    key_binding("z", "show heartbeats", update::toggle_heartbeats).with_hint(9, "z", |model| {
+        if model.wire.shows_routine { "hide routine" } else { "show all" }
+    }),
     hint_only_binding("x", 11, |_| "actions").with_requirement(KeyBindingRequirement::Cluster),
     PRODUCE.in_menu_if(|_| false),
     CONSUME.in_menu_if(|_| false),

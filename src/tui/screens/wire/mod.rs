@@ -19,7 +19,9 @@ use kafkarium_view::NetworkMessagesRequest;
 /// The name, keys and handlers of the Wire screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Wire",
-    tab: key_binding("3", "messages between brokers", |model| super::show_screen(model, Screen::Wire)),
+    tab: key_binding("3", "messages between brokers", |model| {
+        super::show_screen(model, Screen::Wire)
+    }),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {

@@ -15,8 +15,8 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::mark;
 use kafkarium_view::CAPTURED_MESSAGES_MAX;
 use kafkarium_view::{
-    BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
-    QuorumRoleView, TimelineEvent, WallClockHistory, short_client_id,
+    BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState,
+    NetworkMessagesView, QuorumRoleView, TimelineEvent, WallClockHistory, short_client_id,
 };
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -55,7 +55,8 @@ impl SequenceLifelines {
         let most = usize::from(available / LANE_CELLS).clamp(2, LANES_MAX);
         // Clients that were silent for long have no lifeline.
         let newest = messages.last().map_or(0, |message| message.id);
-        let talk = messages.partition_point(|message| message.id + CAPTURED_MESSAGES_MAX as u64 <= newest);
+        let talk =
+            messages.partition_point(|message| message.id + CAPTURED_MESSAGES_MAX as u64 <= newest);
         let messages = &messages[talk..];
         let uses = |end: &CapturedMessageEndpoint| {
             messages.iter().filter(|message| message.from == *end || message.to == *end).count()
@@ -80,14 +81,19 @@ impl SequenceLifelines {
         brokers.sort();
         let ends: Vec<CapturedMessageEndpoint> = clients.into_iter().chain(brokers).collect();
         let step = available / u16::try_from(ends.len().max(1)).unwrap_or(1);
-        let wall_clock = view.host.world.is_none().then(|| (Arc::clone(&view.wall_clock), (view.at_ms, view.wall_ms)));
+        let wall_clock = view
+            .host
+            .world
+            .is_none()
+            .then(|| (Arc::clone(&view.wall_clock), (view.at_ms, view.wall_ms)));
         SequenceLifelines { ends, first_x: area.x + TIME_CELLS + step / 2, step, wall_clock }
     }
 
     /// `29.084`: seconds of the minute, since rows are close together.
     fn format_time(&self, us: u64) -> String {
         let at_ms = us / 1_000;
-        let wall_ms = self.wall_clock.as_ref().map(|(history, now)| history.to_wall_ms(*now, at_ms));
+        let wall_ms =
+            self.wall_clock.as_ref().map(|(history, now)| history.to_wall_ms(*now, at_ms));
         let shown_ms = wall_ms.map_or(at_ms, |wall_ms| u64::try_from(wall_ms).unwrap_or(0));
         format!("{:02}.{:03}", shown_ms / 1_000 % 60, shown_ms % 1_000)
     }
@@ -97,7 +103,8 @@ impl SequenceLifelines {
         let others = CapturedMessageEndpoint::Client(OTHERS.into());
         let is_client = matches!(end, CapturedMessageEndpoint::Client(_));
         let index = self.ends.iter().position(|lane| lane == end);
-        let index = index.or_else(|| self.ends.iter().position(|lane| is_client && *lane == others))?;
+        let index =
+            index.or_else(|| self.ends.iter().position(|lane| is_client && *lane == others))?;
         Some(self.first_x + self.step * u16::try_from(index).unwrap_or(0))
     }
 }
@@ -122,17 +129,24 @@ impl<'a> SequenceDiagramLayout<'a> {
     ) -> SequenceDiagramLayout<'a> {
         let lifelines = SequenceLifelines::new(view, &wire.messages, area);
         let rows = build_rows(view, wire, &lifelines);
-        let follows = model.wire.list.selected.is_none_or(|id| wire.messages.last().is_some_and(|last| last.id == id));
+        let follows = model
+            .wire
+            .list
+            .selected
+            .is_none_or(|id| wire.messages.last().is_some_and(|last| last.id == id));
         let upcoming = u16::try_from(wire.following.len()).unwrap_or(u16::MAX);
-        let upcoming_rows = if follows && upcoming > 0 { (area.height / 3).min(1 + upcoming) } else { 0 };
-        let list = Rect { y: area.y + 1, height: area.height.saturating_sub(1 + upcoming_rows), ..area };
+        let upcoming_rows =
+            if follows && upcoming > 0 { (area.height / 3).min(1 + upcoming) } else { 0 };
+        let list =
+            Rect { y: area.y + 1, height: area.height.saturating_sub(1 + upcoming_rows), ..area };
         let chosen = selected_message(model, wire).map(|message| message.id);
-        let index = rows
-            .iter()
-            .position(|row| matches!(row, SequenceDiagramRow::Message(message) if Some(message.id) == chosen));
+        let index = rows.iter().position(
+            |row| matches!(row, SequenceDiagramRow::Message(message) if Some(message.id) == chosen),
+        );
         let available = usize::from(list.height);
         let last = rows.len().saturating_sub(available);
-        let first = if follows { last } else { index.unwrap_or(0).saturating_sub(available / 2).min(last) };
+        let first =
+            if follows { last } else { index.unwrap_or(0).saturating_sub(available / 2).min(last) };
         SequenceDiagramLayout { lifelines, rows, first, list, upcoming_rows }
     }
 }
@@ -154,7 +168,13 @@ pub(super) fn message_at(
 }
 
 /// Draws the lifelines, the messages, and below the `now` rule those that follow.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
+pub(super) fn draw(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    wire: &NetworkMessagesView,
+    area: Rect,
+) {
     let layout = SequenceDiagramLayout::new(model, view, wire, area);
     let SequenceDiagramLayout { lifelines, rows, first, list, upcoming_rows } = &layout;
     draw_headers(pen, view, lifelines, area);
@@ -167,21 +187,42 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
         match row {
             SequenceDiagramRow::Message(message) => {
                 if Some(message.id) == chosen {
-                    pen.draw_selection(cells, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
+                    pen.draw_selection(
+                        cells,
+                        area.x.saturating_sub(1),
+                        y,
+                        ThemeBackgroundRole::Selection,
+                    );
                 }
                 draw_arrow(pen, wire, lifelines, message, cells, None);
             }
-            SequenceDiagramRow::Gap(silence_us, hidden) => draw_time_gap(pen, *silence_us, *hidden, cells),
+            SequenceDiagramRow::Gap(silence_us, hidden) => {
+                draw_time_gap(pen, *silence_us, *hidden, cells)
+            }
             SequenceDiagramRow::Event(event) => draw_event(pen, lifelines, event, cells),
         }
     }
     if *upcoming_rows > 0 {
-        let used = u16::try_from(rows.len().saturating_sub(*first)).unwrap_or(list.height).min(list.height);
-        draw_upcoming_messages(pen, view, wire, lifelines, Rect { y: list.y + used, height: *upcoming_rows, ..area });
+        let used = u16::try_from(rows.len().saturating_sub(*first))
+            .unwrap_or(list.height)
+            .min(list.height);
+        draw_upcoming_messages(
+            pen,
+            view,
+            wire,
+            lifelines,
+            Rect { y: list.y + used, height: *upcoming_rows, ..area },
+        );
     }
     if wire.messages.is_empty() {
         let text = "No message matches. z shows all, and / changes the filter.";
-        pen.draw_text(area.x + 2, area.y + area.height / 2, area.width, text, pen.theme.fg(ColorRole::Dim));
+        pen.draw_text(
+            area.x + 2,
+            area.y + area.height / 2,
+            area.width,
+            text,
+            pen.theme.fg(ColorRole::Dim),
+        );
     }
 }
 
@@ -202,7 +243,9 @@ fn build_rows<'a>(
             rows.push(SequenceDiagramRow::Event(event));
         }
         hidden += message.hidden_before;
-        if lifelines.column_of(&message.from).is_none() || lifelines.column_of(&message.to).is_none() {
+        if lifelines.column_of(&message.from).is_none()
+            || lifelines.column_of(&message.to).is_none()
+        {
             hidden += 1;
             continue;
         }
@@ -222,12 +265,16 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
     for end in &lifelines.ends {
         let Some(x) = lifelines.column_of(end) else { continue };
         let (text, role) = match end {
-            CapturedMessageEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
+            CapturedMessageEndpoint::Client(name) => {
+                (format!("▸ {}", short_client_id(name)), ColorRole::Client)
+            }
             CapturedMessageEndpoint::Broker(id) => {
                 let is_dead = is_broker_dead(view, *id);
                 let card = view.nodes().find(|card| card.id == *id);
-                let is_controller = card.is_some_and(|card| card.quorum == QuorumRoleView::Controller);
-                let star = if is_controller { format!(" {}", glyphs::CONTROLLER) } else { String::new() };
+                let is_controller =
+                    card.is_some_and(|card| card.quorum == QuorumRoleView::Controller);
+                let star =
+                    if is_controller { format!(" {}", glyphs::CONTROLLER) } else { String::new() };
                 let glyph = if is_dead { glyphs::DEAD } else { glyphs::ALIVE };
                 let role = match (is_dead, is_controller) {
                     (true, _) => ColorRole::Dead,
@@ -250,17 +297,29 @@ fn is_broker_dead(view: &ClusterView, id: BrokerId) -> bool {
 fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, y: u16) {
     for end in &lifelines.ends {
         let Some(x) = lifelines.column_of(end) else { continue };
-        let is_dead = matches!(end, CapturedMessageEndpoint::Broker(id) if is_broker_dead(view, *id));
-        let (glyph, role) = if is_dead { ("┊", ColorRole::DeadLow) } else { ("│", ColorRole::Line) };
+        let is_dead =
+            matches!(end, CapturedMessageEndpoint::Broker(id) if is_broker_dead(view, *id));
+        let (glyph, role) =
+            if is_dead { ("┊", ColorRole::DeadLow) } else { ("│", ColorRole::Line) };
         pen.draw_text(x, y, 1, glyph, pen.theme.fg(role));
     }
 }
 
 pub(super) fn message_color(message: &NetworkMessageRow) -> ColorRole {
     match (&message.from, &message.to) {
-        _ if message.error.is_some() || matches!(message.state, NetworkMessageState::Dropped(..)) => ColorRole::Dead,
-        (CapturedMessageEndpoint::Client(_), _) | (_, CapturedMessageEndpoint::Client(_)) => ColorRole::Client,
-        _ if matches!(message.api, "Vote" | "BeginQuorumEpoch" | "EndQuorumEpoch" | "AlterPartition") => {
+        _ if message.error.is_some()
+            || matches!(message.state, NetworkMessageState::Dropped(..)) =>
+        {
+            ColorRole::Dead
+        }
+        (CapturedMessageEndpoint::Client(_), _) | (_, CapturedMessageEndpoint::Client(_)) => {
+            ColorRole::Client
+        }
+        _ if matches!(
+            message.api,
+            "Vote" | "BeginQuorumEpoch" | "EndQuorumEpoch" | "AlterPartition"
+        ) =>
+        {
             ColorRole::Lead
         }
         _ => ColorRole::Sync,
@@ -276,7 +335,11 @@ fn draw_arrow(
     row: Rect,
     faint: Option<&str>,
 ) {
-    let (Some(from), Some(to)) = (lifelines.column_of(&message.from), lifelines.column_of(&message.to)) else { return };
+    let (Some(from), Some(to)) =
+        (lifelines.column_of(&message.from), lifelines.column_of(&message.to))
+    else {
+        return;
+    };
     let theme = pen.theme;
     let role = if faint.is_some() { ColorRole::Faint } else { message_color(message) };
     let when = faint.map_or_else(|| lifelines.format_time(message.sent_us), str::to_owned);
@@ -291,7 +354,8 @@ fn draw_arrow(
     let (head_x, head) = if is_right { (right - 1, "►") } else { (left, "◄") };
     let label = message_label(message, cells.saturating_sub(5));
     let label_x = if is_right { left + 1 } else { right.saturating_sub(1 + width(&label)) };
-    let text_role = if matches!(role, ColorRole::Dead | ColorRole::Faint) { role } else { ColorRole::Text };
+    let text_role =
+        if matches!(role, ColorRole::Dead | ColorRole::Faint) { role } else { ColorRole::Text };
     if faint.is_none() && message.state.is_in_flight() {
         return draw_in_flight_message(pen, wire, message, (left, right, is_right), row);
     }
@@ -299,11 +363,23 @@ fn draw_arrow(
     match message.state {
         NetworkMessageState::Dropped(_, reason) if faint.is_none() => {
             let x = if is_right { right.saturating_sub(2) } else { left + 1 };
-            pen.draw_repeated_glyph(if is_right { x } else { left }, row.y, 2, " ", theme.fg(ColorRole::Line));
+            pen.draw_repeated_glyph(
+                if is_right { x } else { left },
+                row.y,
+                2,
+                " ",
+                theme.fg(ColorRole::Line),
+            );
             pen.draw_text(x, row.y, 1, glyphs::DEAD, theme.bold(ColorRole::Dead));
             let available = row.right().saturating_sub(right + 1);
             if width(reason) < available {
-                pen.draw_text_right(right + 1, row.right(), row.y, reason, theme.fg(ColorRole::Dead));
+                pen.draw_text_right(
+                    right + 1,
+                    row.right(),
+                    row.y,
+                    reason,
+                    theme.fg(ColorRole::Dead),
+                );
             }
         }
         _ => _ = pen.draw_text(head_x, row.y, 1, head, theme.fg(role)),
@@ -318,9 +394,13 @@ fn message_label(message: &NetworkMessageRow, cells: u16) -> String {
     // A number needs its unit.
     let brief = no_offset.replace("records", "rec").replace("record", "rec");
     let starts_with_number = no_offset.starts_with(|first: char| first.is_ascii_digit());
-    let no_topic = if starts_with_number { &brief } else { no_offset.split(' ').next().unwrap_or(no_offset) };
+    let no_topic =
+        if starts_with_number { &brief } else { no_offset.split(' ').next().unwrap_or(no_offset) };
     let short = [full, no_offset, no_topic].into_iter().find(|text| width(text) <= cells);
-    format!(" {} ", short.map_or_else(|| truncate_middle(no_topic, cells.max(1)).into_owned(), str::to_owned))
+    format!(
+        " {} ",
+        short.map_or_else(|| truncate_middle(no_topic, cells.max(1)).into_owned(), str::to_owned)
+    )
 }
 
 /// A message in flight: its label moves, and dots show the rest of its way.
@@ -366,12 +446,19 @@ fn draw_time_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
 
 /// An event of a broker, on its lifeline.
 fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &TimelineEvent, row: Rect) {
-    let Some(x) = event.broker.and_then(|broker| lifelines.column_of(&CapturedMessageEndpoint::Broker(broker))) else {
+    let Some(x) = event
+        .broker
+        .and_then(|broker| lifelines.column_of(&CapturedMessageEndpoint::Broker(broker)))
+    else {
         return;
     };
     let mark = mark::event_indicator(event.kind);
-    let available = (row.right().saturating_sub(x)).saturating_mul(2).min(row.width.saturating_sub(TIME_CELLS)).max(8);
-    let text = format!(" {} {} ", mark.glyph, truncate_middle(&event.text, available.saturating_sub(4)));
+    let available = (row.right().saturating_sub(x))
+        .saturating_mul(2)
+        .min(row.width.saturating_sub(TIME_CELLS))
+        .max(8);
+    let text =
+        format!(" {} {} ", mark.glyph, truncate_middle(&event.text, available.saturating_sub(4)));
     pen.draw_text(
         row.x,
         row.y,

@@ -18,7 +18,10 @@ pub struct WireScreen {
 }
 
 /// The shown message: the selected one, else the host's choice, else the newest.
-pub(super) fn selected_message<'a>(model: &Model, wire: &'a NetworkMessagesView) -> Option<&'a NetworkMessageRow> {
+pub(super) fn selected_message<'a>(
+    model: &Model,
+    wire: &'a NetworkMessagesView,
+) -> Option<&'a NetworkMessageRow> {
     let find = |id: u64| wire.messages.iter().find(|message| message.id == id);
     let detailed = || wire.detail.as_ref().and_then(|detail| find(detail.id));
     model.wire.list.selected.and_then(find).or_else(detailed).or(wire.messages.last())

@@ -54,8 +54,11 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 fn move_selection(model: &mut Model, wire: &NetworkMessagesView, to: SelectionMove) {
     let Some(last) = wire.messages.len().checked_sub(1) else { return };
     let selected = selected_message(model, wire).map(|message| message.id);
-    let now = selected.and_then(|id| wire.messages.iter().position(|message| message.id == id)).unwrap_or(last);
-    let next = to.target_index(now, wire.messages.len(), model.layout().map_or(10, visible_row_count));
+    let now = selected
+        .and_then(|id| wire.messages.iter().position(|message| message.id == id))
+        .unwrap_or(last);
+    let next =
+        to.target_index(now, wire.messages.len(), model.layout().map_or(10, visible_row_count));
     // After the newest message, and with `G`, the screen follows new ones.
     let follows = to == SelectionMove::Last || (next == last && now == last);
     select_message(model, (!follows).then(|| wire.messages[next].id));
@@ -125,7 +128,11 @@ fn run_on_selected_message(
 }
 
 /// A click selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(
+    model: &mut Model,
+    frame: ScreenLayout,
+    click: MouseClick,
+) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     match hit_test(model, &view, frame, click.at) {
         WireScreenClickTarget::Message(id) => {
@@ -161,7 +168,8 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 
 /// The commands on similar messages, and on their link.
 pub(super) fn actions(model: &Model) -> Option<Actions> {
-    let message = selected_message(model, model.view.wire.as_ref().filter(|_| model.view.host.can.faults)?)?;
+    let message =
+        selected_message(model, model.view.wire.as_ref().filter(|_| model.view.host.can.faults)?)?;
     let link = format!("{} to {}", endpoint_name(&message.from), endpoint_name(&message.to));
     let mut items = vec![
         MenuItem::command(
@@ -171,7 +179,12 @@ pub(super) fn actions(model: &Model) -> Option<Actions> {
             format_drop_command(message),
         ),
         MenuItem::command('o', "hold the link", "kept until released", format!("link hold {link}")),
-        MenuItem::command('r', "release the link", "delivers what is held", format!("link release {link}")),
+        MenuItem::command(
+            'r',
+            "release the link",
+            "delivers what is held",
+            format!("link release {link}"),
+        ),
         MenuItem::command(
             't',
             "delay the link",
@@ -179,8 +192,18 @@ pub(super) fn actions(model: &Model) -> Option<Actions> {
             format!("link delay {link} 120ms --jitter 40ms"),
         ),
     ];
-    items.push(MenuItem::command('c', "cut the link", "the way back works", format!("link cut {link}")));
-    items.push(MenuItem::command('e', "heal the link", "removes all of its faults", format!("link heal {link}")));
+    items.push(MenuItem::command(
+        'c',
+        "cut the link",
+        "the way back works",
+        format!("link cut {link}"),
+    ));
+    items.push(MenuItem::command(
+        'e',
+        "heal the link",
+        "removes all of its faults",
+        format!("link heal {link}"),
+    ));
     Some(Actions { title: format!("{} to {}", message.api, endpoint_name(&message.to)), items })
 }
 

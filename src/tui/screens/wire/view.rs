@@ -18,7 +18,9 @@ use crate::numbers::{format_count, format_duration};
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, inside};
-use kafkarium_view::{ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
+use kafkarium_view::{
+    ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView, ViewTimeMode,
+};
 use ratatui::layout::Rect;
 
 /// The rows of the panel for messages in flight, with its title.
@@ -34,24 +36,42 @@ struct WireScreenLayout {
 }
 
 impl WireScreenLayout {
-    fn new(model: &Model, view: &ClusterView, wire: &NetworkMessagesView, frame: ScreenLayout) -> WireScreenLayout {
+    fn new(
+        model: &Model,
+        view: &ClusterView,
+        wire: &NetworkMessagesView,
+        frame: ScreenLayout,
+    ) -> WireScreenLayout {
         let body = frame.body;
-        let narrow = |area: Rect| (area, Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area });
+        let narrow = |area: Rect| {
+            (area, Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area })
+        };
         let titled = |area: Rect| (area, inside(area));
-        let has_flight = !matches!(view.clock, ViewTimeMode::Live { .. }) || !wire.breaks.is_empty();
+        let has_flight =
+            !matches!(view.clock, ViewTimeMode::Live { .. }) || !wire.breaks.is_empty();
         if frame.width < WidthBreakpoint::Medium || frame.height < HeightBreakpoint::Middle {
             let rows = u16::from(has_flight && !model.wire.is_detail_focused);
             let (list, flight) = split_bottom_rows(body, rows);
             return match model.wire.is_detail_focused {
-                true => WireScreenLayout { diagram: None, in_flight: None, detail: Some(titled(body)) },
-                false => WireScreenLayout { diagram: Some(narrow(list)), in_flight: flight.map(narrow), detail: None },
+                true => {
+                    WireScreenLayout { diagram: None, in_flight: None, detail: Some(titled(body)) }
+                }
+                false => WireScreenLayout {
+                    diagram: Some(narrow(list)),
+                    in_flight: flight.map(narrow),
+                    detail: None,
+                },
             };
         }
         let right = (body.width / 3).clamp(36, 56);
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
         let (list, flight) = split_bottom_rows(left, if has_flight { IN_FLIGHT_ROWS } else { 0 });
-        WireScreenLayout { diagram: Some(titled(list)), in_flight: flight.map(titled), detail: Some(titled(side)) }
+        WireScreenLayout {
+            diagram: Some(titled(list)),
+            in_flight: flight.map(titled),
+            detail: Some(titled(side)),
+        }
     }
 }
 
@@ -64,7 +84,11 @@ fn split_bottom_rows(area: Rect, rows: u16) -> (Rect, Option<Rect>) {
 
 /// The number of rows for messages.
 pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
-    usize::from(frame.body.height.saturating_sub(if frame.height > HeightBreakpoint::Short { 4 } else { 2 }))
+    usize::from(frame.body.height.saturating_sub(if frame.height > HeightBreakpoint::Short {
+        4
+    } else {
+        2
+    }))
 }
 
 /// The target of a click.
@@ -89,7 +113,8 @@ pub(super) fn hit_test(
 ) -> WireScreenClickTarget {
     let Some(wire) = &view.wire else { return WireScreenClickTarget::Nothing };
     let panes = WireScreenLayout::new(model, view, wire, frame);
-    let is_in = |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains((x, y).into()));
+    let is_in =
+        |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains((x, y).into()));
     if let Some((_, inside)) = is_in(panes.diagram) {
         return sequence_diagram::message_at(model, view, wire, inside, y)
             .map_or(WireScreenClickTarget::Nothing, WireScreenClickTarget::Message);
@@ -98,7 +123,9 @@ pub(super) fn hit_test(
         let first = inside.y;
         let index = y.checked_sub(first).map(usize::from);
         let message = index.and_then(|index| in_flight_messages(wire).into_iter().nth(index));
-        return message.map_or(WireScreenClickTarget::Nothing, |message| WireScreenClickTarget::Message(message.id));
+        return message.map_or(WireScreenClickTarget::Nothing, |message| {
+            WireScreenClickTarget::Message(message.id)
+        });
     }
     match is_in(panes.detail) {
         Some((_, inside)) => detail::field_at(model, wire, inside, x, y)
@@ -112,14 +139,23 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let body = frame.body;
     let Some(wire) = &view.wire else {
         let text = "The capture of messages is starting.";
-        pen.draw_text(body.x + 2, body.y + body.height / 2, body.width, text, pen.theme.fg(ColorRole::Dim));
+        pen.draw_text(
+            body.x + 2,
+            body.y + body.height / 2,
+            body.width,
+            text,
+            pen.theme.fg(ColorRole::Dim),
+        );
         return;
     };
     let panes = WireScreenLayout::new(model, view, wire, frame);
     let on_detail = model.wire.is_detail_focused;
     if let Some((outside, inside)) = panes.diagram {
         if outside.height > inside.height {
-            Panel::new("Messages").with_note(format_filter_status(model, wire)).focused(!on_detail).draw(pen, outside);
+            Panel::new("Messages")
+                .with_note(format_filter_status(model, wire))
+                .focused(!on_detail)
+                .draw(pen, outside);
         }
         sequence_diagram::draw(pen, model, view, wire, inside);
     }
@@ -168,7 +204,13 @@ fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect
         let Some(message) = messages.get(index) else {
             if index == 0 {
                 let text = "No message shown is in flight.";
-                pen.draw_text(area.x, y, end.saturating_sub(area.x), text, theme.fg(ColorRole::Faint));
+                pen.draw_text(
+                    area.x,
+                    y,
+                    end.saturating_sub(area.x),
+                    text,
+                    theme.fg(ColorRole::Faint),
+                );
             }
             continue;
         };
@@ -180,10 +222,19 @@ fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect
         let is_last = y + 1 == area.bottom() && more > 0;
         let pieces = [
             styled(chip, style),
-            styled(format!(" {}", message.summary), theme.bold(sequence_diagram::message_color(message))),
+            styled(
+                format!(" {}", message.summary),
+                theme.bold(sequence_diagram::message_color(message)),
+            ),
             styled(format!("  {} → {}", message.from, message.to), theme.fg(ColorRole::Text)),
-            styled(format!("   {}", format_transit_progress(wire, message)), theme.fg(ColorRole::Dim)),
-            styled(if is_last { format!("   and {more} more") } else { String::new() }, theme.fg(ColorRole::Faint)),
+            styled(
+                format!("   {}", format_transit_progress(wire, message)),
+                theme.fg(ColorRole::Dim),
+            ),
+            styled(
+                if is_last { format!("   and {more} more") } else { String::new() },
+                theme.fg(ColorRole::Faint),
+            ),
         ];
         pen.draw_styled(area.x, y, end.saturating_sub(area.x + 1), &pieces);
     }
@@ -191,7 +242,9 @@ fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect
 
 /// `62 % of 5 ms`.
 fn format_transit_progress(wire: &NetworkMessagesView, message: &NetworkMessageRow) -> String {
-    let NetworkMessageState::InFlight(Some(at_us)) = message.state else { return "held by its link".to_owned() };
+    let NetworkMessageState::InFlight(Some(at_us)) = message.state else {
+        return "held by its link".to_owned();
+    };
     let transit_us = at_us.saturating_sub(message.sent_us).max(1);
     let elapsed_us = wire.at_us.saturating_sub(message.sent_us).min(transit_us);
     let long = if transit_us < 10_000 {
@@ -204,8 +257,13 @@ fn format_transit_progress(wire: &NetworkMessagesView, message: &NetworkMessageR
 
 fn format_filter_status(model: &Model, wire: &NetworkMessagesView) -> String {
     let shown = wire.messages.len();
-    let lost = if wire.lost > 0 { format!("   {} not recorded", format_count(wire.lost)) } else { String::new() };
-    let routine = if model.wire.shows_routine { "" } else { "   heartbeats and empty fetches hidden" };
+    let lost = if wire.lost > 0 {
+        format!("   {} not recorded", format_count(wire.lost))
+    } else {
+        String::new()
+    };
+    let routine =
+        if model.wire.shows_routine { "" } else { "   heartbeats and empty fetches hidden" };
     match &model.wire.list.filter[..] {
         "" => format!("{shown} of {}{lost}{routine}", wire.recorded),
         filter => format!("/{filter}   {shown} of {}{lost}", wire.recorded),

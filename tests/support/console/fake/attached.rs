@@ -1,8 +1,8 @@
 //! The scripted cluster as a remote one.
 
 use kafkarium_view::{
-    AttachedClusterStatus, BrokerState, ClusterHostView, ClusterView, DeleteCommandPreview, HostCapabilities,
-    UnavailableClusterData,
+    AttachedClusterStatus, BrokerState, ClusterHostView, ClusterView, DeleteCommandPreview,
+    HostCapabilities, UnavailableClusterData,
 };
 
 /// The same picture without data that clients cannot get.
@@ -24,7 +24,8 @@ pub(crate) fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatu
     view.ledger = None;
     view.faults = Vec::new();
     for event in &mut view.timeline.events {
-        event.text = event.text.replace("kill −9 broker 2", "broker 2 does not answer: connection refused");
+        event.text =
+            event.text.replace("kill −9 broker 2", "broker 2 does not answer: connection refused");
         event.since_ms = Some(event.at_ms.saturating_sub(1_000));
     }
     if let Some(death) = &mut view.health.last_outage {
@@ -51,7 +52,9 @@ pub(crate) fn preview(line: &str) -> Option<DeleteCommandPreview> {
         ],
         request: format!("DeleteTopics {name}"),
         to: "any broker, which passes it on to the controller, 1".to_owned(),
-        same_as: format!("kafka-topics.sh --bootstrap-server kafka-1.prod-eu:9092 --delete --topic {name}"),
+        same_as: format!(
+            "kafka-topics.sh --bootstrap-server kafka-1.prod-eu:9092 --delete --topic {name}"
+        ),
     })
 }
 

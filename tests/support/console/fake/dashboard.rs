@@ -6,8 +6,10 @@ use kafkarium_view::*;
 
 /// The row of a topic above its partitions.
 pub(crate) fn topic_row(partitions: &[PartitionRow], is_expanded: bool) -> PartitionRow {
-    let worst = partitions.iter().min_by_key(|row| (row.isr.len(), row.severity)).expect("a partition");
-    let mut summary = TopicRowSummary { is_expanded, in_sync: worst.in_sync(), ..Default::default() };
+    let worst =
+        partitions.iter().min_by_key(|row| (row.isr.len(), row.severity)).expect("a partition");
+    let mut summary =
+        TopicRowSummary { is_expanded, in_sync: worst.in_sync(), ..Default::default() };
     for replica in partitions.iter().flat_map(|row| &row.replicas) {
         let counts = summary.brokers.entry(replica.broker).or_default();
         counts.replicas += 1;
@@ -26,17 +28,24 @@ pub(crate) fn topic_row(partitions: &[PartitionRow], is_expanded: bool) -> Parti
 }
 
 /// All rows of partitions that are grouped under their topics.
-pub(crate) fn group_by_topic(mut partitions: Vec<PartitionRow>, request: &ViewRequest) -> Vec<PartitionRow> {
+pub(crate) fn group_by_topic(
+    mut partitions: Vec<PartitionRow>,
+    request: &ViewRequest,
+) -> Vec<PartitionRow> {
     partitions.sort_by_key(|row| (row.name.is_internal(), row.name.clone()));
-    let topics: Vec<_> =
-        partitions.chunk_by(|one, next| one.name.topic == next.name.topic || one.name.is_internal()).collect();
+    let topics: Vec<_> = partitions
+        .chunk_by(|one, next| one.name.topic == next.name.topic || one.name.is_internal())
+        .collect();
     let of_users = topics.iter().filter(|rows| !rows[0].name.is_internal());
-    let sizes: Vec<_> = of_users.map(|rows| (topic_row(rows, false).severity, rows.len())).collect();
+    let sizes: Vec<_> =
+        of_users.map(|rows| (topic_row(rows, false).severity, rows.len())).collect();
     let fitting = topics_to_expand(&sizes, request.table_rows.saturating_sub(topics.len()));
     let rows = topics.into_iter().enumerate().flat_map(|(index, rows)| {
         let is_opened = request.opened.iter().any(|opened| opened.contains(&rows[0].name.topic));
         let is_expanded = is_opened || fitting.contains(&index) || !request.filter.is_empty();
-        [topic_row(rows, is_expanded)].into_iter().chain(rows.iter().filter(move |_| is_expanded).cloned())
+        [topic_row(rows, is_expanded)]
+            .into_iter()
+            .chain(rows.iter().filter(move |_| is_expanded).cloned())
     });
     rows.collect()
 }
@@ -59,9 +68,14 @@ pub(crate) fn group_summaries(groups: GroupsScreenData) -> GroupSummaries {
 
 pub(crate) fn client_errors(scenario: Scenario) -> Vec<ClientError> {
     let kind = ClientErrorKind::Response(ErrorCode::NotLeaderOrFollower.code());
-    let key = ClientErrorKey { client: "shop".into(), kind, resource: ClientErrorResource::Topic("orders".into()) };
+    let key = ClientErrorKey {
+        client: "shop".into(),
+        kind,
+        resource: ClientErrorResource::Topic("orders".into()),
+    };
     let first_ms = NOW_MS - 2_200;
     let last_ms = NOW_MS - 2_000;
-    let error = ClientError { key, partition: Some(0), count: 3, first_ms, last_ms, has_recovered: true };
+    let error =
+        ClientError { key, partition: Some(0), count: 3, first_ms, last_ms, has_recovered: true };
     if scenario == Scenario::Failover { vec![error] } else { Vec::new() }
 }

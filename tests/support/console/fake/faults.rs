@@ -2,7 +2,9 @@
 
 use super::NOW_MS;
 use kafkarium_base::time::Instant;
-use kafkarium_faults::{BrokerExit, CLIENTS, Fault, FaultId, FaultSet, LinkFaultTable, LinkFaults, fault_edits};
+use kafkarium_faults::{
+    BrokerExit, CLIENTS, Fault, FaultId, FaultSet, LinkFaultTable, LinkFaults, fault_edits,
+};
 use kafkarium_view::{ActiveFault, BrokerId, LinkTraffic, NetworkLinkView};
 use std::time::Duration;
 
@@ -18,7 +20,10 @@ pub(crate) fn link_faults() -> Vec<ActiveFault> {
 /// The fault of broker 2 after its kill, with an id that no fault of a link has.
 pub(crate) fn killed_broker() -> ActiveFault {
     let mut faults = FaultSet::default();
-    faults.set_observed(vec![Fault::Down(BrokerId(2), BrokerExit::Killed)], Instant::from_millis(NOW_MS - 2_400));
+    faults.set_observed(
+        vec![Fault::Down(BrokerId(2), BrokerExit::Killed)],
+        Instant::from_millis(NOW_MS - 2_400),
+    );
     let row = faults.list(&LinkFaultTable::default(), Instant::from_millis(NOW_MS)).remove(0);
     ActiveFault { ids: vec![FaultId(0)], ..row }
 }
@@ -37,9 +42,11 @@ fn active_faults(commands: &[(&str, u64)]) -> Vec<ActiveFault> {
 pub(crate) fn link_view(ends: (BrokerId, BrokerId)) -> NetworkLinkView {
     let faults = match (ends.0.0, ends.1.0) {
         (1, 5) => LinkFaults { is_cut: true, ..LinkFaults::default() },
-        (3, 4) | (4, 3) => {
-            LinkFaults { delay: Duration::from_millis(120), jitter: Duration::from_millis(40), ..LinkFaults::default() }
-        }
+        (3, 4) | (4, 3) => LinkFaults {
+            delay: Duration::from_millis(120),
+            jitter: Duration::from_millis(40),
+            ..LinkFaults::default()
+        },
         (-1, 3) => LinkFaults { loss_per_million: 50_000, ..LinkFaults::default() },
         _ => LinkFaults::default(),
     };
@@ -50,7 +57,11 @@ pub(crate) fn link_view(ends: (BrokerId, BrokerId)) -> NetworkLinkView {
         held: 0,
         since_ms: faults.is_cut.then_some(NOW_MS - 8_400),
         lost: if faults.is_cut { 1_204 } else { 0 },
-        traffic: (ends.0.0 != 2).then_some(LinkTraffic { messages: Some(31), bytes: 48_200, over_ms: 1_000 }),
+        traffic: (ends.0.0 != 2).then_some(LinkTraffic {
+            messages: Some(31),
+            bytes: 48_200,
+            over_ms: 1_000,
+        }),
         carries_records: is_between_brokers,
         carries_fetches: is_between_brokers,
         from_controller: ends.0.0 == 1,

@@ -9,7 +9,13 @@ use std::sync::Arc;
 /// The number of groups in large scenes.
 const LARGE_GROUP_COUNT: usize = 500;
 
-fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<usize>) -> GroupPartitionView {
+fn partition(
+    topic: &str,
+    number: i32,
+    committed: i64,
+    end: i64,
+    owner: Option<usize>,
+) -> GroupPartitionView {
     let lag = u64::try_from(end - committed).unwrap_or(0);
     GroupPartitionView {
         stalled_ms: 0,
@@ -18,13 +24,21 @@ fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<u
         end: Measured::Current(end.unsigned_abs()),
         owner,
         follower: None,
-        age_ms: if lag * 5 < 60_000 { Measured::Current(lag * 5) } else { Measured::AtLeast(60_000) },
-        lag_history: (0..20).map(|n| lag * (3 + n * n % 5) / 8 + if n > 17 { lag } else { 0 }).collect(),
+        age_ms: if lag * 5 < 60_000 {
+            Measured::Current(lag * 5)
+        } else {
+            Measured::AtLeast(60_000)
+        },
+        lag_history: (0..20)
+            .map(|n| lag * (3 + n * n % 5) / 8 + if n > 17 { lag } else { 0 })
+            .collect(),
     }
 }
 
 fn member(number: u32, owns: &[i32], awaits: &[i32], last_request_ms: Option<u64>) -> GroupMember {
-    let names = |numbers: &[i32]| numbers.iter().map(|number| PartitionName::new("orders", *number)).collect();
+    let names = |numbers: &[i32]| {
+        numbers.iter().map(|number| PartitionName::new("orders", *number)).collect()
+    };
     GroupMember {
         tasks: Vec::new(),
         id: Arc::from(format!("billing-{number}-0f3a{number}b7c")),
@@ -45,7 +59,8 @@ fn member(number: u32, owns: &[i32], awaits: &[i32], last_request_ms: Option<u64
 }
 
 fn classic_group(now_ms: u64) -> GroupDetail {
-    let ends = [(12_310, 12_873), (11_982, 12_690), (11_540, 12_733), (10_810, 12_602), (11_402, 12_655)];
+    let ends =
+        [(12_310, 12_873), (11_982, 12_690), (11_540, 12_733), (10_810, 12_602), (11_402, 12_655)];
     GroupDetail {
         name: Arc::from("billing"),
         state: GroupState::Preparing,
@@ -69,7 +84,13 @@ fn classic_group(now_ms: u64) -> GroupDetail {
         partitions: (0..)
             .zip(ends)
             .map(|(number, (committed, end))| {
-                partition("orders", number, committed, end, usize::try_from(number / 2).ok().filter(|owner| *owner < 2))
+                partition(
+                    "orders",
+                    number,
+                    committed,
+                    end,
+                    usize::try_from(number / 2).ok().filter(|owner| *owner < 2),
+                )
             })
             .collect(),
         shared: Vec::new(),
@@ -216,7 +237,11 @@ fn rack_aware_group(now_ms: u64) -> GroupDetail {
 }
 
 /// The groups that a host would return.
-pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> GroupsScreenData {
+pub(crate) fn view(
+    request: &GroupsViewParameters,
+    now_ms: u64,
+    scene: Scenario,
+) -> GroupsScreenData {
     let mut rows = Vec::new();
     if !matches!(scene, Scenario::Empty | Scenario::Starting) {
         let row = |name: &str, state, members, lag: Option<u64>| GroupRow {
@@ -225,7 +250,9 @@ pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario)
             members: Measured::Current(members),
             lag: lag.into(),
             is_stuck: false,
-            lag_history: (0..request.spark_samples as u64).map(|n| n * n % 7 * lag.unwrap_or(0) / 7).collect(),
+            lag_history: (0..request.spark_samples as u64)
+                .map(|n| n * n % 7 * lag.unwrap_or(0) / 7)
+                .collect(),
         };
         rows.push(row("billing", GroupState::Preparing, 3, Some(6_214)));
         rows.push(row("email", GroupState::Stable, 2, Some(12)));
@@ -238,7 +265,9 @@ pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario)
             rows.push(row("totals", GroupState::Stable, 3, Some(6_214)));
         }
         let more = if scene == Scenario::Large { LARGE_GROUP_COUNT } else { 0 };
-        rows.extend((0..more).map(|n| row(&format!("team-{n:03}"), GroupState::Stable, 2, Some(n as u64))));
+        rows.extend(
+            (0..more).map(|n| row(&format!("team-{n:03}"), GroupState::Stable, 2, Some(n as u64))),
+        );
     }
     let known = rows.len();
     rows.retain(|row| row.name.contains(&request.filter));
@@ -246,15 +275,27 @@ pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario)
         rows.sort_by_key(|row| std::cmp::Reverse(row.lag.value()));
     }
     let total = rows.len();
-    let selected_index = rows.iter().position(|row| request.selected.as_ref() == Some(&row.name)).unwrap_or(0);
+    let selected_index =
+        rows.iter().position(|row| request.selected.as_ref() == Some(&row.name)).unwrap_or(0);
     let detail = rows.get(selected_index).map(|row| {
         let detail = GroupDetail { name: Arc::clone(&row.name), ..classic_group(now_ms) };
         Box::new(match row.state {
-            _ if &*row.name == "near" => GroupDetail { name: Arc::clone(&row.name), ..rack_aware_group(now_ms) },
-            _ if &*row.name == "queue" => GroupDetail { name: Arc::clone(&row.name), ..share_group(now_ms) },
-            _ if &*row.name == "totals" => GroupDetail { name: Arc::clone(&row.name), ..streams_group(now_ms) },
+            _ if &*row.name == "near" => {
+                GroupDetail { name: Arc::clone(&row.name), ..rack_aware_group(now_ms) }
+            }
+            _ if &*row.name == "queue" => {
+                GroupDetail { name: Arc::clone(&row.name), ..share_group(now_ms) }
+            }
+            _ if &*row.name == "totals" => {
+                GroupDetail { name: Arc::clone(&row.name), ..streams_group(now_ms) }
+            }
             GroupState::Preparing => detail,
-            GroupState::Empty => GroupDetail { state: row.state, members: Vec::new(), stable_until_ms: None, ..detail },
+            GroupState::Empty => GroupDetail {
+                state: row.state,
+                members: Vec::new(),
+                stable_until_ms: None,
+                ..detail
+            },
             state => GroupDetail {
                 state,
                 is_consumer_protocol: true,
@@ -265,8 +306,14 @@ pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario)
         })
     });
     let rows = rows.into_iter().skip(request.first_row).take(request.row_count).collect();
-    let open = |for_ms, is_ending| OpenTransaction { for_ms, timeout_ms: 60_000, partitions: 3, is_ending };
-    let transaction = |id: &str, coordinator, open| TransactionRow { id: Arc::from(id), coordinator, open };
+    let open = |for_ms, is_ending| OpenTransaction {
+        for_ms,
+        timeout_ms: 60_000,
+        partitions: 3,
+        is_ending,
+    };
+    let transaction =
+        |id: &str, coordinator, open| TransactionRow { id: Arc::from(id), coordinator, open };
     let transactions = match scene {
         Scenario::Empty | Scenario::Starting => Vec::new(),
         _ => vec![

@@ -11,8 +11,8 @@ mod topics;
 mod xray;
 
 use kafkarium_command::{
-    CommandCompletionSource, CommandDoc, CompletionCandidate, ConsoleCommandOutcome, DisplayRecord, LineCompletion,
-    ProduceFormInput, command_docs, complete,
+    CommandCompletionSource, CommandDoc, CompletionCandidate, ConsoleCommandOutcome, DisplayRecord,
+    LineCompletion, ProduceFormInput, command_docs, complete,
 };
 use kafkarium_view::*;
 use std::sync::Arc;
@@ -173,7 +173,8 @@ impl FakeCluster {
     fn broker(&self, id: i32) -> BrokerCard {
         let rates = [900_000, 820_000, 800_000, 900_000, 300_000];
         let rate = rates[(id as usize - 1) % 5];
-        let history: Vec<u64> = (0..32).map(|n| rate / 2 + (n * 7 + id as u64 * 3) % 5 * rate / 8).collect();
+        let history: Vec<u64> =
+            (0..32).map(|n| rate / 2 + (n * 7 + id as u64 * 3) % 5 * rate / 8).collect();
         let mut card = BrokerCard {
             id: BrokerId(id),
             port: 9_091 + id as u16,
@@ -198,7 +199,8 @@ impl FakeCluster {
             disk_bytes: Some(41_000_000 * id as u64),
             disk_used_permille: (id != 3).then_some(380 + 20 * id as u16),
             faults: Vec::new(),
-            next_wake: (id == 1).then(|| NextBrokerTimer { at_ms: NOW_MS + 80, why: "heartbeat".into() }),
+            next_wake: (id == 1)
+                .then(|| NextBrokerTimer { at_ms: NOW_MS + 80, why: "heartbeat".into() }),
         };
         if id == 5 && !matches!(self.scenario, Scenario::Large | Scenario::Healthy) {
             card.faults = vec![FaultBadge { kind: FaultGlyphKind::Slow, text: "+200 ms".into() }];
@@ -214,10 +216,13 @@ impl FakeCluster {
             (Scenario::BeforeFencing, 2) => kill(&mut card, 1_200, 2_000),
             (Scenario::Failover, 2) => kill(&mut card, 2_400, 2_000),
             (Scenario::NoBroker, 1) => {
-                card.state = BrokerState::Crashed { message: "high watermark 12 beyond log end 11".into() };
+                card.state =
+                    BrokerState::Crashed { message: "high watermark 12 beyond log end 11".into() };
             }
             (Scenario::NoBroker, 3) => card.state = BrokerState::Suspended,
-            (Scenario::NoBroker, _) | (Scenario::NoController, 2 | 3) => kill(&mut card, 9_000, 600),
+            (Scenario::NoBroker, _) | (Scenario::NoController, 2 | 3) => {
+                kill(&mut card, 9_000, 600)
+            }
             (Scenario::Starting, _) => {
                 card.state = BrokerState::Starting;
                 card.since_ms = NOW_MS - 400;
@@ -234,7 +239,8 @@ impl FakeCluster {
             (_, "payments-2") => PartitionSeverity::Stalled,
             _ => PartitionSeverity::MissingCopy,
         };
-        let mut lines: Vec<_> = UNHEALTHY_PARTITIONS.iter().map(|line| (severity(line.0), *line)).collect();
+        let mut lines: Vec<_> =
+            UNHEALTHY_PARTITIONS.iter().map(|line| (severity(line.0), *line)).collect();
         lines.extend(HEALTHY_PARTITIONS.iter().map(|line| (PartitionSeverity::Healthy, *line)));
         lines
     }
@@ -245,10 +251,17 @@ impl FakeCluster {
         let stalled = severity == PartitionSeverity::Stalled;
         let waiting = if stalled { 415 } else { 2 };
         let end = high_watermark + waiting;
-        let replicas: Vec<ReplicaView> = replicas.split(' ').map(|text| self.replica(text, end)).collect();
-        let isr = replicas.iter().filter(|replica| replica.in_isr).map(|replica| replica.broker).collect();
-        let leader =
-            replicas.iter().find(|replica| replica.role == ReplicaSyncStatus::Leader).map(|replica| replica.broker);
+        let replicas: Vec<ReplicaView> =
+            replicas.split(' ').map(|text| self.replica(text, end)).collect();
+        let isr = replicas
+            .iter()
+            .filter(|replica| replica.in_isr)
+            .map(|replica| replica.broker)
+            .collect();
+        let leader = replicas
+            .iter()
+            .find(|replica| replica.role == ReplicaSyncStatus::Leader)
+            .map(|replica| replica.broker);
         PartitionRow {
             name: PartitionName::new(topic, partition.parse().expect("a number")),
             folded: CollapsedPartitions::default(),
@@ -257,7 +270,8 @@ impl FakeCluster {
             leader,
             leader_epoch: epoch,
             is_under_replicated: replicas.iter().any(|replica| !replica.in_isr),
-            leader_changed_ms: (self.scenario == Scenario::Failover && name == "orders-0").then_some(NOW_MS - 350),
+            leader_changed_ms: (self.scenario == Scenario::Failover && name == "orders-0")
+                .then_some(NOW_MS - 350),
             isr,
             elr: Vec::new(),
             min_isr: 2,
@@ -295,7 +309,9 @@ impl FakeCluster {
             to_truncate: 0,
             in_isr: matches!(
                 role,
-                ReplicaSyncStatus::Leader | ReplicaSyncStatus::InSync | ReplicaSyncStatus::LastComplete
+                ReplicaSyncStatus::Leader
+                    | ReplicaSyncStatus::InSync
+                    | ReplicaSyncStatus::LastComplete
             ),
         }
     }
@@ -317,23 +333,31 @@ impl FakeCluster {
             .filter(|(_, line)| text.is_empty() || line.0.contains(&text.to_lowercase()) != invert)
             .map(|(severity, line)| self.row(severity, line))
             .collect();
-        let all =
-            if request.sort == PartitionRowOrder::Topic { dashboard::group_by_topic(kept, request) } else { kept };
+        let all = if request.sort == PartitionRowOrder::Topic {
+            dashboard::group_by_topic(kept, request)
+        } else {
+            kept
+        };
         let index_of = |name: &PartitionName| all.iter().position(|row| row.name == *name);
         let selected = request.selected.as_ref();
-        let selected_index =
-            selected.and_then(|name| index_of(name).or(index_of(&PartitionName::all_of_topic(&name.topic))));
-        let rows: Vec<PartitionRow> = all.iter().skip(request.first_row).take(request.row_count).cloned().collect();
+        let selected_index = selected.and_then(|name| {
+            index_of(name).or(index_of(&PartitionName::all_of_topic(&name.topic)))
+        });
+        let rows: Vec<PartitionRow> =
+            all.iter().skip(request.first_row).take(request.row_count).cloned().collect();
         self.rows_built += rows.len();
         VisiblePartitionRows { total: all.len(), first: request.first_row, selected_index, rows }
     }
 
     fn large_rows(&mut self, request: &ViewRequest) -> VisiblePartitionRows {
         const TOTAL: usize = 10_000;
-        let rows: Vec<PartitionRow> = (request.first_row..TOTAL.min(request.first_row + request.row_count))
+        let rows: Vec<PartitionRow> = (request.first_row
+            ..TOTAL.min(request.first_row + request.row_count))
             .map(|index| {
-                let mut row =
-                    self.row(PartitionSeverity::Healthy, HEALTHY_PARTITIONS[index % HEALTHY_PARTITIONS.len()]);
+                let mut row = self.row(
+                    PartitionSeverity::Healthy,
+                    HEALTHY_PARTITIONS[index % HEALTHY_PARTITIONS.len()],
+                );
                 row.name = PartitionName::new("big", index as i32);
                 row
             })
@@ -415,7 +439,13 @@ impl FakeCluster {
             },
             Scenario::NoController => HealthSummary {
                 no_controller_since_ms: Some(NOW_MS - 4_200),
-                election: Some(QuorumOutage { voters: 3, needed: 2, up: 1, reachable: 1, ..QuorumOutage::default() }),
+                election: Some(QuorumOutage {
+                    voters: 3,
+                    needed: 2,
+                    up: 1,
+                    reachable: 1,
+                    ..QuorumOutage::default()
+                }),
                 ..HealthSummary::default()
             },
             Scenario::Empty => HealthSummary { no_topics: true, ..HealthSummary::default() },
@@ -433,19 +463,55 @@ impl FakeCluster {
             kind,
             text: text.into(),
             broker: broker.map(BrokerId),
-            partition: (kind == TimelineEventKind::IsrShrunk).then(|| PartitionName::new("clicks", 1)),
+            partition: (kind == TimelineEventKind::IsrShrunk)
+                .then(|| PartitionName::new("clicks", 1)),
         };
         let mut events = Vec::new();
         if !matches!(self.scenario, Scenario::Healthy | Scenario::Empty | Scenario::Large) {
-            events.push(event(1, 46_000, true, TimelineEventKind::DiskSlow, "broker 5 disk +200 ms", Some(5)));
-            events.push(event(2, 31_000, false, TimelineEventKind::IsrShrunk, "clicks-1 ISR 2,5 → 2", None));
+            events.push(event(
+                1,
+                46_000,
+                true,
+                TimelineEventKind::DiskSlow,
+                "broker 5 disk +200 ms",
+                Some(5),
+            ));
+            events.push(event(
+                2,
+                31_000,
+                false,
+                TimelineEventKind::IsrShrunk,
+                "clicks-1 ISR 2,5 → 2",
+                None,
+            ));
         }
         if self.has_dead_broker() {
-            events.push(event(3, 2_400, true, TimelineEventKind::BrokerDied, "kill −9 broker 2", Some(2)));
+            events.push(event(
+                3,
+                2_400,
+                true,
+                TimelineEventKind::BrokerDied,
+                "kill −9 broker 2",
+                Some(2),
+            ));
         }
         if self.scenario == Scenario::Failover {
-            events.push(event(4, 1_200, false, TimelineEventKind::Fenced, "fenced 2, 3 leaders", Some(2)));
-            events.push(event(5, 600, false, TimelineEventKind::LeaderElected, "orders-0 led by 3, epoch 8", Some(3)));
+            events.push(event(
+                4,
+                1_200,
+                false,
+                TimelineEventKind::Fenced,
+                "fenced 2, 3 leaders",
+                Some(2),
+            ));
+            events.push(event(
+                5,
+                600,
+                false,
+                TimelineEventKind::LeaderElected,
+                "orders-0 led by 3, epoch 8",
+                Some(3),
+            ));
         }
         let samples = request.strip_samples as u64;
         Timeline {
@@ -453,7 +519,9 @@ impl FakeCluster {
             window_ms: request.window_ms,
             events,
             dropped: 0,
-            stalls: (0..samples).map(|n| u32::from(n * 10 > samples * 9) * 4 + u32::from(n * 4 > samples)).collect(),
+            stalls: (0..samples)
+                .map(|n| u32::from(n * 10 > samples * 9) * 4 + u32::from(n * 4 > samples))
+                .collect(),
             bytes_in: (0..samples).map(|n| 2_000_000 + n * 7 % 5 * 400_000).collect(),
         }
     }
@@ -492,7 +560,8 @@ impl FakeCluster {
 
 /// The recorded moments: every quarter of a second, and each fact.
 fn recorded_times() -> Vec<u64> {
-    let mut times: Vec<u64> = (1..=40).map(|quarter| NOW_MS - quarter * 250).chain(EVENTS.map(|(_, at)| at)).collect();
+    let mut times: Vec<u64> =
+        (1..=40).map(|quarter| NOW_MS - quarter * 250).chain(EVENTS.map(|(_, at)| at)).collect();
     times.sort_unstable();
     times.dedup();
     times
@@ -518,7 +587,8 @@ fn recording_range(at_ms: Option<u64>) -> RecordedTimeRange {
 impl FakeCluster {
     /// The view at a recorded moment: before the kill the cluster is healthy.
     fn view_at(&self, at_ms: u64, request: &ViewRequest) -> ClusterView {
-        let at_ms = recorded_times().into_iter().rfind(|at| *at <= at_ms).unwrap_or(recorded_times()[0]);
+        let at_ms =
+            recorded_times().into_iter().rfind(|at| *at <= at_ms).unwrap_or(recorded_times()[0]);
         let behind_ms = NOW_MS - at_ms;
         let scene = if behind_ms > 2_400 { Scenario::Healthy } else { self.scenario };
         let mut then = FakeCluster { has_recording: true, ..FakeCluster::new(scene) };
@@ -532,7 +602,10 @@ impl FakeCluster {
             partition_detail: view.partition_detail.clone().map(|mut xray| {
                 // Only the last second has details.
                 let is_known = behind_ms <= 1_000;
-                xray.replicas.iter_mut().filter(|_| !is_known).for_each(|replica| replica.batches = None);
+                xray.replicas
+                    .iter_mut()
+                    .filter(|_| !is_known)
+                    .for_each(|replica| replica.batches = None);
                 xray
             }),
             ..ClusterView::clone(&view)
@@ -561,7 +634,8 @@ impl FakeCluster {
 impl ConsoleBackend for FakeCluster {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let brokers = self.brokers();
-        let servers: Vec<String> = brokers.iter().map(|card| format!("localhost:{}", card.port)).collect();
+        let servers: Vec<String> =
+            brokers.iter().map(|card| format!("localhost:{}", card.port)).collect();
         let faults = self.has_dead_broker() as u64;
         if let Some(at_ms) = request.at_ms.filter(|_| self.has_recording) {
             return Arc::new(self.view_at(at_ms, request));
@@ -577,7 +651,11 @@ impl ConsoleBackend for FakeCluster {
             groups: request.groups.as_ref().map(|request| self.groups(request)),
             topics: request.topics.as_ref().map(|request| topics::view(request, self.scenario)),
             group_summaries: request.group_summaries.map(|count| self.group_summaries(count)),
-            clock: if self.paused { ViewTimeMode::Paused { stale_ms: None } } else { ViewTimeMode::default() },
+            clock: if self.paused {
+                ViewTimeMode::Paused { stale_ms: None }
+            } else {
+                ViewTimeMode::default()
+            },
             host: ClusterHostView {
                 world: None,
                 attached: None,
@@ -594,12 +672,16 @@ impl ConsoleBackend for FakeCluster {
                     ..HostCapabilities::default()
                 },
                 notice: None,
-                quit_loses: (self.scenario == Scenario::Large).then(|| "The data of this run is removed.".into()),
+                quit_loses: (self.scenario == Scenario::Large)
+                    .then(|| "The data of this run is removed.".into()),
             },
             totals: self.totals(),
             rows: self.rows(request),
             timeline: self.timeline(request),
-            health: HealthSummary { client_errors: dashboard::client_errors(self.scenario), ..self.health_summary() },
+            health: HealthSummary {
+                client_errors: dashboard::client_errors(self.scenario),
+                ..self.health_summary()
+            },
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
             verdict: kafkarium_view::InvariantVerdict::default(),
             ledger: (self.scenario == Scenario::Failover).then_some(LedgerView {
@@ -616,7 +698,11 @@ impl ConsoleBackend for FakeCluster {
         };
         let oldest = view.groups.as_ref().and_then(|groups| groups.transactions.first());
         view.health.long_transaction = oldest.and_then(|row| {
-            Some(kafkarium_view::LongTransaction { id: Arc::clone(&row.id), open: row.open?, transaction_count: 1 })
+            Some(kafkarium_view::LongTransaction {
+                id: Arc::clone(&row.id),
+                open: row.open?,
+                transaction_count: 1,
+            })
         });
         Arc::new(match &self.attached {
             Some(attached) => attached::as_attached(view, attached),
@@ -641,11 +727,17 @@ impl ConsoleBackend for FakeCluster {
             _ => {}
         }
         let outcome = match line {
-            "topic list" => {
-                ConsoleCommandOutcome::Done { summary: String::new(), output: vec!["orders".into(), "clicks".into()] }
+            "topic list" => ConsoleCommandOutcome::Done {
+                summary: String::new(),
+                output: vec!["orders".into(), "clicks".into()],
+            },
+            "start 4" => ConsoleCommandOutcome::Failed {
+                reason: "Broker 4 is up already".into(),
+                hint: String::new(),
+            },
+            _ => {
+                ConsoleCommandOutcome::Done { summary: format!("{line}: done"), output: Vec::new() }
             }
-            "start 4" => ConsoleCommandOutcome::Failed { reason: "Broker 4 is up already".into(), hint: String::new() },
-            _ => ConsoleCommandOutcome::Done { summary: format!("{line}: done"), output: Vec::new() },
         };
         self.reply(line, outcome)
     }
@@ -656,10 +748,17 @@ impl ConsoleBackend for FakeCluster {
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         let (severity, text) = match line {
-            "kill 2" if self.has_dead_broker() => (CommandEffectSeverity::Refused, "Broker 2 is dead already."),
-            "kill 3" => (CommandEffectSeverity::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
+            "kill 2" if self.has_dead_broker() => {
+                (CommandEffectSeverity::Refused, "Broker 2 is dead already.")
+            }
+            "kill 3" => (
+                CommandEffectSeverity::Severe,
+                "Leaves 1 of 3 voters: no controller until one returns.",
+            ),
             "kill 2" => (CommandEffectSeverity::Notice, "4 partitions get new leaders."),
-            "powerloss 3" => (CommandEffectSeverity::Severe, "31 records that are not synced are lost."),
+            "powerloss 3" => {
+                (CommandEffectSeverity::Severe, "31 records that are not synced are lost.")
+            }
             "topic delete orders" => {
                 (CommandEffectSeverity::Severe, "This removes 6 partitions and 610 MB of records.")
             }
@@ -685,8 +784,10 @@ impl ConsoleBackend for FakeCluster {
             }
             fn topic_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
                 let names = ["clicks", "orders", "payments"];
-                let value =
-                    |name: &&str| CompletionCandidate { text: (*name).into(), ..CompletionCandidate::default() };
+                let value = |name: &&str| CompletionCandidate {
+                    text: (*name).into(),
+                    ..CompletionCandidate::default()
+                };
                 names.iter().filter(|name| name.starts_with(start)).map(value).collect()
             }
             fn partition_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
@@ -716,8 +817,12 @@ impl ConsoleBackend for FakeCluster {
     }
 
     fn topics(&self, _containing: &str, limit: usize) -> Vec<TopicSummary> {
-        let topic =
-            |(name, partitions)| TopicSummary { name: Arc::from(name), partitions, replicas: 3, internal: false };
+        let topic = |(name, partitions)| TopicSummary {
+            name: Arc::from(name),
+            partitions,
+            replicas: 3,
+            internal: false,
+        };
         [("clicks", 4), ("orders", 6), ("payments", 4)].into_iter().map(topic).take(limit).collect()
     }
 
@@ -725,7 +830,10 @@ impl ConsoleBackend for FakeCluster {
         self.produced.push(draft.clone());
         self.reply(
             "produce",
-            ConsoleCommandOutcome::Done { summary: "Sent 1 record to orders-3".into(), output: Vec::new() },
+            ConsoleCommandOutcome::Done {
+                summary: "Sent 1 record to orders-3".into(),
+                output: Vec::new(),
+            },
         )
     }
 
@@ -740,7 +848,11 @@ impl ConsoleBackend for FakeCluster {
             timestamp_ms: WALL_MS - 1_000 * (12 - n),
             key: (n % 5 != 0).then(|| format!("eu-{}", 4_400 + n)),
             value: (n != 7).then(|| {
-                format!("{{\"id\":{},\"total\":{}.40,\"items\":[{{\"sku\":\"a-{n}\"}}]}}", 88_000 + n, 200 + n)
+                format!(
+                    "{{\"id\":{},\"total\":{}.40,\"items\":[{{\"sku\":\"a-{n}\"}}]}}",
+                    88_000 + n,
+                    200 + n
+                )
             }),
             headers: vec![("source".into(), "web".into())],
             ..DisplayRecord::default()

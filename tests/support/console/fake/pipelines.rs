@@ -1,6 +1,8 @@
 //! Applications of the scripted cluster: a shop, a job that enriches its orders and is too slow, and its readers.
 
-use kafkarium_view::{PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic};
+use kafkarium_view::{
+    PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic,
+};
 use std::sync::Arc;
 
 fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>) -> PipelineEdge {
@@ -16,7 +18,11 @@ fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>
 }
 
 /// An application with one group of its name, if it reads.
-fn application(name: &str, reads: Vec<PipelineEdge>, writes: Vec<PipelineEdge>) -> PipelineApplication {
+fn application(
+    name: &str,
+    reads: Vec<PipelineEdge>,
+    writes: Vec<PipelineEdge>,
+) -> PipelineApplication {
     let group = (!reads.is_empty()).then(|| Arc::from(name));
     PipelineApplication {
         name: Arc::from(name),
@@ -45,7 +51,10 @@ pub(crate) fn view() -> PipelineGraph {
             application("dashboard", vec![edge("big-orders", 410, Some(3), Some(40))], vec![]),
             application(
                 "enrich",
-                vec![edge("customers", 12, Some(0), Some(15)), edge("orders", 410, Some(8_980), Some(14_000))],
+                vec![
+                    edge("customers", 12, Some(0), Some(15)),
+                    edge("orders", 410, Some(8_980), Some(14_000)),
+                ],
                 vec![edge("big-orders", 410, None, Some(14_400))],
             ),
             application(

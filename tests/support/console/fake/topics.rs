@@ -28,10 +28,30 @@ const SETTINGS: [(&str, &str, &str, &str); 10] = [
     ("compression.type", "producer", "producer", "How the topic is compressed."),
     ("max.message.bytes", "1048588", "1048588", "The largest record batch, compressed."),
     ("message.timestamp.type", "CreateTime", "CreateTime", "Whose time a record bears."),
-    ("min.cleanable.dirty.ratio", "0.5", "0.5", "How much of a log must be uncompacted before it is compacted."),
-    ("min.insync.replicas", "2", "1", "How many replicas must have a record before acks=all is answered."),
-    ("retention.bytes", "-1", "-1", "The size a partition may grow to before its oldest segments go."),
-    ("segment.bytes", "1073741824", "1073741824", "The size of a segment: retention works on whole ones."),
+    (
+        "min.cleanable.dirty.ratio",
+        "0.5",
+        "0.5",
+        "How much of a log must be uncompacted before it is compacted.",
+    ),
+    (
+        "min.insync.replicas",
+        "2",
+        "1",
+        "How many replicas must have a record before acks=all is answered.",
+    ),
+    (
+        "retention.bytes",
+        "-1",
+        "-1",
+        "The size a partition may grow to before its oldest segments go.",
+    ),
+    (
+        "segment.bytes",
+        "1073741824",
+        "1073741824",
+        "The size of a segment: retention works on whole ones.",
+    ),
     (
         "unclean.leader.election.enable",
         "false",
@@ -40,7 +60,9 @@ const SETTINGS: [(&str, &str, &str, &str); 10] = [
     ),
 ];
 
-fn setting((name, value, default, doc): (&'static str, &str, &'static str, &'static str)) -> TopicConfigRow {
+fn setting(
+    (name, value, default, doc): (&'static str, &str, &'static str, &'static str),
+) -> TopicConfigRow {
     let set_by = match (name, value == default) {
         (_, true) => TopicConfigSourceView::Default,
         ("min.insync.replicas", _) => TopicConfigSourceView::Brokers,
@@ -50,8 +72,11 @@ fn setting((name, value, default, doc): (&'static str, &str, &'static str, &'sta
 }
 
 fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {
-    let (name, [partitions, replicas, no_leader, stalled, under_replicated], [records_per_s, megabytes]) =
-        FAILOVER_TOPICS[index];
+    let (
+        name,
+        [partitions, replicas, no_leader, stalled, under_replicated],
+        [records_per_s, megabytes],
+    ) = FAILOVER_TOPICS[index];
     let severity = match (no_leader, stalled, under_replicated) {
         (1.., ..) => PartitionSeverity::NoLeader,
         (_, 1.., _) => PartitionSeverity::Stalled,
@@ -100,7 +125,9 @@ pub(crate) fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListVie
         under_replicated: 0,
         moving: 0,
         records_per_s: 17 * index as u64,
-        rate_history: (0..request.spark_samples as u64).map(|sample| sample * 7 % 5 * index as u64).collect(),
+        rate_history: (0..request.spark_samples as u64)
+            .map(|sample| sample * 7 % 5 * index as u64)
+            .collect(),
         bytes: Some(1_000_003 * index as u64),
         records: Some(4_100 * index as u64),
         lag: Measured::Unknown,
@@ -108,11 +135,16 @@ pub(crate) fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListVie
         changed: 0,
         has_settings: true,
     };
-    let row =
-        |index: usize| if scene == Scenario::Failover { failover_row(index, request) } else { one_of_many(index) };
-    let selected = (0..total).find(|index| request.selected.as_deref() == Some(&*row(*index).name)).unwrap_or(0);
+    let row = |index: usize| {
+        if scene == Scenario::Failover { failover_row(index, request) } else { one_of_many(index) }
+    };
+    let selected = (0..total)
+        .find(|index| request.selected.as_deref() == Some(&*row(*index).name))
+        .unwrap_or(0);
     TopicListView {
-        rows: (request.first_row..total.min(request.first_row + request.row_count)).map(row).collect(),
+        rows: (request.first_row..total.min(request.first_row + request.row_count))
+            .map(row)
+            .collect(),
         first_row: request.first_row,
         total,
         own: AllTopicsTotals {
@@ -122,7 +154,8 @@ pub(crate) fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListVie
         },
         internal: AllTopicsTotals::default(),
         selected_index: selected,
-        detail: (total > 0)
-            .then(|| Box::new(TopicDetail { row: row(selected), settings: SETTINGS.map(setting).into() })),
+        detail: (total > 0).then(|| {
+            Box::new(TopicDetail { row: row(selected), settings: SETTINGS.map(setting).into() })
+        }),
     }
 }

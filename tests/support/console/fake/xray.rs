@@ -7,8 +7,8 @@ use kafkarium_view::*;
 use std::sync::Arc;
 
 const BASE_OFFSETS: [i64; 18] = [
-    12_741, 12_750, 12_759, 12_766, 12_772, 12_781, 12_788, 12_796, 12_805, 12_812, 12_820, 12_826, 12_834, 12_840,
-    12_847, 12_856, 12_862, 12_869,
+    12_741, 12_750, 12_759, 12_766, 12_772, 12_781, 12_788, 12_796, 12_805, 12_812, 12_820, 12_826,
+    12_834, 12_840, 12_847, 12_856, 12_862, 12_869,
 ];
 const EPOCHS: [(i32, i64); 3] = [(6, 12_604), (7, 12_772), (8, 12_840)];
 const LOG_END: i64 = 12_873;
@@ -28,7 +28,8 @@ fn batches(end: i64, request: &PartitionDetailRequest) -> Arc<[BatchSummary]> {
         is_control: false,
     };
     let all = BASE_OFFSETS.into_iter().zip(ends).map(head);
-    all.filter(|head| head.base_offset < end.min(request.to) && head.last_offset >= request.from).collect()
+    all.filter(|head| head.base_offset < end.min(request.to) && head.last_offset >= request.from)
+        .collect()
 }
 
 fn replica(
@@ -55,7 +56,10 @@ fn replica(
 }
 
 /// The replica on broker 2 at this stage of the scene, and its truncation.
-fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (ReplicaLogView, Option<TruncationView>) {
+fn diverging_replica(
+    request: &PartitionDetailRequest,
+    scene: Scenario,
+) -> (ReplicaLogView, Option<TruncationView>) {
     let cut = TruncationView {
         broker: BrokerId(2),
         leader: Some(BrokerId(3)),
@@ -75,8 +79,12 @@ fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (Repl
     match scene {
         Scenario::Failover | Scenario::BeforeFencing => (diverging, Some(cut)),
         Scenario::CatchingUp => {
-            let truncation = TruncationView { stage: TruncationStage::Truncated, at_ms: Some(3_599_900), ..cut };
-            (replica(2, ReplicaSyncStatus::CatchingUp, DIVERGING_OFFSET, 2, request), Some(truncation))
+            let truncation =
+                TruncationView { stage: TruncationStage::Truncated, at_ms: Some(3_599_900), ..cut };
+            (
+                replica(2, ReplicaSyncStatus::CatchingUp, DIVERGING_OFFSET, 2, request),
+                Some(truncation),
+            )
         }
         Scenario::Large => {
             let truncation = TruncationView { stage: TruncationStage::FindingDivergence, ..cut };
@@ -87,26 +95,31 @@ fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (Repl
 }
 
 /// The details that a host would return.
-pub(crate) fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<PartitionDetailView>> {
+pub(crate) fn view(
+    request: &PartitionDetailRequest,
+    scene: Scenario,
+) -> Option<Box<PartitionDetailView>> {
     if matches!(scene, Scenario::Empty | Scenario::Starting) {
         return None;
     }
-    let producer = |(id, sequence, at, transaction_start): (i64, i32, i64, Option<i64>)| ProducerDetailView {
-        state: ProducerStateDetail {
-            summary: DescribedProducerState {
-                producer_id: id,
-                producer_epoch: 0,
-                last_sequence: sequence,
-                last_timestamp: 0,
-                coordinator_epoch: -1,
-                transaction_start_offset: transaction_start.unwrap_or(-1),
+    let producer =
+        |(id, sequence, at, transaction_start): (i64, i32, i64, Option<i64>)| ProducerDetailView {
+            state: ProducerStateDetail {
+                summary: DescribedProducerState {
+                    producer_id: id,
+                    producer_epoch: 0,
+                    last_sequence: sequence,
+                    last_timestamp: 0,
+                    coordinator_epoch: -1,
+                    transaction_start_offset: transaction_start.unwrap_or(-1),
+                },
+                last_offset: Some(at),
             },
-            last_offset: Some(at),
-        },
-        transactional_id: transaction_start.map(|_| Arc::from("payments")),
-    };
+            transactional_id: transaction_start.map(|_| Arc::from("payments")),
+        };
     let (second, truncation) = diverging_replica(request, scene);
-    let name = |number| PartitionName { topic: Arc::clone(&request.partition.topic), partition: number };
+    let name =
+        |number| PartitionName { topic: Arc::clone(&request.partition.topic), partition: number };
     let number = request.partition.partition;
     Some(Box::new(PartitionDetailView {
         follower_readers: Vec::new(),
@@ -116,7 +129,11 @@ pub(crate) fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<
         next: Some(name(number + 1)),
         leader: Some(BrokerId(3)),
         leader_epoch: 8,
-        isr: if second.in_isr { vec![BrokerId(3), BrokerId(1), BrokerId(2)] } else { vec![BrokerId(3), BrokerId(1)] },
+        isr: if second.in_isr {
+            vec![BrokerId(3), BrokerId(1), BrokerId(2)]
+        } else {
+            vec![BrokerId(3), BrokerId(1)]
+        },
         elr: Vec::new(),
         min_isr: 2,
         high_watermark: Some(12_866),
@@ -130,9 +147,13 @@ pub(crate) fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<
             replica(3, ReplicaSyncStatus::Leader, LOG_END, 3, request),
             replica(1, ReplicaSyncStatus::InSync, 12_866, 3, request),
         ],
-        producers: [(9_001, 17, 12_860, Some(12_860)), (4_001, 481, 12_872, None), (4_002, 96, 12_865, None)]
-            .map(producer)
-            .to_vec(),
+        producers: [
+            (9_001, 17, 12_860, Some(12_860)),
+            (4_001, 481, 12_872, None),
+            (4_002, 96, 12_865, None),
+        ]
+        .map(producer)
+        .to_vec(),
         producer_count: Some(3),
         truncation,
     }))

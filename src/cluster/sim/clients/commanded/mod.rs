@@ -43,18 +43,21 @@ impl SimWorkloadClient {
             SimWorkloadClient::Load(load) => &load.client_id,
             SimWorkloadClient::LedgerReader(following) => &following.client_id,
             SimWorkloadClient::GroupMember(steady) => &steady.name,
-            SimWorkloadClient::Writer(_) | SimWorkloadClient::Reader(_) | SimWorkloadClient::Reassignment(_) => {
-                "kafkarium"
-            }
+            SimWorkloadClient::Writer(_)
+            | SimWorkloadClient::Reader(_)
+            | SimWorkloadClient::Reassignment(_) => "kafkarium",
         }
     }
 
     /// Its description, if it is a load or a member that runs.
     pub(crate) fn to_own_client(&self) -> Option<OwnClient> {
         match self {
-            SimWorkloadClient::Load(load) if load.status.is_running => {
-                Some(OwnClient::load(&load.name, load.topics(), load.status.acked, load.status.is_paused))
-            }
+            SimWorkloadClient::Load(load) if load.status.is_running => Some(OwnClient::load(
+                &load.name,
+                load.topics(),
+                load.status.acked,
+                load.status.is_paused,
+            )),
             SimWorkloadClient::GroupMember(member) if member.is_running() => {
                 Some(OwnClient::consumer(&member.name, &member.group))
             }
@@ -93,13 +96,19 @@ impl SimWorkloadClient {
     }
 
     /// Collects the results after its client was polled; `trace` takes lines for the trace.
-    pub(in crate::clients) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(Arguments)) {
+    pub(in crate::clients) fn collect_results(
+        &mut self,
+        cx: &mut ClientContext,
+        trace: &mut dyn FnMut(Arguments),
+    ) {
         match self {
             SimWorkloadClient::Load(load) => load.report_deliveries(cx.now, cx.ledger, trace),
             SimWorkloadClient::LedgerReader(following) => {
                 following.report_records(cx.now.as_millis(), cx.ledger, trace)
             }
-            SimWorkloadClient::GroupMember(steady) => steady.process_due_records(cx.now, cx.ledger, trace),
+            SimWorkloadClient::GroupMember(steady) => {
+                steady.process_due_records(cx.now, cx.ledger, trace)
+            }
             SimWorkloadClient::Writer(writer) => writer.collect_results(cx.now),
             SimWorkloadClient::Reader(reader) => reader.collect_records(cx.now, None),
             SimWorkloadClient::Reassignment(_) => {}
@@ -114,7 +123,9 @@ impl SimWorkloadClient {
             SimWorkloadClient::GroupMember(steady) => steady.next_poll_at(),
             SimWorkloadClient::Writer(writer) => writer.next_wake(),
             SimWorkloadClient::Reader(reader) => Some(reader.next_poll_at()),
-            SimWorkloadClient::Reassignment(machine) => machine.next_poll_ms().map(Instant::from_millis),
+            SimWorkloadClient::Reassignment(machine) => {
+                machine.next_poll_ms().map(Instant::from_millis)
+            }
         }
     }
 

@@ -76,14 +76,21 @@ impl SimTimeline {
         let next_command = self.next_command;
         let now = self.now();
         self.checkpoints.retain(|checkpoint| {
-            checkpoint.steps <= steps && checkpoint.next_command <= next_command && checkpoint.now() <= now
+            checkpoint.steps <= steps
+                && checkpoint.next_command <= next_command
+                && checkpoint.now() <= now
         });
     }
 
     /// Restores the newest checkpoint that is early enough, or else the oldest. Returns false if there is none.
-    pub(super) fn restore_newest_checkpoint(&mut self, is_early_enough: impl Fn(&SimCheckpoint) -> bool) -> bool {
+    pub(super) fn restore_newest_checkpoint(
+        &mut self,
+        is_early_enough: impl Fn(&SimCheckpoint) -> bool,
+    ) -> bool {
         let reached = self.checkpoints.partition_point(|checkpoint| is_early_enough(checkpoint));
-        let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)) else { return false };
+        let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)) else {
+            return false;
+        };
         let SimCheckpoint { steps, next_command, run, observer, undo } = &**checkpoint;
         self.steps = *steps;
         self.next_command = *next_command;
@@ -140,7 +147,9 @@ impl SimTimeline {
         let at_ms = |index: usize| self.checkpoints[index].now().as_millis();
         // The first one determines how far the run can go back. The last one is used most.
         let inner = 1..self.checkpoints.len() - 1;
-        let worth = |index: &usize| (at_ms(index + 1) - at_ms(index - 1)) * 1_000 / (now_ms - at_ms(*index) + 1);
+        let worth = |index: &usize| {
+            (at_ms(index + 1) - at_ms(index - 1)) * 1_000 / (now_ms - at_ms(*index) + 1)
+        };
         if let Some(index) = inner.min_by_key(worth) {
             self.checkpoints.remove(index);
         }
@@ -166,7 +175,12 @@ mod tests {
     }
 
     fn state(timeline: &SimTimeline) -> (Instant, u64, u64, usize) {
-        (timeline.now(), timeline.step_count(), timeline.world().trace.hash(), timeline.commands().len())
+        (
+            timeline.now(),
+            timeline.step_count(),
+            timeline.world().trace.hash(),
+            timeline.commands().len(),
+        )
     }
 
     #[test]
@@ -205,6 +219,9 @@ mod tests {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 1));
         timeline.run_to_time(Instant::from_millis(3_500));
         let copy = timeline.clone();
-        assert!(copy.checkpoints.len() > 2 && copy.checkpoints.iter().all(|one| Arc::strong_count(one) == 2));
+        assert!(
+            copy.checkpoints.len() > 2
+                && copy.checkpoints.iter().all(|one| Arc::strong_count(one) == 2)
+        );
     }
 }

@@ -25,7 +25,11 @@ impl SimTimeline {
         interval: Duration,
         run: impl FnOnce(&mut SimTimeline),
     ) -> Vec<SimTimeline> {
-        self.intermediate = Some(IntermediateStates { states: Vec::new(), interval, next_at: self.now() + interval });
+        self.intermediate = Some(IntermediateStates {
+            states: Vec::new(),
+            interval,
+            next_at: self.now() + interval,
+        });
         run(self);
         self.intermediate.take().map(|kept| kept.states).unwrap_or_default()
     }

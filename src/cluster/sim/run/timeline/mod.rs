@@ -22,14 +22,18 @@ use checkpoints::SimCheckpoint;
 use kafkarium_base::panics::catch_expected;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::ExecutedCommand;
-use kafkarium_command::{BrokerCommand, BrokerSelector, Command, ConsoleCommand, Reply, resolve_selector};
+use kafkarium_command::{
+    BrokerCommand, BrokerSelector, Command, ConsoleCommand, Reply, resolve_selector,
+};
 use kafkarium_faults::UndoStack;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::{ClusterDiagnosisReport, Observer};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope};
 use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
-use kafkarium_view::{BrokerState, NetworkMessageRow, NetworkMessagesRequest, ViewRequest, ViewTimeMode};
+use kafkarium_view::{
+    BrokerState, NetworkMessageRow, NetworkMessagesRequest, ViewRequest, ViewTimeMode,
+};
 use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
@@ -131,7 +135,11 @@ impl SimTimeline {
 
     /// A copy of this moment that cannot go back, and has no observer.
     pub fn clone_without_history(&self) -> SimTimeline {
-        SimTimeline { undo: self.undo.clone(), on_progress: self.on_progress, ..SimTimeline::new(self.run.clone()) }
+        SimTimeline {
+            undo: self.undo.clone(),
+            on_progress: self.on_progress,
+            ..SimTimeline::new(self.run.clone())
+        }
     }
 
     /// A timeline at its beginning, with an observer.
@@ -149,10 +157,16 @@ impl SimTimeline {
         max_steps: usize,
     ) -> Vec<NetworkMessageRow> {
         let mut run = self.run.clone();
-        let Some(first) = run.world.wire.as_ref().map(MessageCaptureRing::next_id) else { return Vec::new() };
+        let Some(first) = run.world.wire.as_ref().map(MessageCaptureRing::next_id) else {
+            return Vec::new();
+        };
         let new_messages = |run: &SimRun| {
-            let shown =
-                run.world.wire.as_ref().map(|ring| ring.messages_view(request, true).messages).unwrap_or_default();
+            let shown = run
+                .world
+                .wire
+                .as_ref()
+                .map(|ring| ring.messages_view(request, true).messages)
+                .unwrap_or_default();
             shown.into_iter().filter(|message| message.id >= first).collect::<Vec<_>>()
         };
         for step in 1..=max_steps {
@@ -172,7 +186,11 @@ impl SimTimeline {
     ///
     /// # Panics
     /// Without an observer.
-    pub fn refresh_observer(&mut self, clock: ViewTimeMode, request: &ViewRequest) -> &mut Observer {
+    pub fn refresh_observer(
+        &mut self,
+        clock: ViewTimeMode,
+        request: &ViewRequest,
+    ) -> &mut Observer {
         let feed = self.observer.as_mut().expect("the timeline has an observer");
         // A restored checkpoint has its own selection.
         feed.observer.select_partition(request.partition_detail.as_ref());
@@ -207,7 +225,13 @@ impl SimTimeline {
 
     /// How a broker has ended, if there is an observer.
     pub(crate) fn exit_state(&self, id: BrokerId) -> Option<BrokerState> {
-        self.observer.as_ref()?.observer.broker_cards(1).into_iter().find(|card| card.id == id).map(|card| card.state)
+        self.observer
+            .as_ref()?
+            .observer
+            .broker_cards(1)
+            .into_iter()
+            .find(|card| card.id == id)
+            .map(|card| card.state)
     }
 
     /// The simulated cluster at this moment.
@@ -327,7 +351,11 @@ impl SimTimeline {
     }
 
     /// Steps until `should_stop` returns true, or until a moment. Returns whether it did.
-    pub fn run_until(&mut self, end: Instant, mut should_stop: impl FnMut(&World, &SimStepOutcome) -> bool) -> bool {
+    pub fn run_until(
+        &mut self,
+        end: Instant,
+        mut should_stop: impl FnMut(&World, &SimStepOutcome) -> bool,
+    ) -> bool {
         self.run_while(end, |timeline, outcome| !should_stop(&timeline.run.world, outcome))
     }
 
@@ -376,7 +404,10 @@ impl SimTimeline {
     /// Processes up to `steps_max` events on the way to a moment. Returns whether it is reached, or the run has ended before it.
     pub fn run_towards(&mut self, moment: SimMoment, steps_max: u32) -> bool {
         for _ in 0..steps_max {
-            let is_before = |at| at < moment.at || at == moment.at && moment.step.is_none_or(|step| self.steps < step);
+            let is_before = |at| {
+                at < moment.at
+                    || at == moment.at && moment.step.is_none_or(|step| self.steps < step)
+            };
             if !self.next_event_at().is_some_and(is_before) {
                 if self.phase() == SimPhase::Interactive {
                     self.run.world.advance_to(moment.at);
@@ -405,7 +436,9 @@ impl SimTimeline {
         if !self.restore_newest_checkpoint(|checkpoint| checkpoint.now() <= at) {
             return;
         }
-        let later = self.split_off_commands(|entry| entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end));
+        let later = self.split_off_commands(|entry| {
+            entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end)
+        });
         self.run_to_time(later.first().map_or(at, |entry| entry.at));
         self.commands.extend(later);
     }
@@ -424,40 +457,51 @@ impl SimTimeline {
     }
 
     /// Removes and returns the first command that fits and all later ones.
-    fn split_off_commands(&mut self, matches: impl Fn(&ExecutedSimCommand) -> bool) -> Vec<ExecutedSimCommand> {
+    fn split_off_commands(
+        &mut self,
+        matches: impl Fn(&ExecutedSimCommand) -> bool,
+    ) -> Vec<ExecutedSimCommand> {
         let index = self.commands.iter().position(matches).unwrap_or(self.commands.len());
         self.commands.split_off(index)
     }
 
     /// Continues to a step, or beyond it if a command takes more steps.
     fn advance_to_step(&mut self, step: u64) {
-        while self.steps < step && (self.replay_commands(None).is_some() || self.advance().is_some()) {}
+        while self.steps < step
+            && (self.replay_commands(None).is_some() || self.advance().is_some())
+        {}
     }
 
     /// Runs a query on a copy of the run, so that neither time nor history changes. The copy has the observer, which
     /// knows how a broker has ended.
     pub(crate) fn execute_query(&self, query: Command) -> Reply {
-        SimTimeline { observer: self.observer.clone(), ..SimTimeline::new(self.run.clone().into_interactive()) }
-            .execute(query)
+        SimTimeline {
+            observer: self.observer.clone(),
+            ..SimTimeline::new(self.run.clone().into_interactive())
+        }
+        .execute(query)
     }
 
     /// Executes a command now. In the past it starts a new branch and discards what came after. A query changes
     /// nothing, and is not part of the history.
     pub fn execute(&mut self, command: Command) -> Reply {
-        let is_read_only =
-            matches!(command, Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. });
+        let is_read_only = matches!(
+            command,
+            Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. }
+        );
         if is_read_only
             || matches!(command, Command::Broker(BrokerCommand::List | BrokerCommand::Metrics))
             || matches!(command, Command::Console(ConsoleCommand::Xray { .. }))
         {
             return execute::execute(self, &command).reply;
         }
-        let command =
-            match resolve_selector(command.clone(), |selector| execute::resolve_brokers(self.world(), selector)) {
-                Ok(command) => command,
-                Err(_) if execute::awaits_election(self.world(), &command) => command,
-                Err(reason) => return Reply::failed(reason),
-            };
+        let command = match resolve_selector(command.clone(), |selector| {
+            execute::resolve_brokers(self.world(), selector)
+        }) {
+            Ok(command) => command,
+            Err(_) if execute::awaits_election(self.world(), &command) => command,
+            Err(reason) => return Reply::failed(reason),
+        };
         self.checkpoint_if_due();
         self.start_branch();
         self.commands.push(ExecutedSimCommand {
@@ -474,7 +518,9 @@ impl SimTimeline {
     /// Discards what came after this moment, and starts a new branch. Returns false if nothing did.
     pub(crate) fn start_branch(&mut self) -> bool {
         let has_failed_assertion = self.failed_assertion.take().is_some();
-        let discards = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
+        let discards = self.is_in_the_past()
+            || self.next_command < self.commands.len()
+            || has_failed_assertion;
         self.commands.truncate(self.next_command);
         self.discard_later_checkpoints();
         let steps = self.steps;
@@ -490,7 +536,9 @@ impl SimTimeline {
 
     /// Processes the next event, also for commands that wait.
     pub fn advance(&mut self) -> Option<SimStepOutcome> {
-        if let Some((_, violation)) = self.failed_assertion.clone().filter(|_| self.is_at_failed_assertion()) {
+        if let Some((_, violation)) =
+            self.failed_assertion.clone().filter(|_| self.is_at_failed_assertion())
+        {
             self.record_violation(self.steps + 1, violation);
             return None;
         }
@@ -550,7 +598,8 @@ impl SimTimeline {
     /// Executes the commands that were given at this point, up to a moment.
     fn replay_commands(&mut self, until: Option<Instant>) -> Option<Reply> {
         let mut reply = None;
-        while let Some(ExecutedSimCommand { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
+        while let Some(ExecutedSimCommand { step, at, command, .. }) =
+            self.commands.get(self.next_command).cloned()
             && step <= self.steps
             && until.is_none_or(|until| at <= until)
         {
@@ -569,7 +618,9 @@ impl SimTimeline {
                     Ok(done) => (pinned, done),
                     Err(panic) => return Some(self.roll_back_command(entry, &*panic)),
                 },
-                Err(reason) => (command, ExecutedCommand { reply: Reply::failed(reason), opposite: None }),
+                Err(reason) => {
+                    (command, ExecutedCommand { reply: Reply::failed(reason), opposite: None })
+                }
             };
             let outcome = Some((self.now(), done.is_success()));
             if let Some(entry) = self.commands.get_mut(entry) {
@@ -637,13 +688,23 @@ mod tests {
         let command = parse_line("start 3").expect("a command");
         let step = timeline.steps;
         let at = timeline.now();
-        timeline.commands.push(ExecutedSimCommand { step, at, command, outcome: None, end_step: step, opposite: None });
+        timeline.commands.push(ExecutedSimCommand {
+            step,
+            at,
+            command,
+            outcome: None,
+            end_step: step,
+            opposite: None,
+        });
         timeline.next_command += 1;
         // What a panic may leave behind.
         timeline.run.world.nodes.clear();
         assert!(!timeline.roll_back_command(1, &"a broker has an end").is_success());
         assert_eq!((timeline.step_count(), timeline.now(), timeline.world().trace.hash()), before);
-        assert_eq!(timeline.first_violation().expect("it is noted").violation.rule, run::ASSERTION_RULE);
+        assert_eq!(
+            timeline.first_violation().expect("it is noted").violation.rule,
+            run::ASSERTION_RULE
+        );
         assert!(execute_line(&mut timeline, "start 3").is_success());
     }
 
@@ -672,14 +733,20 @@ mod tests {
         }
         timeline.go_to_time(at(3_000));
         assert!(timeline.execute_query(parse_line("topic list").expect("a question")).is_success());
-        assert!(timeline.is_in_the_past() && timeline.branch_count() == 0, "a question changes nothing");
+        assert!(
+            timeline.is_in_the_past() && timeline.branch_count() == 0,
+            "a question changes nothing"
+        );
     }
 
     #[test]
     fn a_command_in_the_past_begins_a_branch_and_is_repeated_with_it() {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
         timeline.run_to_time(at(2_000));
-        assert!(execute_line(&mut timeline, "topic create orders --partitions 2 --replicas 3").is_success());
+        assert!(
+            execute_line(&mut timeline, "topic create orders --partitions 2 --replicas 3")
+                .is_success()
+        );
         timeline.run_to_time(at(6_000));
         assert!(execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
         timeline.go_to_time(at(1_500));

@@ -25,8 +25,11 @@ impl SimDisk {
 
     /// The same for each partition.
     pub(crate) fn stored_bytes_by_partition(&self) -> impl Iterator<Item = (PartitionId, u64)> {
-        let logs =
-            self.live.partitions.iter().filter_map(|(partition, log)| Some((*partition, self.live.logs.get(log)?)));
+        let logs = self
+            .live
+            .partitions
+            .iter()
+            .filter_map(|(partition, log)| Some((*partition, self.live.logs.get(log)?)));
         logs.map(|(partition, log)| (partition, memory_bytes(log.batches.iter())))
     }
 
@@ -35,14 +38,18 @@ impl SimDisk {
         let (log, from, to) = match *op {
             StorageOp::Trim { log, start_offset } => (log, 0, start_offset),
             StorageOp::Truncate { log, end_offset } => (log, end_offset, i64::MAX),
-            StorageOp::Rewrite { log, first_offset, end_offset, .. } => (log, first_offset, end_offset),
+            StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
+                (log, first_offset, end_offset)
+            }
             StorageOp::Reset { log, .. } | StorageOp::DeleteLog { log } => (log, 0, i64::MAX),
             StorageOp::CreateLog { .. }
             | StorageOp::Append { .. }
             | StorageOp::PutMeta { .. }
             | StorageOp::DeleteMeta { .. } => return 0,
         };
-        self.log(log).map_or(0, |log| memory_bytes(log.batches.range(log.batch_index(from)..log.batch_index(to))))
+        self.log(log).map_or(0, |log| {
+            memory_bytes(log.batches.range(log.batch_index(from)..log.batch_index(to)))
+        })
     }
 }
 

@@ -14,7 +14,9 @@ use crate::world::chunked_list::ChunkedList;
 use bytes::Bytes;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::prng::Prng;
-use kafkarium_engine::io::{DIR_META_PREFIX, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
+use kafkarium_engine::io::{
+    DIR_META_PREFIX, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary,
+};
 use kafkarium_engine::replica::moves::{current_logs, future_marker_key, parse_future_marker_key};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogDirNumber, LogId, PartitionId};
@@ -291,7 +293,11 @@ impl SimDisk {
     ///
     /// # Errors
     /// Why it refuses the writes of the step.
-    pub(crate) fn complete_step_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailureMode> {
+    pub(crate) fn complete_step_writes(
+        &mut self,
+        seq: u64,
+        is_synced: bool,
+    ) -> Result<(), DiskFailureMode> {
         match self.fault {
             Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_step_batches(seq),
             Some(fault) => return Err(fault),
@@ -309,7 +315,9 @@ impl SimDisk {
     fn drop_step_batches(&mut self, seq: u64) {
         let persisted = self.persisted;
         let is_refused = |step: u64, op: &StorageOp| {
-            step > persisted && step <= seq && matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA)
+            step > persisted
+                && step <= seq
+                && matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA)
         };
         self.unsynced.retain(|(step, op)| !is_refused(*step, op));
         self.persist_up_to(seq);
@@ -329,14 +337,16 @@ impl SimDisk {
     /// Whether a power loss can remove data records, or restore removed ones.
     pub(crate) fn has_unsynced_data(&self) -> bool {
         let is_of_data = |op: &StorageOp| {
-            op.log_id().is_some_and(|log| log != LogId::METADATA) && !matches!(op, StorageOp::CreateLog { .. })
+            op.log_id().is_some_and(|log| log != LogId::METADATA)
+                && !matches!(op, StorageOp::CreateLog { .. })
         };
         self.unsynced.iter().any(|(_, op)| is_of_data(op))
     }
 
     /// The process ends: persisted writes stay, and a random prefix of the others.
     pub(crate) fn on_process_killed(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
-        let persisted = self.unsynced.iter().take_while(|(step, _)| *step <= self.persisted).count();
+        let persisted =
+            self.unsynced.iter().take_while(|(step, _)| *step <= self.persisted).count();
         self.crash(persisted, rng)
     }
 
@@ -352,7 +362,8 @@ impl SimDisk {
     }
 
     fn crash(&mut self, surviving_min: usize, rng: &mut Prng) -> DiskCrashOutcome {
-        let at_risk = u64::try_from(self.unsynced.len() - surviving_min).expect("a length fits 64 bits");
+        let at_risk =
+            u64::try_from(self.unsynced.len() - surviving_min).expect("a length fits 64 bits");
         let extra = usize::try_from(rng.next_between(0, at_risk)).expect("at most a length");
         let removed = match self.dirs {
             1 => self.unsynced.split_off(surviving_min + extra),
@@ -362,9 +373,14 @@ impl SimDisk {
     }
 
     /// Rebuilds the state after a crash that has removed some writes.
-    fn recover_without(&mut self, mut removed: VecDeque<(u64, StorageOp)>, surviving_min: usize) -> DiskCrashOutcome {
+    fn recover_without(
+        &mut self,
+        mut removed: VecDeque<(u64, StorageOp)>,
+        surviving_min: usize,
+    ) -> DiskCrashOutcome {
         let lost = removed.len();
-        let mut changed: BTreeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log_id()).collect();
+        let mut changed: BTreeSet<LogId> =
+            removed.iter().filter_map(|(_, op)| op.log_id()).collect();
         self.torn = removed.pop_front().map(|(_, op)| op).filter(|_| self.has_torn_writes);
         if self.has_mutant(Mutant::ReplayPastTornRecord) {
             self.drop_torn_batch(surviving_min);
@@ -376,7 +392,8 @@ impl SimDisk {
         self.rebuild_live_image(&changed);
         if self.dirs > 1 {
             let current = current_logs(self);
-            self.live.partitions = current.into_iter().map(|info| (info.partition, info.log)).collect();
+            self.live.partitions =
+                current.into_iter().map(|info| (info.partition, info.log)).collect();
         }
         // The broker counts its steps from 1 again. What survived the crash counts as persisted.
         for (step, _) in &mut self.unsynced {
@@ -389,11 +406,18 @@ impl SimDisk {
     }
 
     /// Removes the writes that a crash loses: in the first directory all after `surviving_min + extra`, in each other one all after a random one.
-    fn take_lost_writes(&mut self, surviving_min: usize, extra: usize, rng: &mut Prng) -> VecDeque<(u64, StorageOp)> {
+    fn take_lost_writes(
+        &mut self,
+        surviving_min: usize,
+        extra: usize,
+        rng: &mut Prng,
+    ) -> VecDeque<(u64, StorageOp)> {
         let at_risk = (self.unsynced.len() - surviving_min) as u64;
-        let random = (1..self.dirs)
-            .map(|_| surviving_min + usize::try_from(rng.next_between(0, at_risk)).expect("at most a length"));
-        let ends: Vec<usize> = std::iter::once(surviving_min + extra).chain(random.collect::<Vec<_>>()).collect();
+        let random = (1..self.dirs).map(|_| {
+            surviving_min + usize::try_from(rng.next_between(0, at_risk)).expect("at most a length")
+        });
+        let ends: Vec<usize> =
+            std::iter::once(surviving_min + extra).chain(random.collect::<Vec<_>>()).collect();
         let end_of = |op: &StorageOp| match op.dir() {
             Some(dir) => ends.get(dir.index()).copied(),
             // A note is there while any directory has it.
@@ -474,8 +498,7 @@ impl SimDisk {
 
     /// Removes the first batch that was not safe, but not what follows it.
     fn drop_torn_batch(&mut self, from: usize) {
-        let is_batch =
-            |(_, op): &(u64, StorageOp)| matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA);
+        let is_batch = |(_, op): &(u64, StorageOp)| matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA);
         if let Some(at) = self.unsynced.iter().skip(from).position(is_batch) {
             self.unsynced.remove(from + at);
         }
@@ -510,14 +533,17 @@ impl SimDisk {
     pub(crate) fn corrupt_batch(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
         let Some(id) = self.live.partitions.get(&partition) else { return false };
         let log = &self.live.logs[id];
-        let index = offset.map_or(log.batches.len().saturating_sub(1), |offset| log.batch_index(offset));
+        let index =
+            offset.map_or(log.batches.len().saturating_sub(1), |offset| log.batch_index(offset));
         let Some(batch) = log.batches.get(index) else { return false };
         self.corrupt.insert((*id, batch.header.base_offset))
     }
 
     fn check_readable(&self, log: LogId) -> Result<(), LogReadError> {
         match self.fault {
-            Some(fault @ DiskFailureMode::Failing) => Err(LogReadError::disk_failure(log, fault.to_string())),
+            Some(fault @ DiskFailureMode::Failing) => {
+                Err(LogReadError::disk_failure(log, fault.to_string()))
+            }
             Some(DiskFailureMode::Full) | None => Ok(()),
         }
     }
@@ -561,7 +587,9 @@ impl LogReader for SimDisk {
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         self.check_readable(log)?;
-        let Some(data) = self.log(log) else { return Err(LogReadError::disk_failure(log, "no such log".to_owned())) };
+        let Some(data) = self.log(log) else {
+            return Err(LogReadError::disk_failure(log, "no such log".to_owned()));
+        };
         let mut found: Vec<Batch> = Vec::new();
         let mut size = 0;
         for batch in data.batches_from(from) {
@@ -585,7 +613,9 @@ impl LogReader for SimDisk {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
         self.check_readable(log)?;
-        let Some(data) = self.log(log) else { return Err(LogReadError::disk_failure(log, "no such log".to_owned())) };
+        let Some(data) = self.log(log) else {
+            return Err(LogReadError::disk_failure(log, "no such log".to_owned()));
+        };
         for batch in data.batches_from(from) {
             // Some damaged headers cannot be read either.
             if batch.header.crc.is_multiple_of(2) {
@@ -622,10 +652,13 @@ impl LogStore for SimDisk {
             self.corrupt.remove(&(*log, batch.header.base_offset));
         }
         if let StorageOp::Rewrite { log, first_offset, end_offset, .. } = &op {
-            self.corrupt.retain(|(of, offset)| of != log || !(*first_offset..*end_offset).contains(offset));
+            self.corrupt
+                .retain(|(of, offset)| of != log || !(*first_offset..*end_offset).contains(offset));
             self.compacted.extend(self.live.logs.get(log).map(|log| log.partition));
         }
-        if let StorageOp::Truncate { log, end_offset: cut } | StorageOp::Reset { log, offset: cut } = &op {
+        if let StorageOp::Truncate { log, end_offset: cut }
+        | StorageOp::Reset { log, offset: cut } = &op
+        {
             let is_reset = matches!(op, StorageOp::Reset { .. });
             self.corrupt.retain(|(of, offset)| of != log || (!is_reset && offset < cut));
         }
@@ -661,7 +694,9 @@ mod tests {
             put(&mut disk, "visible", 3);
             let mut killed = disk.clone();
             killed.on_process_killed(&mut Prng::new(seed));
-            assert!(killed.meta_value("synced").is_some() && killed.meta_value("persisted").is_some());
+            assert!(
+                killed.meta_value("synced").is_some() && killed.meta_value("persisted").is_some()
+            );
             survived[0] += usize::from(killed.meta_value("visible").is_some());
             disk.on_power_loss(&mut Prng::new(seed));
             assert!(disk.meta_value("synced").is_some());
@@ -671,7 +706,10 @@ mod tests {
             );
             survived[1] += usize::from(disk.meta_value("persisted").is_some());
         }
-        assert!(survived.iter().all(|count| (1..50).contains(count)), "sometimes more survives: {survived:?}");
+        assert!(
+            survived.iter().all(|count| (1..50).contains(count)),
+            "sometimes more survives: {survived:?}"
+        );
     }
 
     fn batch(offset: i64) -> Batch {
@@ -702,13 +740,20 @@ mod tests {
             let mut disk = with_batches(0);
             let other = LogId(10);
             let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(8)), 0);
-            disk.write(StorageOp::CreateLog { log: other, partition, topic: "payments".to_owned() });
+            disk.write(StorageOp::CreateLog {
+                log: other,
+                partition,
+                topic: "payments".to_owned(),
+            });
             for offset in 0..6 {
                 let log = if rng.chance(1, 2) { LOG } else { other };
                 let at = disk.log(log).map_or(0, |log| log.end_offset);
                 match rng.next_between(0, 5) {
                     0 => disk.write(StorageOp::Truncate { log, end_offset: (at - 1).max(0) }),
-                    1 => disk.write(StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::new() }),
+                    1 => disk.write(StorageOp::PutMeta {
+                        key: format!("log/{}/epochs", log.0),
+                        value: Bytes::new(),
+                    }),
                     2 if offset == 5 => disk.write(StorageOp::DeleteLog { log }),
                     _ => disk.write(StorageOp::Append { log, batch: batch(at) }),
                 }

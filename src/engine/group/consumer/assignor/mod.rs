@@ -20,7 +20,9 @@ pub(crate) fn assign_partitions(
 ) -> BTreeMap<Arc<str>, PartitionSet> {
     match assignor {
         ServerSideAssignor::Range => assign_range(members, counts),
-        ServerSideAssignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
+        ServerSideAssignor::Uniform
+            if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) =>
+        {
             assign_uniform_homogeneous(members, counts)
         }
         ServerSideAssignor::Uniform => assign_uniform_heterogeneous(members, counts),
@@ -55,11 +57,16 @@ fn retained_partitions(
     let is_valid = |(topic, number): &TopicIdPartition| {
         member.topics.contains(topic) && counts.get(topic).is_some_and(|count| number < count)
     };
-    let had = member.target.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
+    let had = member
+        .target
+        .iter()
+        .flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
     had.filter(|partition| is_valid(partition) && free.contains(partition)).collect()
 }
 
-fn group_by_topic(assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>) -> BTreeMap<Arc<str>, PartitionSet> {
+fn group_by_topic(
+    assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>,
+) -> BTreeMap<Arc<str>, PartitionSet> {
     let gather = |ids: BTreeSet<TopicIdPartition>| {
         let mut partitions = PartitionSet::new();
         for (topic, number) in ids {
@@ -88,7 +95,9 @@ fn assign_uniform_homogeneous(
         }
         holdings.push((candidate, has));
     }
-    holdings.sort_by(|(a, has_a), (b, has_b)| has_b.len().cmp(&has_a.len()).then_with(|| a.member.cmp(&b.member)));
+    holdings.sort_by(|(a, has_a), (b, has_b)| {
+        has_b.len().cmp(&has_a.len()).then_with(|| a.member.cmp(&b.member))
+    });
     let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> = BTreeMap::new();
     for (rank, (candidate, has)) in holdings.iter_mut().enumerate() {
         let quota = min_quota + usize::from(rank < extra);
@@ -98,7 +107,10 @@ fn assign_uniform_homogeneous(
     let mut free = free.into_iter();
     for (rank, (candidate, has)) in holdings.iter().enumerate() {
         let missing = min_quota + usize::from(rank < extra) - has.len();
-        assigned.entry(Arc::clone(&candidate.member)).or_default().extend(free.by_ref().take(missing));
+        assigned
+            .entry(Arc::clone(&candidate.member))
+            .or_default()
+            .extend(free.by_ref().take(missing));
     }
     group_by_topic(assigned)
 }
@@ -129,7 +141,11 @@ fn assign_uniform_heterogeneous(
     }
     let least = |assigned: &BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>, topic: &TopicId| {
         let load = |member: &&&Arc<str>| (assigned[&***member].len(), Arc::clone(member));
-        subscribers[topic].iter().min_by_key(load).map(|member| Arc::clone(member)).expect("a member subscribes")
+        subscribers[topic]
+            .iter()
+            .min_by_key(load)
+            .map(|member| Arc::clone(member))
+            .expect("a member subscribes")
     };
     // Starts with topics that have few subscribers, because their partitions have the least choice.
     let mut waiting: Vec<TopicIdPartition> = free.into_iter().collect();
@@ -164,7 +180,9 @@ fn assign_range(
 ) -> BTreeMap<Arc<str>, PartitionSet> {
     let mut sorted: Vec<&ConsumerGroupAssignorMember> = members.iter().collect();
     // Static members come first, so that a new member id does not move partitions.
-    sorted.sort_by_key(|candidate| (candidate.instance.is_none(), &candidate.instance, &candidate.member));
+    sorted.sort_by_key(|candidate| {
+        (candidate.instance.is_none(), &candidate.instance, &candidate.member)
+    });
     let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> =
         members.iter().map(|candidate| (Arc::clone(&candidate.member), BTreeSet::new())).collect();
     for (topic, count) in counts {
@@ -177,7 +195,10 @@ fn assign_range(
         let mut numbers = 0..*count;
         for (candidate, rank) in subscribers.iter().zip(0_i32..) {
             let quota = count / size + i32::from(rank < count % size);
-            let ids = numbers.by_ref().take(usize::try_from(quota).unwrap_or(0)).map(|number| (*topic, number));
+            let ids = numbers
+                .by_ref()
+                .take(usize::try_from(quota).unwrap_or(0))
+                .map(|number| (*topic, number));
             assigned.entry(Arc::clone(&candidate.member)).or_default().extend(ids);
         }
     }

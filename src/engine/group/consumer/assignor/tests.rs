@@ -14,7 +14,10 @@ fn candidate(member: &str, topics: &[u8], target: &[(u8, &[i32])]) -> ConsumerGr
         member: Arc::from(member),
         instance: None,
         topics: topics.iter().map(|number| topic(*number)).collect(),
-        target: target.iter().map(|(number, has)| (topic(*number), has.iter().copied().collect())).collect(),
+        target: target
+            .iter()
+            .map(|(number, has)| (topic(*number), has.iter().copied().collect()))
+            .collect(),
     }
 }
 
@@ -22,45 +25,73 @@ fn counts(all: &[(u8, i32)]) -> BTreeMap<TopicId, i32> {
     all.iter().map(|(number, count)| (topic(*number), *count)).collect()
 }
 
-fn assigned_numbers(assignment: &BTreeMap<Arc<str>, PartitionSet>, member: &str, of: u8) -> Vec<i32> {
+fn assigned_numbers(
+    assignment: &BTreeMap<Arc<str>, PartitionSet>,
+    member: &str,
+    of: u8,
+) -> Vec<i32> {
     assignment[member].get(&topic(of)).into_iter().flatten().copied().collect()
 }
 
 #[test]
 fn uniform_moves_no_more_than_it_has_to() {
-    let members = [candidate("a", &[1], &[(1, &[0, 1, 2])]), candidate("b", &[1], &[(1, &[3, 4, 5])])];
+    let members =
+        [candidate("a", &[1], &[(1, &[0, 1, 2])]), candidate("b", &[1], &[(1, &[3, 4, 5])])];
     let same = assign_partitions(ServerSideAssignor::Uniform, &members, &counts(&[(1, 6)]));
-    assert_eq!((assigned_numbers(&same, "a", 1), assigned_numbers(&same, "b", 1)), (vec![0, 1, 2], vec![3, 4, 5]));
+    assert_eq!(
+        (assigned_numbers(&same, "a", 1), assigned_numbers(&same, "b", 1)),
+        (vec![0, 1, 2], vec![3, 4, 5])
+    );
     let mut more = members.to_vec();
     more.push(candidate("0", &[1], &[]));
     let three = assign_partitions(ServerSideAssignor::Uniform, &more, &counts(&[(1, 6)]));
-    assert_eq!((assigned_numbers(&three, "a", 1), assigned_numbers(&three, "b", 1)), (vec![0, 1], vec![3, 4]));
+    assert_eq!(
+        (assigned_numbers(&three, "a", 1), assigned_numbers(&three, "b", 1)),
+        (vec![0, 1], vec![3, 4])
+    );
     assert_eq!(assigned_numbers(&three, "0", 1), [2, 5]);
     // The member with one partition more keeps it.
     let uneven = [candidate("a", &[1], &[(1, &[0])]), candidate("b", &[1], &[(1, &[1, 2])])];
     let retained = assign_partitions(ServerSideAssignor::Uniform, &uneven, &counts(&[(1, 3)]));
-    assert_eq!((assigned_numbers(&retained, "a", 1), assigned_numbers(&retained, "b", 1)), (vec![0], vec![1, 2]));
+    assert_eq!(
+        (assigned_numbers(&retained, "a", 1), assigned_numbers(&retained, "b", 1)),
+        (vec![0], vec![1, 2])
+    );
 }
 
 #[test]
 fn uniform_drops_topics_and_partitions_that_no_longer_exist() {
-    let members = [candidate("a", &[1], &[(1, &[0, 7]), (2, &[0])]), candidate("b", &[1], &[(1, &[0])])];
+    let members =
+        [candidate("a", &[1], &[(1, &[0, 7]), (2, &[0])]), candidate("b", &[1], &[(1, &[0])])];
     let found = assign_partitions(ServerSideAssignor::Uniform, &members, &counts(&[(1, 2)]));
-    assert_eq!((assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)), (vec![0], vec![1]));
+    assert_eq!(
+        (assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)),
+        (vec![0], vec![1])
+    );
     assert!(!found["a"].contains_key(&topic(2)));
 }
 
 #[test]
 fn range_assigns_adjacent_partitions_with_the_same_numbers_in_each_topic() {
-    let members = [candidate("b", &[1, 2], &[]), candidate("a", &[1, 2], &[]), candidate("c", &[2], &[])];
+    let members =
+        [candidate("b", &[1, 2], &[]), candidate("a", &[1, 2], &[]), candidate("c", &[2], &[])];
     let found = assign_partitions(ServerSideAssignor::Range, &members, &counts(&[(1, 3), (2, 3)]));
-    assert_eq!((assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)), (vec![0, 1], vec![2]));
-    assert_eq!((assigned_numbers(&found, "a", 2), assigned_numbers(&found, "b", 2)), (vec![0], vec![1]));
+    assert_eq!(
+        (assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)),
+        (vec![0, 1], vec![2])
+    );
+    assert_eq!(
+        (assigned_numbers(&found, "a", 2), assigned_numbers(&found, "b", 2)),
+        (vec![0], vec![1])
+    );
     assert_eq!(assigned_numbers(&found, "c", 2), [2]);
     let mut statics = members.to_vec();
     statics[0].instance = Some(Arc::from("0"));
     let found = assign_partitions(ServerSideAssignor::Range, &statics, &counts(&[(1, 3)]));
-    assert_eq!((assigned_numbers(&found, "b", 1), assigned_numbers(&found, "a", 1)), (vec![0, 1], vec![2]));
+    assert_eq!(
+        (assigned_numbers(&found, "b", 1), assigned_numbers(&found, "a", 1)),
+        (vec![0, 1], vec![2])
+    );
 }
 
 #[test]
@@ -90,11 +121,13 @@ fn assert_valid(
             }
         }
     }
-    let is_subscribed = |topic: &TopicId| members.iter().any(|candidate| candidate.topics.contains(topic));
+    let is_subscribed =
+        |topic: &TopicId| members.iter().any(|candidate| candidate.topics.contains(topic));
     let expected = all_partitions(counts).filter(|(topic, _)| is_subscribed(topic)).count();
     assert_eq!(owners.len(), expected, "all of them");
-    let load =
-        |candidate: &ConsumerGroupAssignorMember| found[&candidate.member].values().map(BTreeSet::len).sum::<usize>();
+    let load = |candidate: &ConsumerGroupAssignorMember| {
+        found[&candidate.member].values().map(BTreeSet::len).sum::<usize>()
+    };
     for a in members.iter().filter(|_| even) {
         for b in members.iter().filter(|b| b.topics == a.topics) {
             assert!(load(a) <= load(b) + 1);
@@ -106,12 +139,14 @@ fn assert_valid(
 fn random_groups_get_complete_balanced_and_stable_assignments() {
     let mut rng = Prng::new(848);
     for _ in 0..300 {
-        let counts: BTreeMap<TopicId, i32> =
-            (1..=3).map(|number| (topic(number), i32::try_from(rng.next_below(9)).expect("small"))).collect();
+        let counts: BTreeMap<TopicId, i32> = (1..=3)
+            .map(|number| (topic(number), i32::try_from(rng.next_below(9)).expect("small")))
+            .collect();
         let is_mixed = rng.next_below(2) == 0;
         let mut members: Vec<ConsumerGroupAssignorMember> = (0..=rng.next_below(6))
             .map(|number| {
-                let topics: Vec<u8> = (1..=3).filter(|_| !is_mixed || rng.next_below(2) == 0).collect();
+                let topics: Vec<u8> =
+                    (1..=3).filter(|_| !is_mixed || rng.next_below(2) == 0).collect();
                 candidate(&format!("m{number}"), &topics, &[(1, &[0, 1, 2]), (2, &[8])])
             })
             .collect();
@@ -121,7 +156,11 @@ fn random_groups_get_complete_balanced_and_stable_assignments() {
             for candidate in &mut members {
                 candidate.target = found[&candidate.member].clone();
             }
-            assert_eq!(assign_partitions(assignor, &members, &counts), found, "nothing has changed, nothing moves");
+            assert_eq!(
+                assign_partitions(assignor, &members, &counts),
+                found,
+                "nothing has changed, nothing moves"
+            );
         }
     }
 }

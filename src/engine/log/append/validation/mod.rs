@@ -28,11 +28,17 @@ pub(super) fn check_base_offset(header: &BatchHeader) -> Result<(), AppendError>
 /// The rules for all batches: as many records as offsets, at least one, and an existing codec.
 pub(super) fn check_layout(header: &BatchHeader) -> Result<(), AppendError> {
     if Compression::from_number(header.compression_number()).is_none() {
-        return Err(to_append_error(records::BatchBodyError::UnknownCompression(header.compression_number())));
+        return Err(to_append_error(records::BatchBodyError::UnknownCompression(
+            header.compression_number(),
+        )));
     }
-    if header.record_count < 1 || i64::from(header.record_count) != i64::from(header.last_offset_delta) + 1 {
-        let message =
-            format!("{} records and a last offset delta of {}", header.record_count, header.last_offset_delta);
+    if header.record_count < 1
+        || i64::from(header.record_count) != i64::from(header.last_offset_delta) + 1
+    {
+        let message = format!(
+            "{} records and a last offset delta of {}",
+            header.record_count, header.last_offset_delta
+        );
         return Err(AppendError::new(ErrorCode::InvalidRecord, message));
     }
     Ok(())
@@ -52,7 +58,8 @@ pub(super) fn validate_and_correct_batch(
 
     let is_compressed = header.compression_number() != Compression::None.number();
     // A compacted topic needs a key in each record, so its records are always read.
-    let trusts_records = is_compressed && !config.validates_compressed_records && !config.cleanup_compact;
+    let trusts_records =
+        is_compressed && !config.validates_compressed_records && !config.cleanup_compact;
     let max_timestamp = if trusts_records {
         check_header_timestamps(&header, wall, config)?;
         header.max_timestamp
@@ -84,7 +91,8 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
     }
 
     // Kafka accepts this timestamp type if the header has a timestamp and the topic uses CreateTime.
-    let uses_create_time = config.message_timestamp_type == TimestampType::CreateTime && header.max_timestamp != -1;
+    let uses_create_time =
+        config.message_timestamp_type == TimestampType::CreateTime && header.max_timestamp != -1;
     if header.is_log_append_time() && !uses_create_time {
         let message = "a producer may not set the timestamp type to LogAppendTime";
         return Err(AppendError::new(ErrorCode::InvalidTimestamp, message));
@@ -102,7 +110,11 @@ struct ValidatedBatchInfo {
 
 /// Checks each record of a batch. The error lists the invalid ones, and its code is `INVALID_TIMESTAMP` if any of them
 /// has that.
-fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidatedBatchInfo, AppendError> {
+fn validate_records(
+    batch: &Batch,
+    wall: WallTime,
+    config: &TopicConfig,
+) -> Result<ValidatedBatchInfo, AppendError> {
     let mut summary = ValidatedBatchInfo { max_timestamp: -1, has_sequential_offsets: true };
     let mut index = 0;
     let mut errors = Vec::new();
@@ -118,13 +130,19 @@ fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Resu
             errors.push(InvalidRecordError { batch_index: index, message });
         }
         index += 1;
-        if errors.len() < RECORD_ERRORS_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        if errors.len() < RECORD_ERRORS_MAX {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
     })
     .map_err(to_append_error)?;
 
     match errors.first() {
         None => Ok(summary),
-        Some(first) => Err(AppendError { code, message: first.message.clone(), record_errors: errors }),
+        Some(first) => {
+            Err(AppendError { code, message: first.message.clone(), record_errors: errors })
+        }
     }
 }
 
@@ -135,9 +153,13 @@ fn check_record(
     config: &TopicConfig,
 ) -> Result<(), (ErrorCode, String)> {
     if config.cleanup_compact && !record.has_key {
-        return Err((ErrorCode::InvalidRecord, "a compacted topic cannot take a record without a key".to_owned()));
+        return Err((
+            ErrorCode::InvalidRecord,
+            "a compacted topic cannot take a record without a key".to_owned(),
+        ));
     }
-    check_timestamp(record.timestamp, wall, config).map_err(|message| (ErrorCode::InvalidTimestamp, message))
+    check_timestamp(record.timestamp, wall, config)
+        .map_err(|message| (ErrorCode::InvalidTimestamp, message))
 }
 
 /// Checks that a timestamp is close enough to the broker's time, if the topic keeps it; −1 means no timestamp.
@@ -149,13 +171,20 @@ fn check_timestamp(timestamp: i64, wall: WallTime, config: &TopicConfig) -> Resu
     let is_too_old = wall.0.saturating_sub(timestamp) > to_signed(config.timestamp_before_max_ms);
     let is_too_new = timestamp.saturating_sub(wall.0) > to_signed(config.timestamp_after_max_ms);
     if is_too_old || is_too_new {
-        return Err(format!("the timestamp {timestamp} is too far from the broker's time {}", wall.0));
+        return Err(format!(
+            "the timestamp {timestamp} is too far from the broker's time {}",
+            wall.0
+        ));
     }
     Ok(())
 }
 
 /// Checks the header's timestamps when the records are not checked.
-fn check_header_timestamps(header: &BatchHeader, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
+fn check_header_timestamps(
+    header: &BatchHeader,
+    wall: WallTime,
+    config: &TopicConfig,
+) -> Result<(), AppendError> {
     [header.base_timestamp, header.max_timestamp]
         .into_iter()
         .try_for_each(|timestamp| check_timestamp(timestamp, wall, config))

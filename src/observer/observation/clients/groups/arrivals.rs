@@ -43,7 +43,9 @@ impl Arrivals {
     /// Takes a sample: the group's position, and the high watermark as the end of `newest`.
     pub(super) fn sample(&mut self, position: i64, newest: Arrival) {
         let is_committed = |arrival: &Arrival| arrival.end <= position;
-        if self.0.last().is_some_and(|last| last.end == newest.end) && !self.0.iter().any(is_committed) {
+        if self.0.last().is_some_and(|last| last.end == newest.end)
+            && !self.0.iter().any(is_committed)
+        {
             return;
         }
         let known = Arc::make_mut(&mut self.0);
@@ -57,7 +59,9 @@ impl Arrivals {
         }
 
         match known.last_mut() {
-            Some(last) if last.is_observed && newest.at_ms < last.at_ms + RESOLUTION_MS => last.end = newest.end,
+            Some(last) if last.is_observed && newest.at_ms < last.at_ms + RESOLUTION_MS => {
+                last.end = newest.end
+            }
             _ => known.push(newest),
         }
         if known.len() > ARRIVALS_MAX {
@@ -99,7 +103,11 @@ mod tests {
         for second in 0..seconds {
             arrivals.sample(
                 0,
-                Arrival { at_ms: second * 1_000, end: 10 * (second.cast_signed() + 1), is_observed: second > 0 },
+                Arrival {
+                    at_ms: second * 1_000,
+                    end: 10 * (second.cast_signed() + 1),
+                    is_observed: second > 0,
+                },
             );
         }
         arrivals
@@ -123,9 +131,13 @@ mod tests {
         assert_eq!(arrivals.0.len(), ARRIVALS_MAX);
         for second in (1..3_590_u64).step_by(7) {
             let true_ms = 3_600_000 - second * 1_000;
-            let shown_ms =
-                age(&arrivals, second.cast_signed() * 10, 3_600_000).and_then(Measured::value).expect("it waits");
-            assert!((true_ms..true_ms * 5 / 4 + RESOLUTION_MS).contains(&shown_ms), "{true_ms}: {shown_ms}");
+            let shown_ms = age(&arrivals, second.cast_signed() * 10, 3_600_000)
+                .and_then(Measured::value)
+                .expect("it waits");
+            assert!(
+                (true_ms..true_ms * 5 / 4 + RESOLUTION_MS).contains(&shown_ms),
+                "{true_ms}: {shown_ms}"
+            );
         }
     }
 

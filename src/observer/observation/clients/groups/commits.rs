@@ -36,15 +36,29 @@ pub(super) struct CommitHistory {
 
 impl CommitHistory {
     pub(super) fn new(committed: Option<i64>, end: i64) -> CommitHistory {
-        CommitHistory { committed, end, first_end: end, commits: [None; 3], waiting: None, longest_wait: (0, 0) }
+        CommitHistory {
+            committed,
+            end,
+            first_end: end,
+            commits: [None; 3],
+            waiting: None,
+            longest_wait: (0, 0),
+        }
     }
 
     /// Adds a sample. `is_regular` is false around a rebalance, when members commit outside their interval.
-    pub(super) fn sample(&mut self, at_ms: u64, committed: Option<i64>, end: i64, is_regular: bool) {
+    pub(super) fn sample(
+        &mut self,
+        at_ms: u64,
+        committed: Option<i64>,
+        end: i64,
+        is_regular: bool,
+    ) {
         self.end = end;
         if self.committed != committed {
             self.committed = committed;
-            let waited_ms = self.waiting.take().map_or(0, |(since_ms, _)| at_ms.saturating_sub(since_ms));
+            let waited_ms =
+                self.waiting.take().map_or(0, |(since_ms, _)| at_ms.saturating_sub(since_ms));
             if is_regular {
                 self.record_commit(at_ms, waited_ms);
             }
@@ -84,27 +98,33 @@ impl CommitHistory {
 
     /// How long records have waited without a commit; 0 if they may all be markers.
     pub(super) fn waited_ms(&self, now_ms: u64) -> u64 {
-        let waiting = self.waiting.filter(|(_, end)| self.end > *end || self.waiting_records() > MARKERS_MAX);
+        let waiting =
+            self.waiting.filter(|(_, end)| self.end > *end || self.waiting_records() > MARKERS_MAX);
         waiting.map_or(0, |(since_ms, _)| now_ms.saturating_sub(since_ms))
     }
 
     /// The usual time between commits; `None` before the second one.
     pub(super) fn interval_ms(&self) -> Option<u64> {
         // A quiet topic makes gaps longer, and work in batches makes them shorter.
-        let gaps = self.commits.windows(2).filter_map(|pair| Some(pair[0]?.at_ms.saturating_sub(pair[1]?.at_ms)));
+        let gaps = self
+            .commits
+            .windows(2)
+            .filter_map(|pair| Some(pair[0]?.at_ms.saturating_sub(pair[1]?.at_ms)));
         Some(gaps.min()?.max(self.longest_wait.0))
     }
 
     /// The lag after the last commit, if each of the last two commits has left more than the one before.
     pub(super) fn rising_lag(&self) -> Option<u64> {
         let [newest, middle, oldest] = self.commits;
-        (newest?.lag > middle?.lag && middle?.lag > oldest?.lag).then_some(newest?.lag.unsigned_abs())
+        (newest?.lag > middle?.lag && middle?.lag > oldest?.lag)
+            .then_some(newest?.lag.unsigned_abs())
     }
 }
 
 /// After this long without a commit, a group with this interval has stopped, in milliseconds.
 pub(super) fn commit_timeout_ms(interval_ms: Option<u64>) -> u64 {
-    interval_ms.map_or(FIRST_COMMIT_TIMEOUT_MS, |interval_ms| STUCK_AFTER_MS.max(interval_ms * 9 / 4))
+    interval_ms
+        .map_or(FIRST_COMMIT_TIMEOUT_MS, |interval_ms| STUCK_AFTER_MS.max(interval_ms * 9 / 4))
 }
 
 #[cfg(test)]

@@ -23,7 +23,9 @@ impl ObservedGroup {
     /// Compares its committed offsets with the high watermarks.
     pub(super) fn check_commits_ahead(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
         let current_end = |topic: &str, number| {
-            context.high_watermark(topic, number).filter(|_| context.has_current_high_watermark(topic, number))
+            context
+                .high_watermark(topic, number)
+                .filter(|_| context.has_current_high_watermark(topic, number))
         };
         let furthest = self.commits_beyond(current_end);
         self.ahead = furthest.map(|CommitBeyondLogEnd { partition, committed, .. }| {
@@ -40,7 +42,10 @@ impl ObservedGroup {
     /// may have stopped answering between the commit and the next report of the partition.
     fn is_confirmed_ahead(&self, now_ms: u64, delay_ms: u64) -> Option<bool> {
         let since_ms = self.ahead.as_ref()?.since_ms;
-        Some(now_ms >= since_ms + delay_ms && self.measured_ms.is_none_or(|measured_ms| measured_ms > since_ms))
+        Some(
+            now_ms >= since_ms + delay_ms
+                && self.measured_ms.is_none_or(|measured_ms| measured_ms > since_ms),
+        )
     }
 
     /// The commit that is furthest beyond the `end` of its partition, with the number of all that are beyond it.
@@ -50,9 +55,14 @@ impl ObservedGroup {
 
         for (topic, partitions) in &self.snapshot.offsets {
             for (number, commit) in partitions {
-                let Some(log_end) = end(topic, *number).filter(|end| commit.offset > *end) else { continue };
+                let Some(log_end) = end(topic, *number).filter(|end| commit.offset > *end) else {
+                    continue;
+                };
                 partition_count += 1;
-                if furthest.as_ref().is_none_or(|known| commit.offset - log_end > known.committed - known.log_end) {
+                if furthest
+                    .as_ref()
+                    .is_none_or(|known| commit.offset - log_end > known.committed - known.log_end)
+                {
                     furthest = Some(CommitBeyondLogEnd {
                         group: Arc::clone(&self.snapshot.group),
                         partition: PartitionName { topic: Arc::clone(topic), partition: *number },

@@ -5,12 +5,14 @@
 use super::arrivals::Arrival;
 use super::commits::{CommitHistory, commit_timeout_ms};
 use super::{
-    OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition,
-    each_committed_offset,
+    OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES,
+    TopicAndPartition, each_committed_offset,
 };
 use crate::meter::TimeSeriesRing;
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, lag};
-use kafkarium_view::{FIRST_COMMIT_TIMEOUT_MS, GroupState, Measured, PartitionName, STUCK_AFTER_MS};
+use kafkarium_view::{
+    FIRST_COMMIT_TIMEOUT_MS, GroupState, Measured, PartitionName, STUCK_AFTER_MS,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -123,7 +125,11 @@ impl ObservedGroups {
     }
 
     /// Whether the lag of a group is from offsets that cannot be read now.
-    pub(crate) fn has_last_known_lag(&self, name: &str, context: &dyn ObservedGroupLookups) -> bool {
+    pub(crate) fn has_last_known_lag(
+        &self,
+        name: &str,
+        context: &dyn ObservedGroupLookups,
+    ) -> bool {
         self.known.get(name).is_some_and(|known| {
             known.current_state(context) == GroupState::NoCoordinator
                 || known.has_stale_offsets(context.now_ms())
@@ -152,9 +158,15 @@ impl ObservedGroups {
     }
 
     /// At most `limit` groups that fall behind, or with `any_lag` that have a lag: those with members first, idle ones last, then by lag.
-    pub(crate) fn lagging_group_names(&self, limit: usize, any_lag: bool, now_ms: u64) -> Vec<Arc<str>> {
-        let is_lagging =
-            |known: &ObservedGroup| known.is_lag_growing || known.deleted_unread > 0 || any_lag && known.lag > Some(0);
+    pub(crate) fn lagging_group_names(
+        &self,
+        limit: usize,
+        any_lag: bool,
+        now_ms: u64,
+    ) -> Vec<Arc<str>> {
+        let is_lagging = |known: &ObservedGroup| {
+            known.is_lag_growing || known.deleted_unread > 0 || any_lag && known.lag > Some(0)
+        };
         let mut found: Vec<_> = self.known.iter().filter(|(_, known)| is_lagging(known)).collect();
         found.sort_by_key(|(_, known)| {
             (known.state == GroupState::Empty, known.is_idle(now_ms), std::cmp::Reverse(known.lag))
@@ -174,7 +186,10 @@ impl ObservedGroups {
     }
 
     /// The groups with members whose records wait, and whose commit interval is not known yet, each with the number of these records.
-    pub(crate) fn without_commit_interval(&self, now_ms: u64) -> impl Iterator<Item = (Arc<str>, u64)> {
+    pub(crate) fn without_commit_interval(
+        &self,
+        now_ms: u64,
+    ) -> impl Iterator<Item = (Arc<str>, u64)> {
         let unknown = self.known.iter().filter(move |(_, known)| {
             known.commit_interval_ms.is_none()
                 && !known.owners.is_empty()
@@ -220,16 +235,21 @@ impl ObservedGroup {
         if self.is_share_group() {
             // A partition without a leader or a share coordinator may be missing from the reports.
             if !context.lacks_share_coordinator() {
-                self.share_starts.retain(|(topic, number), _| !context.has_current_high_watermark(topic, *number));
+                self.share_starts.retain(|(topic, number), _| {
+                    !context.has_current_high_watermark(topic, *number)
+                });
             }
             let shares = context.share_partition_lags(&self.snapshot.group).into_iter();
-            self.share_starts.extend(shares.map(|share| ((share.name.topic, share.name.partition), share.start)));
+            self.share_starts.extend(
+                shares.map(|share| ((share.name.topic, share.name.partition), share.start)),
+            );
         }
         self.sample_arrivals(at_ms, &samples);
 
         // Commits are only followed in the topics that the group still reads, and only these count for its trend.
         self.sample_commits(at_ms, &samples, context);
-        let subscribed = samples.iter().filter(|(partition, _)| self.commits.contains_key(partition));
+        let subscribed =
+            samples.iter().filter(|(partition, _)| self.commits.contains_key(partition));
         self.lag_history.push(at_ms, subscribed.map(|(_, sample)| sample.lag).sum());
         for (partition, sample) in samples {
             let empty = || TimeSeriesRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
@@ -250,7 +270,10 @@ impl ObservedGroup {
     }
 
     /// The lag in each partition with a committed offset or records of a share group, if its end is known.
-    fn current_samples(&self, context: &dyn ObservedGroupLookups) -> Vec<(TopicAndPartition, LagSample)> {
+    fn current_samples(
+        &self,
+        context: &dyn ObservedGroupLookups,
+    ) -> Vec<(TopicAndPartition, LagSample)> {
         let mut samples = Vec::new();
         for (topic, number, committed) in each_committed_offset(&self.snapshot) {
             if let Some(end) = context.high_watermark(topic, number) {
@@ -260,7 +283,10 @@ impl ObservedGroup {
 
         if self.is_share_group() {
             for share in context.share_partition_lags(&self.snapshot.group) {
-                samples.push(((share.name.topic, share.name.partition), LagSample { lag: share.lag, end: share.end }));
+                samples.push((
+                    (share.name.topic, share.name.partition),
+                    LagSample { lag: share.lag, end: share.end },
+                ));
             }
         }
         samples
@@ -269,24 +295,29 @@ impl ObservedGroup {
     /// Drops the histories of partitions whose topic or committed offset was deleted.
     fn forget_deleted_partitions(&mut self, samples: &[(TopicAndPartition, LagSample)]) {
         if samples.len() < self.histories.len() {
-            self.histories.retain(|known, _| samples.iter().any(|(partition, _)| partition == known));
+            self.histories
+                .retain(|known, _| samples.iter().any(|(partition, _)| partition == known));
         }
     }
 
     /// Whether the committed offset has moved back. A truncated log moves the position back too, but does not raise the lag.
     fn was_reset(&self, partition: &TopicAndPartition, sample: LagSample) -> bool {
-        let before = self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
-        before.is_some_and(|before| sample.position() < before.position() && sample.lag > before.lag)
+        let before =
+            self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
+        before
+            .is_some_and(|before| sample.position() < before.position() && sample.lag > before.lag)
     }
 
     /// Decides whether the group is stuck, and whether its lag grows. Each step uses the results of those before it.
     fn judge_progress(&mut self, at_ms: u64) {
-        self.commit_interval_ms = self.commits.values().filter_map(CommitHistory::interval_ms).max();
+        self.commit_interval_ms =
+            self.commits.values().filter_map(CommitHistory::interval_ms).max();
         self.is_stuck = self.has_stalled_member(at_ms);
 
         // The age is unknown if it is unknown in any partition.
-        let behind_ms =
-            self.subscribed_lag_trends().try_fold(0, |oldest_ms, trend| Some(trend.behind_ms?.max(oldest_ms)));
+        let behind_ms = self
+            .subscribed_lag_trends()
+            .try_fold(0, |oldest_ms, trend| Some(trend.behind_ms?.max(oldest_ms)));
         self.behind_ms = behind_ms;
 
         let is_behind = behind_ms.is_none_or(|ms| ms >= COMMIT_DELAY_MS);
@@ -309,7 +340,10 @@ impl ObservedGroup {
     }
 
     fn subscribed_lag_trends(&self) -> impl Iterator<Item = PartitionLagTrend> {
-        self.histories.keys().filter(|(topic, _)| self.is_subscribed_to(topic)).filter_map(|key| self.lag_trend(key))
+        self.histories
+            .keys()
+            .filter(|(topic, _)| self.is_subscribed_to(topic))
+            .filter_map(|key| self.lag_trend(key))
     }
 
     /// Samples the commits in the partitions that it reads, with or without a committed offset.
@@ -319,20 +353,31 @@ impl ObservedGroup {
         samples: &[(TopicAndPartition, LagSample)],
         context: &dyn ObservedGroupLookups,
     ) {
-        let reported_offset =
-            |(topic, number): &TopicAndPartition| Some(self.snapshot.offsets.get(topic)?.get(number)?.offset);
-        let is_regular = matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
+        let reported_offset = |(topic, number): &TopicAndPartition| {
+            Some(self.snapshot.offsets.get(topic)?.get(number)?.offset)
+        };
+        let is_regular =
+            matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
         let mut sampled = BTreeMap::new();
         let mut add = |partition: &TopicAndPartition, committed: Option<i64>, end: i64| {
-            let mut history =
-                self.commits.get(partition).copied().unwrap_or_else(|| CommitHistory::new(committed, end));
+            let mut history = self
+                .commits
+                .get(partition)
+                .copied()
+                .unwrap_or_else(|| CommitHistory::new(committed, end));
             history.sample(at_ms, committed, end, is_regular);
             sampled.insert(partition.clone(), history);
         };
 
-        for (partition, sample) in samples.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic)) {
+        for (partition, sample) in
+            samples.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic))
+        {
             // An attached cluster can report a commit before the end that it has reached. The position would show two commits then.
-            add(partition, Some(reported_offset(partition).unwrap_or(sample.position())), sample.end);
+            add(
+                partition,
+                Some(reported_offset(partition).unwrap_or(sample.position())),
+                sample.end,
+            );
         }
 
         // An attached cluster reports the offsets of a group later than its members.
@@ -362,24 +407,35 @@ impl ObservedGroup {
 
     /// Whether consumers commit without being members, because they assign partitions to themselves.
     pub(super) fn commits_without_members(&self, now_ms: u64) -> bool {
-        let has_committed =
-            self.active_ms.is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * self.usual_delay_ms());
+        let has_committed = self
+            .active_ms
+            .is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * self.usual_delay_ms());
 
         // The last commit of a member can take effect after its session has ended, so one commit proves no consumer.
         let had_members = self.rebalances.iter().any(|rebalance| rebalance.generation.is_some());
-        has_committed && (!had_members || self.commits.values().any(|commits| commits.count_since(self.since_ms) > 1))
+        has_committed
+            && (!had_members
+                || self.commits.values().any(|commits| commits.count_since(self.since_ms) > 1))
     }
 
     /// Whether its lag rises by more than its commit interval explains.
     fn has_growing_lag(&self, at_ms: u64) -> bool {
         // The samples of the whole group before the first known lag are zeros, so only those since then are used.
-        let known_intervals = self.histories.values().map(|history| history.len()).max().unwrap_or(0).saturating_sub(1);
+        let known_intervals = self
+            .histories
+            .values()
+            .map(|history| history.len())
+            .max()
+            .unwrap_or(0)
+            .saturating_sub(1);
         let known_samples = (known_intervals * SAMPLES / PARTITION_SAMPLES).next_multiple_of(2);
         let rises = is_growing(&self.lag_history.newest_samples(known_samples));
 
         // If no commit is to be expected, its interval explains nothing.
-        let recent_rebalances =
-            self.rebalances.iter().filter(|one| one.generation.is_some() && at_ms < one.at_ms + REBALANCES_WINDOW_MS);
+        let recent_rebalances = self
+            .rebalances
+            .iter()
+            .filter(|one| one.generation.is_some() && at_ms < one.at_ms + REBALANCES_WINDOW_MS);
         let cannot_commit = match self.state {
             GroupState::Empty => !self.commits_without_members(at_ms),
             GroupState::Stable => false,
@@ -391,12 +447,15 @@ impl ObservedGroup {
 
         match self.commit_interval_ms {
             None => rises && self.behind_ms >= Some(FIRST_COMMIT_TIMEOUT_MS),
-            Some(0..=COMMIT_DELAY_MS) => rises && self.behind_ms.is_none_or(|ms| ms >= self.usual_delay_ms()),
+            Some(0..=COMMIT_DELAY_MS) => {
+                rises && self.behind_ms.is_none_or(|ms| ms >= self.usual_delay_ms())
+            }
             // Between rare commits the lag always rises.
             Some(interval_ms) => {
                 let is_overdue = self.behind_ms >= Some(commit_timeout_ms(Some(interval_ms)));
                 let has_new_state = at_ms < self.since_ms + interval_ms;
-                (rises && is_overdue && (self.is_stuck || has_new_state)) || self.falls_behind_at_commits(interval_ms)
+                (rises && is_overdue && (self.is_stuck || has_new_state))
+                    || self.falls_behind_at_commits(interval_ms)
             }
         }
     }
@@ -404,9 +463,15 @@ impl ObservedGroup {
     /// Whether each commit in a partition leaves a larger lag, and the last one has left the records of a whole interval.
     fn falls_behind_at_commits(&self, interval_ms: u64) -> bool {
         self.commits.iter().any(|(key, commits)| {
-            let per_interval =
-                || Some(self.lag_trend(key)?.written_per_min.saturating_mul(interval_ms) / MS_PER_MINUTE);
-            commits.rising_lag().is_some_and(|lag| lag >= GROWING_LAG_MIN && Some(lag) >= per_interval())
+            let per_interval = || {
+                Some(
+                    self.lag_trend(key)?.written_per_min.saturating_mul(interval_ms)
+                        / MS_PER_MINUTE,
+                )
+            };
+            commits
+                .rising_lag()
+                .is_some_and(|lag| lag >= GROWING_LAG_MIN && Some(lag) >= per_interval())
         })
     }
 
@@ -418,7 +483,9 @@ impl ObservedGroup {
 
         each_committed_offset(&self.snapshot)
             .filter(|(topic, _, committed)| *committed >= 0 && self.is_subscribed_to(topic))
-            .filter_map(|(topic, number, committed)| Some(lag(committed, context.log_start(topic, number)?)))
+            .filter_map(|(topic, number, committed)| {
+                Some(lag(committed, context.log_start(topic, number)?))
+            })
             .sum()
     }
 
@@ -430,12 +497,17 @@ impl ObservedGroup {
 
         // The rate of a group that commits rarely needs a whole interval.
         let rare_interval_ms = self.commit_interval_ms.filter(|ms| *ms > COMMIT_DELAY_MS);
-        let of_interval =
-            rare_interval_ms.map(|ms| history.newest_samples(ms.div_ceil(PARTITION_SAMPLE_MS) as usize + 1));
-        let committed_per_min = offset_rate_per_minute(of_interval.as_ref().unwrap_or(&recent), LagSample::position);
+        let of_interval = rare_interval_ms
+            .map(|ms| history.newest_samples(ms.div_ceil(PARTITION_SAMPLE_MS) as usize + 1));
+        let committed_per_min =
+            offset_rate_per_minute(of_interval.as_ref().unwrap_or(&recent), LagSample::position);
 
         let samples_until_stuck = (STUCK_AFTER_MS / PARTITION_SAMPLE_MS) as usize + 1;
-        let has_moved = recent.iter().rev().take(samples_until_stuck).any(|sample| sample.position() != position);
+        let has_moved = recent
+            .iter()
+            .rev()
+            .take(samples_until_stuck)
+            .any(|sample| sample.position() != position);
         let is_between_rare_commits = rare_interval_ms.is_some() && self.overdue_ms(key) == 0;
 
         let (topic, number) = key;
@@ -445,7 +517,10 @@ impl ObservedGroup {
             written_per_min: offset_rate_per_minute(&recent, |sample| sample.end),
             committed_per_min,
             is_advancing: has_moved || is_between_rare_commits,
-            waited_ms: self.commits.get(key).map_or(0, |commits| commits.waited_ms(self.checked_at_ms())),
+            waited_ms: self
+                .commits
+                .get(key)
+                .map_or(0, |commits| commits.waited_ms(self.checked_at_ms())),
             usual_delay_ms: self.usual_delay_ms(),
             name,
             position,
@@ -459,7 +534,10 @@ impl ObservedGroup {
     }
 
     /// The trends of its partitions in a topic.
-    pub(super) fn topic_lag_trends(&self, topic: &Arc<str>) -> impl Iterator<Item = PartitionLagTrend> {
+    pub(super) fn topic_lag_trends(
+        &self,
+        topic: &Arc<str>,
+    ) -> impl Iterator<Item = PartitionLagTrend> {
         let keys = self.histories.range((Arc::clone(topic), 0)..).map(|(key, _)| key);
         keys.take_while(move |(name, _)| name == topic).filter_map(|key| self.lag_trend(key))
     }
@@ -477,7 +555,13 @@ impl ObservedGroup {
     }
 
     /// The age of the record at a position, in milliseconds; `None` if it is unknown.
-    pub(super) fn record_age(&self, name: &PartitionName, position: i64, end: i64, now_ms: u64) -> Option<Measured> {
+    pub(super) fn record_age(
+        &self,
+        name: &PartitionName,
+        position: i64,
+        end: i64,
+        now_ms: u64,
+    ) -> Option<Measured> {
         if position >= end {
             return Some(Measured::Current(0));
         }
@@ -497,7 +581,8 @@ impl ObservedGroup {
         // The record has arrived since the last sample, or this is a recording from before arrivals were kept.
         let history = self.histories.get(&key)?.newest_samples(PARTITION_SAMPLES);
         let samples_ago = history.iter().rev().position(|sample| sample.end <= position)?;
-        let is_current = !self.had_last_known_end && now_ms < self.checked_at_ms() + 2 * PARTITION_SAMPLE_MS;
+        let is_current =
+            !self.had_last_known_end && now_ms < self.checked_at_ms() + 2 * PARTITION_SAMPLE_MS;
         is_current.then_some(Measured::Current(samples_ago as u64 * PARTITION_SAMPLE_MS))
     }
 
@@ -513,19 +598,29 @@ impl ObservedGroup {
     }
 
     /// The age of the oldest record that waits in some partitions, unless it is only a bound.
-    pub(super) fn oldest_measured_ms(&self, trends: &[PartitionLagTrend], now_ms: u64) -> Option<u64> {
+    pub(super) fn oldest_measured_ms(
+        &self,
+        trends: &[PartitionLagTrend],
+        now_ms: u64,
+    ) -> Option<u64> {
         let end = |trend: &PartitionLagTrend| trend.position.saturating_add_unsigned(trend.lag);
-        let ages = trends.iter().filter_map(|trend| self.record_age(&trend.name, trend.position, end(trend), now_ms));
+        let ages = trends
+            .iter()
+            .filter_map(|trend| self.record_age(&trend.name, trend.position, end(trend), now_ms));
         Measured::max(ages).current()
     }
 
     /// Its lag now. Without a coordinator it is not sampled, but its offsets cannot change while records still arrive.
     pub(super) fn current_lag(&self, context: &dyn ObservedGroupLookups) -> Measured {
-        let lag = if self.current_state(context) != GroupState::NoCoordinator || self.is_share_group() {
-            self.lag
-        } else {
-            self.current_samples(context).iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag)
-        };
+        let lag =
+            if self.current_state(context) != GroupState::NoCoordinator || self.is_share_group() {
+                self.lag
+            } else {
+                self.current_samples(context)
+                    .iter()
+                    .map(|(_, sample)| sample.lag)
+                    .reduce(|sum, lag| sum + lag)
+            };
         lag.map_or(
             Measured::Unknown,
             if self.has_last_known_end(context) { Measured::AtLeast } else { Measured::Current },
@@ -534,18 +629,23 @@ impl ObservedGroup {
 
     /// Whether its lag counts up to the last known high watermark of a partition, or leaves out a partition that no broker reports.
     pub(super) fn has_last_known_end(&self, context: &dyn ObservedGroupLookups) -> bool {
-        self.histories.keys().any(|(topic, number)| !context.has_current_high_watermark(topic, *number))
+        self.histories
+            .keys()
+            .any(|(topic, number)| !context.has_current_high_watermark(topic, *number))
             || self.share_starts.keys().any(|partition| !self.histories.contains_key(partition))
     }
 
     /// Notes when the waiting records have arrived. It needs the histories as they were before these samples.
     fn sample_arrivals(&mut self, at_ms: u64, samples: &[(TopicAndPartition, LagSample)]) {
-        let follows_closely = at_ms <= std::mem::replace(&mut self.sampled_at_ms, at_ms) + ARRIVAL_GAP_MS;
+        let follows_closely =
+            at_ms <= std::mem::replace(&mut self.sampled_at_ms, at_ms) + ARRIVAL_GAP_MS;
         let mut before = std::mem::take(&mut self.arrivals);
 
         for (partition, sample) in samples.iter().filter(|(_, sample)| sample.lag > 0) {
-            let previous = self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
-            let mut arrivals = before.remove(partition).filter(|_| previous.is_some()).unwrap_or_default();
+            let previous =
+                self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
+            let mut arrivals =
+                before.remove(partition).filter(|_| previous.is_some()).unwrap_or_default();
             let is_observed = follows_closely && previous.is_some() && !self.had_last_known_end;
             let oldest = self.share_starts.get(partition).copied().unwrap_or(sample.position());
             arrivals.sample(oldest, Arrival { at_ms, end: sample.end, is_observed });
@@ -559,7 +659,10 @@ impl ObservedGroup {
             return Some(0);
         }
 
-        let history = self.histories.get(&(Arc::clone(&name.topic), name.partition))?.newest_samples(PARTITION_SAMPLES);
+        let history = self
+            .histories
+            .get(&(Arc::clone(&name.topic), name.partition))?
+            .newest_samples(PARTITION_SAMPLES);
         if let Some(samples_ago) = history.iter().rev().position(|sample| sample.end <= committed) {
             return Some(samples_ago as u64 * PARTITION_SAMPLE_MS);
         }
@@ -574,7 +677,8 @@ impl ObservedGroup {
         match earlier_records.saturating_mul(MS_PER_MINUTE).checked_div(written_per_min) {
             Some(earlier_ms) => Some(known_ms + earlier_ms.next_multiple_of(PARTITION_SAMPLE_MS)),
             // Nothing was written during the whole history.
-            None => (history.len() == PARTITION_SAMPLES).then_some(PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64),
+            None => (history.len() == PARTITION_SAMPLES)
+                .then_some(PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64),
         }
     }
 
@@ -582,16 +686,27 @@ impl ObservedGroup {
     pub(super) fn overdue_ms(&self, key: &TopicAndPartition) -> u64 {
         let Some(commits) = self.commits.get(key) else { return 0 };
         let waited_ms = commits.waited_ms(self.checked_at_ms());
-        if waited_ms >= commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms)) { waited_ms } else { 0 }
+        if waited_ms >= commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms)) {
+            waited_ms
+        } else {
+            0
+        }
     }
 
     /// The last minute of its lag in a partition, as the highest lag in each of `samples` periods.
     pub(super) fn partition_lag_history(&self, name: &PartitionName, samples: usize) -> Vec<u64> {
-        let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return Vec::new() };
-        let highest =
-            |samples: &[LagSample]| samples.iter().copied().max_by_key(|sample| sample.lag).unwrap_or_default();
+        let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else {
+            return Vec::new();
+        };
+        let highest = |samples: &[LagSample]| {
+            samples.iter().copied().max_by_key(|sample| sample.lag).unwrap_or_default()
+        };
         let window_ms = PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64;
-        history.downsample_latest(window_ms, samples.max(1), highest).into_iter().map(|sample| sample.lag).collect()
+        history
+            .downsample_latest(window_ms, samples.max(1), highest)
+            .into_iter()
+            .map(|sample| sample.lag)
+            .collect()
     }
 }
 
@@ -606,7 +721,11 @@ mod tests {
 
     #[test]
     fn a_lag_grows_only_if_commits_do_not_bring_it_back() {
-        assert!(is_growing(&lags(14, 5, 0)) && is_growing(&lags(14, 5, 50)) && is_growing(&lags(60, 5, 80)));
+        assert!(
+            is_growing(&lags(14, 5, 0))
+                && is_growing(&lags(14, 5, 50))
+                && is_growing(&lags(60, 5, 80))
+        );
         assert!(!is_growing(&lags(11, 5, 0)), "too short to know");
         assert!((12..60).all(|seconds| !is_growing(&lags(seconds, 5, 100))), "it keeps up");
         assert!((31..60).all(|seconds| !is_growing(&lags(seconds, 30, 100))), "it commits rarely");

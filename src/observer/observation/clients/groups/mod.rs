@@ -29,8 +29,9 @@ use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::{
-    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsScreenData,
-    GroupsViewParameters, GroupsWithoutCoordinator, Measured, PartitionName, RebalanceOutcome, StuckGroup,
+    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState,
+    GroupsScreenData, GroupsViewParameters, GroupsWithoutCoordinator, Measured, PartitionName,
+    RebalanceOutcome, StuckGroup,
 };
 use lag::LagSample;
 use serde::{Deserialize, Serialize};
@@ -219,13 +220,16 @@ pub fn group_predicate_stats(
         GroupState::NoCoordinator => return None,
         GroupState::Empty => PredicateGroupState::Empty,
         GroupState::Stable => PredicateGroupState::Stable,
-        GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
-            PredicateGroupState::Rebalancing
-        }
+        GroupState::Preparing
+        | GroupState::Completing
+        | GroupState::Assigning
+        | GroupState::Reconciling => PredicateGroupState::Rebalancing,
     };
 
     let committed: Vec<(PartitionArg, i64)> = each_committed_offset(snapshot)
-        .map(|(topic, partition, offset)| (PartitionArg { topic: topic.to_string(), partition }, offset))
+        .map(|(topic, partition, offset)| {
+            (PartitionArg { topic: topic.to_string(), partition }, offset)
+        })
         .collect();
     // The sum is only known if the lag of every partition is.
     let total_lag: Option<u64> = each_committed_offset(snapshot)
@@ -236,7 +240,15 @@ pub fn group_predicate_stats(
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
     let members = snapshot.members.len();
     let is_share_group = snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
-    Some(GroupPredicateValues { phase, members, generation, lag, committed, is_share_group, share_stats: None })
+    Some(GroupPredicateValues {
+        phase,
+        members,
+        generation,
+        lag,
+        committed,
+        is_share_group,
+        share_stats: None,
+    })
 }
 
 impl ObservedGroups {
@@ -252,7 +264,8 @@ impl ObservedGroups {
         let is_own = |(name, known): &(&Arc<str>, &Arc<ObservedGroup>)| {
             !other.known.get(*name).is_some_and(|other| Arc::ptr_eq(other, known))
         };
-        let own: usize = self.known.iter().filter(is_own).map(|(_, known)| known.memory_bytes()).sum();
+        let own: usize =
+            self.known.iter().filter(is_own).map(|(_, known)| known.memory_bytes()).sum();
         own + (self.known.len() + self.rebalancing.len()) * ENTRY_BYTES
     }
 
@@ -269,14 +282,17 @@ impl ObservedGroups {
 
         for group in reported {
             // A former coordinator that does not know yet that it was replaced is ignored.
-            if context.coordinator(group.partition) != Some(broker) && self.known.contains_key(&group.group) {
+            if context.coordinator(group.partition) != Some(broker)
+                && self.known.contains_key(&group.group)
+            {
                 continue;
             }
             let new = || Arc::new(ObservedGroup::new(group, broker, at_ms));
             let known = self.known.entry(Arc::clone(&group.group)).or_insert_with(new);
 
             // Recorded states share a group until it changes.
-            let previous_ms = self.reported_at.insert(Arc::clone(&group.group), at_ms).unwrap_or(at_ms);
+            let previous_ms =
+                self.reported_at.insert(Arc::clone(&group.group), at_ms).unwrap_or(at_ms);
             if !known.is_unchanged(group, broker, at_ms, context) {
                 Arc::make_mut(known).apply_snapshot(group, broker, previous_ms, at_ms, context);
             }
@@ -321,23 +337,36 @@ impl ObservedGroups {
     }
 
     /// The window of rows, and one group in detail. Other groups cost only a comparison.
-    pub(crate) fn view(&self, request: &GroupsViewParameters, context: &dyn ObservedGroupLookups) -> GroupsScreenData {
+    pub(crate) fn view(
+        &self,
+        request: &GroupsViewParameters,
+        context: &dyn ObservedGroupLookups,
+    ) -> GroupsScreenData {
         let (is_inverted, pattern) = match request.filter.strip_prefix('!') {
             Some(pattern) => (true, pattern),
             None => (false, &request.filter[..]),
         };
         let pattern = pattern.to_lowercase();
-        let passes = |name: &str| pattern.is_empty() || name.to_lowercase().contains(&pattern) != is_inverted;
+        let passes = |name: &str| {
+            pattern.is_empty() || name.to_lowercase().contains(&pattern) != is_inverted
+        };
         let mut shown = self.in_order(request, context.now_ms());
-        let ranks = request.wants_ranks.then(|| shown.iter().map(|(name, _)| Arc::clone(name)).zip(0..).collect());
+        let ranks = request
+            .wants_ranks
+            .then(|| shown.iter().map(|(name, _)| Arc::clone(name)).zip(0..).collect());
         shown.retain(|(name, _)| passes(name));
 
-        let is_selected = |(name, _): &(&Arc<str>, &Arc<ObservedGroup>)| request.selected.as_ref() == Some(*name);
+        let is_selected =
+            |(name, _): &(&Arc<str>, &Arc<ObservedGroup>)| request.selected.as_ref() == Some(*name);
         let selected_index = shown.iter().position(is_selected).unwrap_or(0);
         let rows = shown.iter().skip(request.first_row).take(request.row_count);
-        let detail = shown.get(selected_index).map(|(_, known)| known.detail(request.spark_samples, context));
+        let detail = shown
+            .get(selected_index)
+            .map(|(_, known)| known.detail(request.spark_samples, context));
         GroupsScreenData {
-            rows: rows.map(|(name, known)| known.row(name, request.spark_samples, context)).collect(),
+            rows: rows
+                .map(|(name, known)| known.row(name, request.spark_samples, context))
+                .collect(),
             first_row: request.first_row,
             total: shown.len(),
             known: self.known.len(),
@@ -350,45 +379,73 @@ impl ObservedGroups {
     }
 
     /// The group that has made no progress for longest, of those whose lag does not grow if there are any.
-    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn ObservedGroupLookups) -> Option<StuckGroup> {
+    pub(crate) fn longest_stuck(
+        &self,
+        now_ms: u64,
+        context: &dyn ObservedGroupLookups,
+    ) -> Option<StuckGroup> {
         let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
         let summary = |known: &Arc<ObservedGroup>| {
             let stuck = known.detail(1, context).stuck_summary(now_ms)?;
             // Before a first commit there is no lag.
-            Some(StuckGroup { behind: if stuck.behind > 0 { stuck.behind } else { known.waiting_records() }, ..stuck })
+            Some(StuckGroup {
+                behind: if stuck.behind > 0 { stuck.behind } else { known.waiting_records() },
+                ..stuck
+            })
         };
 
         // A growing lag has a finding of its own, which would hide this one.
-        stuck.filter_map(summary).max_by_key(|stuck| (!self.is_lag_growing(&stuck.name), stuck.stalled_ms))
+        stuck
+            .filter_map(summary)
+            .max_by_key(|stuck| (!self.is_lag_growing(&stuck.name), stuck.stalled_ms))
     }
 
-    pub(crate) fn detail(&self, name: &str, context: &dyn ObservedGroupLookups) -> Option<GroupDetail> {
+    pub(crate) fn detail(
+        &self,
+        name: &str,
+        context: &dyn ObservedGroupLookups,
+    ) -> Option<GroupDetail> {
         Some(self.known.get(name)?.detail(1, context))
     }
 
     /// The groups that have committed an offset in a partition, by name.
-    pub(crate) fn committed_offsets_in_partition(&self, name: &PartitionName) -> Vec<(Arc<str>, i64)> {
-        let committed =
-            |known: &ObservedGroup| Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset);
-        self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?))).collect()
+    pub(crate) fn committed_offsets_in_partition(
+        &self,
+        name: &PartitionName,
+    ) -> Vec<(Arc<str>, i64)> {
+        let committed = |known: &ObservedGroup| {
+            Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset)
+        };
+        self.known
+            .iter()
+            .filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)))
+            .collect()
     }
 
     /// The groups that have committed an offset for a topic or read it. Groups with members come first.
-    pub(crate) fn groups_reading_topic(&self, topic: &str, context: &dyn ObservedGroupLookups) -> Vec<TopicReader> {
+    pub(crate) fn groups_reading_topic(
+        &self,
+        topic: &str,
+        context: &dyn ObservedGroupLookups,
+    ) -> Vec<TopicReader> {
         let mut readers = Vec::new();
         for (name, known) in &self.known {
             let members = &known.snapshot.members;
-            let is_assigned = members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
+            let is_assigned =
+                members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
             let offsets = known.snapshot.offsets.get(topic);
             if offsets.is_none() && !is_assigned {
                 continue;
             }
 
-            let lags = offsets
-                .into_iter()
-                .flatten()
-                .filter_map(|(number, committed)| Some(lag(committed.offset, context.high_watermark(topic, *number)?)));
-            readers.push(TopicReader { group: Arc::clone(name), members: members.len(), lag: lags.sum() });
+            let lags = offsets.into_iter().flatten().filter_map(|(number, committed)| {
+                Some(lag(committed.offset, context.high_watermark(topic, *number)?))
+            });
+            readers.push(TopicReader {
+                group: Arc::clone(name),
+                members: members.len(),
+                lag: lags.sum(),
+            });
         }
 
         readers.sort_by_key(|reader| reader.members == 0);
@@ -396,7 +453,10 @@ impl ObservedGroups {
     }
 
     /// The committed offsets of a group, by topic and partition.
-    pub(crate) fn committed_offsets(&self, name: &str) -> Option<&BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>> {
+    pub(crate) fn committed_offsets(
+        &self,
+        name: &str,
+    ) -> Option<&BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>> {
         Some(&self.known.get(name)?.snapshot.offsets)
     }
 
@@ -410,8 +470,14 @@ impl ObservedGroups {
     }
 
     /// The groups that have no coordinator now.
-    pub(crate) fn without_coordinator(&self, context: &dyn ObservedGroupLookups) -> Option<GroupsWithoutCoordinator> {
-        let all = self.known.values().filter(|known| known.current_state(context) == GroupState::NoCoordinator);
+    pub(crate) fn without_coordinator(
+        &self,
+        context: &dyn ObservedGroupLookups,
+    ) -> Option<GroupsWithoutCoordinator> {
+        let all = self
+            .known
+            .values()
+            .filter(|known| known.current_state(context) == GroupState::NoCoordinator);
         let group_count = all.clone().count();
         let example = all.min_by_key(|known| known.snapshot.members.is_empty())?;
         Some(GroupsWithoutCoordinator {
@@ -458,7 +524,11 @@ impl ObservedGroups {
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(crate) fn group_status(&self, group: &str, context: &dyn ObservedGroupLookups) -> Option<ObservedGroupStatus> {
+    pub(crate) fn group_status(
+        &self,
+        group: &str,
+        context: &dyn ObservedGroupLookups,
+    ) -> Option<ObservedGroupStatus> {
         let known = self.known.get(group)?;
         Some(ObservedGroupStatus {
             state: known.current_state(context),
@@ -480,8 +550,14 @@ impl ObservedGroups {
     }
 
     /// The groups with this prefix, and their states.
-    pub(crate) fn with_prefix<'a>(&'a self, start: &'a str) -> impl Iterator<Item = (&'a Arc<str>, GroupState)> {
-        self.known.iter().filter(move |(name, _)| name.starts_with(start)).map(|(name, known)| (name, known.state))
+    pub(crate) fn with_prefix<'a>(
+        &'a self,
+        start: &'a str,
+    ) -> impl Iterator<Item = (&'a Arc<str>, GroupState)> {
+        self.known
+            .iter()
+            .filter(move |(name, _)| name.starts_with(start))
+            .map(|(name, known)| (name, known.state))
     }
 }
 
@@ -530,8 +606,8 @@ impl ObservedGroup {
         }
 
         // In an attached cluster, a verdict ends when the offsets behind it become too old.
-        let verdict_can_expire =
-            (self.is_stuck || self.is_lag_growing) && context.offsets_reported_ms(&snapshot.group).is_some();
+        let verdict_can_expire = (self.is_stuck || self.is_lag_growing)
+            && context.offsets_reported_ms(&snapshot.group).is_some();
         // The wait of a member's records grows with time alone.
         let awaits_commit = self.owners.keys().any(|key| {
             !self.histories.contains_key(key)
@@ -545,17 +621,24 @@ impl ObservedGroup {
             context.high_watermark(topic, number),
             self.histories.get(&(Arc::clone(topic), number)),
         ) {
-            (Some(end), Some(history)) => history.is_redundant_sample(at_ms, LagSample::new(committed, end)),
+            (Some(end), Some(history)) => {
+                history.is_redundant_sample(at_ms, LagSample::new(committed, end))
+            }
             (None, history) => history.is_none(),
             (Some(_), None) => false,
         };
         self.lag_history.is_redundant_sample(at_ms, self.lag.unwrap_or(0))
-            && each_committed_offset(snapshot).all(|(topic, number, committed)| has_same_lag(topic, number, committed))
+            && each_committed_offset(snapshot)
+                .all(|(topic, number, committed)| has_same_lag(topic, number, committed))
             && self.deleted_unread == self.count_deleted_unread(context)
     }
 
     /// Its lag and its commit rate in each topic.
-    fn pipeline_input(&self, now_ms: u64, context: &dyn ObservedGroupLookups) -> PipelineConsumerGroup {
+    fn pipeline_input(
+        &self,
+        now_ms: u64,
+        context: &dyn ObservedGroupLookups,
+    ) -> PipelineConsumerGroup {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let mut input = PipelineConsumerGroup::from_snapshot(&self.snapshot, high_watermark);
         if self.is_share_group() {
@@ -570,8 +653,12 @@ impl ObservedGroup {
                 let last_lag = trends.iter().map(|trend| trend.lag).reduce(|sum, lag| sum + lag);
                 waiting.records = self.as_old(last_lag, now_ms);
             } else {
-                let per_minute = trends.iter().map(|trend| trend.committed_per_min).reduce(|sum, rate| sum + rate);
-                waiting.commits_per_s = per_minute.filter(|_| self.knows_commit_rate()).map(|rate| rate / 60);
+                let per_minute = trends
+                    .iter()
+                    .map(|trend| trend.committed_per_min)
+                    .reduce(|sum, rate| sum + rate);
+                waiting.commits_per_s =
+                    per_minute.filter(|_| self.knows_commit_rate()).map(|rate| rate / 60);
                 waiting.behind_ms = self.oldest_measured_ms(&trends, now_ms);
             }
         }
@@ -582,7 +669,8 @@ impl ObservedGroup {
     fn memory_bytes(&self) -> usize {
         let entries = self.histories.len().next_multiple_of(MAP_NODE_ENTRIES)
             * size_of::<(TopicAndPartition, TimeSeriesRing<LagSample>)>();
-        let histories = entries + self.histories.values().map(TimeSeriesRing::memory_bytes).sum::<usize>();
+        let histories =
+            entries + self.histories.values().map(TimeSeriesRing::memory_bytes).sum::<usize>();
         let members = self.snapshot.members.len();
         let offsets = self.snapshot.offsets.values().map(BTreeMap::len).sum::<usize>();
         let rebalances = self.rebalances.capacity() * size_of::<GroupRebalance>();
@@ -614,13 +702,16 @@ impl ObservedGroup {
             let is_watched = context.offsets_reported_ms(&snapshot.group).is_none()
                 || self.measured_ms.is_some_and(|ms| previous_ms <= ms + OFFSETS_STALE_MS);
             let took_ms = is_watched.then(|| at_ms.saturating_sub(previous_ms));
-            let effect = Some(RebalanceOutcome { took_ms, moved: 0, members: snapshot.members.len() });
+            let effect =
+                Some(RebalanceOutcome { took_ms, moved: 0, members: snapshot.members.len() });
             self.record_rebalance(GroupRebalance { at_ms, generation: None, cause, effect });
         }
 
         let state = group_state(snapshot);
         // An attached cluster reports the offsets of a group later than its state.
-        if state != self.state || !self.snapshot.offsets.is_empty() && self.snapshot.offsets != snapshot.offsets {
+        if state != self.state
+            || !self.snapshot.offsets.is_empty() && self.snapshot.offsets != snapshot.offsets
+        {
             self.active_ms = Some(at_ms);
         }
         if state != self.state {
@@ -656,7 +747,10 @@ impl ObservedGroup {
             }
             reported_ms => {
                 let before_ms = std::mem::replace(&mut self.measured_ms, reported_ms);
-                if reported_ms.zip(before_ms).is_some_and(|(now, before)| now > before + OFFSETS_STALE_MS) {
+                if reported_ms
+                    .zip(before_ms)
+                    .is_some_and(|(now, before)| now > before + OFFSETS_STALE_MS)
+                {
                     // Commits in between were not observed: that is no lack of progress.
                     self.histories.clear();
                     self.commits.clear();
@@ -671,7 +765,8 @@ impl ObservedGroup {
         let owners = partition_owners(&self.snapshot);
         let since_ms = self.since_ms;
         let members = self.snapshot.members.len();
-        let moved = owners.iter().filter(|(name, owner)| self.owners.get(*name) != Some(*owner)).count();
+        let moved =
+            owners.iter().filter(|(name, owner)| self.owners.get(*name) != Some(*owner)).count();
         let left = self.owners.keys().filter(|name| !owners.contains_key(*name)).count();
 
         if self.rebalances.last().is_some_and(|last| last.effect.is_none())
@@ -689,7 +784,8 @@ impl ObservedGroup {
 
     fn record_rebalance(&mut self, rebalance: GroupRebalance) {
         let is_same = |known: &GroupRebalance| {
-            (known.at_ms, known.generation, &known.cause) == (rebalance.at_ms, rebalance.generation, &rebalance.cause)
+            (known.at_ms, known.generation, &known.cause)
+                == (rebalance.at_ms, rebalance.generation, &rebalance.cause)
         };
         if !self.rebalances.iter().any(is_same) {
             let rebalances = Arc::make_mut(&mut self.rebalances);
@@ -720,17 +816,22 @@ impl ObservedGroup {
     }
 
     fn detail(&self, samples: usize, context: &dyn ObservedGroupLookups) -> GroupDetail {
-        let mut members: Vec<GroupMember> = self.snapshot.members.iter().map(to_group_member).collect();
+        let mut members: Vec<GroupMember> =
+            self.snapshot.members.iter().map(to_group_member).collect();
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
 
         // Its partitions are those with a committed offset, and those that a member has or will get.
         let committed = each_committed_offset(&self.snapshot)
             .map(|(topic, partition, _)| PartitionName { topic: Arc::clone(topic), partition });
-        let read = members.iter().flat_map(|member| member.owns.iter().chain(&member.pending_assignment).cloned());
+        let read = members
+            .iter()
+            .flat_map(|member| member.owns.iter().chain(&member.pending_assignment).cloned());
         let names: BTreeSet<PartitionName> = committed.chain(read).collect();
         let partition = |name: PartitionName| {
             let offsets = self.snapshot.offsets.get(&name.topic);
-            let committed = offsets.and_then(|offsets| offsets.get(&name.partition)).map(|committed| committed.offset);
+            let committed = offsets
+                .and_then(|offsets| offsets.get(&name.partition))
+                .map(|committed| committed.offset);
             let end = context.high_watermark(&name.topic, name.partition);
             let is_current = context.has_current_high_watermark(&name.topic, name.partition);
             let age_ms = match committed.zip(end) {
@@ -746,15 +847,20 @@ impl ObservedGroup {
                 stalled_ms: self.overdue_ms(&(Arc::clone(&name.topic), name.partition)),
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,
-                end: end
-                    .map(i64::unsigned_abs)
-                    .map_or(Measured::Unknown, if is_current { Measured::Current } else { Measured::AtLeast }),
+                end: end.map(i64::unsigned_abs).map_or(
+                    Measured::Unknown,
+                    if is_current { Measured::Current } else { Measured::AtLeast },
+                ),
                 name,
             }
         };
 
         // Kafka's eager assignors revoke all partitions first (KIP-429).
-        let is_eager = self.snapshot.protocol.as_deref().is_none_or(|protocol| !protocol.contains("cooperative"));
+        let is_eager = self
+            .snapshot
+            .protocol
+            .as_deref()
+            .is_none_or(|protocol| !protocol.contains("cooperative"));
         GroupDetail {
             name: Arc::clone(&self.snapshot.group),
             state: self.current_state(context),
@@ -765,11 +871,9 @@ impl ObservedGroup {
             is_consumer_protocol: self.snapshot.consumer.is_some(),
             is_streams: self.snapshot.protocol_type.as_deref() == Some(STREAMS_GROUP_TYPE)
                 && self.snapshot.consumer.is_some(),
-            other_kind: self
-                .snapshot
-                .protocol_type
-                .clone()
-                .filter(|kind| NON_CONSUMER_GROUP_TYPES.contains(&&**kind) && self.snapshot.consumer.is_none()),
+            other_kind: self.snapshot.protocol_type.clone().filter(|kind| {
+                NON_CONSUMER_GROUP_TYPES.contains(&&**kind) && self.snapshot.consumer.is_none()
+            }),
             assignor: self.snapshot.protocol.clone(),
             generation: self.snapshot.generation,
             target_epoch: self.snapshot.consumer.as_ref().map(|consumer| consumer.target_epoch),
@@ -793,30 +897,43 @@ fn each_committed_offset(snapshot: &GroupSnapshot) -> impl Iterator<Item = (&Arc
 
 /// The member that reads each partition.
 fn partition_owners(snapshot: &GroupSnapshot) -> BTreeMap<TopicAndPartition, Arc<str>> {
-    let owned = snapshot.members.iter().flat_map(|member| member.owns.iter().map(move |name| (name, &member.member)));
-    owned.map(|((topic, number), member)| ((Arc::from(topic.as_str()), *number), Arc::clone(member))).collect()
+    let owned = snapshot
+        .members
+        .iter()
+        .flat_map(|member| member.owns.iter().map(move |name| (name, &member.member)));
+    owned
+        .map(|((topic, number), member)| ((Arc::from(topic.as_str()), *number), Arc::clone(member)))
+        .collect()
 }
 
 fn to_group_member(snapshot: &GroupMemberSnapshot) -> GroupMember {
     let names = |partitions: &[(String, i32)]| -> Vec<PartitionName> {
-        let mut names: Vec<_> = partitions.iter().map(|(topic, number)| PartitionName::new(topic, *number)).collect();
+        let mut names: Vec<_> =
+            partitions.iter().map(|(topic, number)| PartitionName::new(topic, *number)).collect();
         names.sort();
         names
     };
     let owns = names(&snapshot.owns);
-    let target = snapshot.progress.as_ref().map(|progress| names(&progress.target)).unwrap_or_default();
+    let target =
+        snapshot.progress.as_ref().map(|progress| names(&progress.target)).unwrap_or_default();
 
     GroupMember {
         id: Arc::clone(&snapshot.member),
         client: Arc::clone(&snapshot.client_id),
         instance: snapshot.instance.clone(),
-        last_request_ms: snapshot.expires_at.map(|at| at.as_millis().saturating_sub(snapshot.session_timeout_ms)),
+        last_request_ms: snapshot
+            .expires_at
+            .map(|at| at.as_millis().saturating_sub(snapshot.session_timeout_ms)),
         session_timeout_ms: snapshot.session_timeout_ms,
         host: Arc::clone(&snapshot.host),
         subscribes: snapshot.subscribes.clone(),
         rebalance_timeout_ms: snapshot.rebalance_timeout_ms,
         epoch: snapshot.progress.as_ref().map(|progress| progress.epoch),
-        revoking: snapshot.progress.as_ref().map(|progress| names(&progress.pending_revocation)).unwrap_or_default(),
+        revoking: snapshot
+            .progress
+            .as_ref()
+            .map(|progress| names(&progress.pending_revocation))
+            .unwrap_or_default(),
         pending_assignment: target.into_iter().filter(|name| !owns.contains(name)).collect(),
         owns,
         measured: ClientMetrics::default(),

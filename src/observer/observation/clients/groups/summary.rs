@@ -4,7 +4,8 @@
 
 use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS};
 use kafkarium_view::{
-    FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupState, GroupSummaries, GroupSummary, GroupsViewParameters, Measured,
+    FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupState, GroupSummaries, GroupSummary,
+    GroupsViewParameters, Measured,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,9 +28,15 @@ struct SummaryRank {
 
 impl ObservedGroups {
     /// The `count` worst groups.
-    pub(crate) fn summaries(&self, count: usize, now_ms: u64, context: &dyn ObservedGroupLookups) -> GroupSummaries {
+    pub(crate) fn summaries(
+        &self,
+        count: usize,
+        now_ms: u64,
+        context: &dyn ObservedGroupLookups,
+    ) -> GroupSummaries {
         let by_name = self.known.values().enumerate();
-        let mut ranked: Vec<_> = by_name.map(|(index, known)| (known.summary_rank(index, now_ms), known)).collect();
+        let mut ranked: Vec<_> =
+            by_name.map(|(index, known)| (known.summary_rank(index, now_ms), known)).collect();
 
         // Only the rows in view are sorted.
         if count < ranked.len() {
@@ -44,7 +51,8 @@ impl ObservedGroups {
             age_ms: known.oldest_record_age(now_ms),
             trend: known.trend(now_ms),
             cause: None,
-            waiting_records: (!known.commits.is_empty() && known.current_state(context) != GroupState::NoCoordinator)
+            waiting_records: (!known.commits.is_empty()
+                && known.current_state(context) != GroupState::NoCoordinator)
                 .then(|| known.waiting_records()),
         });
         GroupSummaries { rows: rows.collect(), total: self.known.len() }
@@ -62,8 +70,12 @@ impl ObservedGroups {
             let mut ranks = ranks.iter().peekable();
             let mut ranked = Vec::with_capacity(groups.len());
             for (name, known) in groups {
-                while ranks.next_if(|(earlier, _)| !Arc::ptr_eq(earlier, name) && *earlier < name).is_some() {}
-                let rank = ranks.next_if(|(same, _)| *same == name).map_or(usize::MAX, |(_, rank)| *rank);
+                while ranks
+                    .next_if(|(earlier, _)| !Arc::ptr_eq(earlier, name) && *earlier < name)
+                    .is_some()
+                {}
+                let rank =
+                    ranks.next_if(|(same, _)| *same == name).map_or(usize::MAX, |(_, rank)| *rank);
                 ranked.push((rank, (name, known)));
             }
             ranked.sort_by_key(|(rank, _)| *rank);
@@ -71,7 +83,9 @@ impl ObservedGroups {
         }
 
         if request.is_worst_first {
-            groups.sort_by_cached_key(|(_, known)| (known.summary_rank(0, now_ms), Reverse(known.lag)));
+            groups.sort_by_cached_key(|(_, known)| {
+                (known.summary_rank(0, now_ms), Reverse(known.lag))
+            });
         } else if request.by_lag {
             groups.sort_by_key(|(_, known)| Reverse(known.lag));
         }
@@ -87,14 +101,19 @@ impl ObservedGroups {
         topics: impl Iterator<Item = &'t Arc<str>>,
         now_ms: u64,
     ) -> BTreeMap<Arc<str>, Measured> {
-        let mut worst: BTreeMap<_, _> = topics.map(|topic| (Arc::clone(topic), Measured::Unknown)).collect();
+        let mut worst: BTreeMap<_, _> =
+            topics.map(|topic| (Arc::clone(topic), Measured::Unknown)).collect();
         for known in self.known.values() {
             for topic in known.snapshot.offsets.keys() {
                 let Some(worst) = worst.get_mut(topic) else { continue };
-                let histories = known.histories.range((Arc::clone(topic), 0)..=(Arc::clone(topic), i32::MAX));
+                let histories =
+                    known.histories.range((Arc::clone(topic), 0)..=(Arc::clone(topic), i32::MAX));
                 let lags = histories.filter_map(|(_, history)| history.newest_samples(1).pop());
 
-                let Some(records) = lags.map(|sample| sample.lag).reduce(u64::saturating_add) else { continue };
+                let Some(records) = lags.map(|sample| sample.lag).reduce(u64::saturating_add)
+                else {
+                    continue;
+                };
                 if Some(records) <= worst.value() {
                     continue;
                 }
@@ -121,7 +140,9 @@ impl ObservedGroup {
         SummaryRank {
             has_ended: self.state == GroupState::Empty && !self.commits_without_members(now_ms),
             trend: if is_without_problem { GroupLagTrend::KeepsUp } else { trend },
-            lag_digits: Reverse(self.lag.filter(|_| trend < GroupLagTrend::KeepsUp).and_then(u64::checked_ilog10)),
+            lag_digits: Reverse(
+                self.lag.filter(|_| trend < GroupLagTrend::KeepsUp).and_then(u64::checked_ilog10),
+            ),
             index_by_name,
         }
     }
@@ -142,7 +163,8 @@ impl ObservedGroup {
 
     /// The first description that applies.
     fn trend(&self, now_ms: u64) -> GroupLagTrend {
-        let has_no_consumer = self.state == GroupState::Empty && !self.commits_without_members(now_ms);
+        let has_no_consumer =
+            self.state == GroupState::Empty && !self.commits_without_members(now_ms);
         match self.subscribed_lag() {
             _ if self.is_idle(now_ms) => GroupLagTrend::Idle,
             _ if self.deleted_unread > 0 => GroupLagTrend::RecordsDeleted,
@@ -156,11 +178,16 @@ impl ObservedGroup {
             Some(_) => match self.behind_ms {
                 None => GroupLagTrend::Unknown,
                 Some(ms) if ms <= self.usual_delay_ms() => GroupLagTrend::KeepsUp,
-                Some(..FIRST_COMMIT_TIMEOUT_MS) if self.commit_interval_ms.is_none() => GroupLagTrend::AwaitsCommit,
-                Some(_) => match self.lag_history.newest_samples((COMMIT_DELAY_MS / SAMPLE_MS) as usize)[..] {
-                    [earlier, .., now] if now < earlier => GroupLagTrend::CatchesUp,
-                    _ => GroupLagTrend::Behind,
-                },
+                Some(..FIRST_COMMIT_TIMEOUT_MS) if self.commit_interval_ms.is_none() => {
+                    GroupLagTrend::AwaitsCommit
+                }
+                Some(_) => {
+                    match self.lag_history.newest_samples((COMMIT_DELAY_MS / SAMPLE_MS) as usize)[..]
+                    {
+                        [earlier, .., now] if now < earlier => GroupLagTrend::CatchesUp,
+                        _ => GroupLagTrend::Behind,
+                    }
+                }
             },
         }
     }
@@ -168,7 +195,9 @@ impl ObservedGroup {
     /// The topics that it has committed offsets for, or that its members read.
     fn topics(&self) -> Vec<Arc<str>> {
         let topics: BTreeSet<&Arc<str>> = match self.snapshot.offsets.is_empty() {
-            true => self.owners.keys().chain(self.histories.keys()).map(|(topic, _)| topic).collect(),
+            true => {
+                self.owners.keys().chain(self.histories.keys()).map(|(topic, _)| topic).collect()
+            }
             false => self.snapshot.offsets.keys().collect(),
         };
         topics.into_iter().filter(|topic| self.is_subscribed_to(topic)).cloned().collect()

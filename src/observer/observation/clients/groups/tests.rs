@@ -71,7 +71,10 @@ fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
         generation: 3,
         leader: None,
         members: members.iter().map(member).collect(),
-        offsets: BTreeMap::from([(Arc::from("orders"), BTreeMap::from([(0, committed(90)), (1, committed(40))]))]),
+        offsets: BTreeMap::from([(
+            Arc::from("orders"),
+            BTreeMap::from([(0, committed(90)), (1, committed(40))]),
+        )]),
         rebalances: Vec::new(),
     }
 }
@@ -84,7 +87,13 @@ fn request() -> GroupsViewParameters {
 fn lag_owners_and_states_are_put_together() {
     let mut groups = ObservedGroups::default();
     let context = FixedOffsetSource(Cell::new(Some(1)));
-    groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m2", 1)])], None, &context);
+    groups.apply_snapshots(
+        BrokerId(1),
+        1_000,
+        &[group("a", Classic::Stable, &[("m1", 0), ("m2", 1)])],
+        None,
+        &context,
+    );
     groups.apply_snapshots(
         BrokerId(1),
         2_000,
@@ -94,11 +103,17 @@ fn lag_owners_and_states_are_put_together() {
     );
     let view = groups.view(&request(), &context);
     let row = &view.rows[0];
-    assert_eq!((row.state, row.members.current(), row.lag.current()), (GroupState::Preparing, Some(1), Some(70)));
+    assert_eq!(
+        (row.state, row.members.current(), row.lag.current()),
+        (GroupState::Preparing, Some(1), Some(70))
+    );
     let detail = view.detail.expect("the first one");
     assert_eq!((detail.since_ms, detail.stable_until_ms), (2_000, Some(2_000)));
-    let lags: Vec<_> =
-        detail.partitions.iter().map(|one| (one.name.partition, one.lag().current(), one.owner)).collect();
+    let lags: Vec<_> = detail
+        .partitions
+        .iter()
+        .map(|one| (one.name.partition, one.lag().current(), one.owner))
+        .collect();
     assert_eq!(lags, [(0, Some(10), Some(0)), (1, Some(60), None)]);
 }
 
@@ -111,7 +126,13 @@ fn a_snapshot_of_one_group_leaves_the_others_unchanged() {
     let names = |groups: &ObservedGroups| groups.names(9).join(" ");
     groups.apply_snapshots(BrokerId(1), 2_000, &snapshot[1..2], Some(&[Arc::from("b")]), &context);
     assert_eq!(names(&groups), "a b c");
-    groups.apply_snapshots(BrokerId(1), 3_000, &[], Some(&[Arc::from("b"), Arc::from("d")]), &context);
+    groups.apply_snapshots(
+        BrokerId(1),
+        3_000,
+        &[],
+        Some(&[Arc::from("b"), Arc::from("d")]),
+        &context,
+    );
     assert_eq!(names(&groups), "a c", "b was requested, and is gone");
     groups.apply_snapshots(BrokerId(1), 4_000, &snapshot[..1], None, &context);
     assert_eq!(names(&groups), "a");
@@ -128,11 +149,15 @@ fn a_group_without_a_coordinator_is_not_known() {
 fn a_filter_and_an_order_decide_the_window() {
     let mut groups = ObservedGroups::default();
     let context = GrowingOffsetSource(90);
-    let snapshot = ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
+    let snapshot =
+        ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot[..1], None, &context);
     groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingOffsetSource(190));
     let names = |filter: &str, by_lag| {
-        let view = groups.view(&GroupsViewParameters { filter: filter.to_owned(), by_lag, ..request() }, &context);
+        let view = groups.view(
+            &GroupsViewParameters { filter: filter.to_owned(), by_lag, ..request() },
+            &context,
+        );
         let names: Vec<String> = view.rows.iter().map(|row| row.name.to_string()).collect();
         (names.join(" "), view.total, view.known)
     };
@@ -146,8 +171,18 @@ fn a_filter_and_an_order_decide_the_window() {
 fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
     let mut groups = ObservedGroups::default();
     let context = FixedOffsetSource(Cell::new(Some(1)));
-    groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])], None, &context);
-    let started = RebalanceStart { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
+    groups.apply_snapshots(
+        BrokerId(1),
+        1_000,
+        &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])],
+        None,
+        &context,
+    );
+    let started = RebalanceStart {
+        at: Instant::from_millis(2_000),
+        generation: 3,
+        cause: "m2 joined".to_owned(),
+    };
     let mut snapshot = group("a", Classic::PreparingRebalance, &[("m1", 0), ("m1", 1)]);
     snapshot.rebalances.push(started.clone());
     groups.apply_snapshots(BrokerId(1), 2_100, &[snapshot], None, &context);
@@ -158,7 +193,10 @@ fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
     snapshot.rebalances.push(started);
     groups.apply_snapshots(BrokerId(1), 2_500, &[snapshot], None, &context);
     let after = groups.view(&request(), &context).detail.expect("the first one");
-    assert_eq!(after.rebalances[0].effect, Some(RebalanceOutcome { took_ms: Some(500), moved: 1, members: 2 }));
+    assert_eq!(
+        after.rebalances[0].effect,
+        Some(RebalanceOutcome { took_ms: Some(500), moved: 1, members: 2 })
+    );
 }
 
 #[test]
@@ -176,7 +214,8 @@ fn the_time_lag_counts_from_when_the_offset_was_the_end() {
         context.0 += 10;
     }
     let detail = groups.view(&request(), &context).detail.expect("the first one");
-    let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag().current(), one.age_ms)).collect();
+    let behind: Vec<_> =
+        detail.partitions.iter().map(|one| (one.lag().current(), one.age_ms)).collect();
     assert_eq!(
         behind,
         [(Some(100), Measured::Current(16_000)), (Some(150), Measured::AtLeast(18_000))],
@@ -208,15 +247,24 @@ fn trends_by_second(committed: impl Fn(i64) -> Option<i64>) -> Vec<GroupLagTrend
 /// The second of the first alarm, which has to last.
 fn first_alarm(trends: &[GroupLagTrend]) -> Option<i64> {
     let first = trends.iter().position(|trend| *trend <= GroupLagTrend::Stuck)?;
-    assert!(trends[first..].iter().all(|trend| *trend <= GroupLagTrend::Stuck), "it flickers: {:?}", &trends[first..]);
+    assert!(
+        trends[first..].iter().all(|trend| *trend <= GroupLagTrend::Stuck),
+        "it flickers: {:?}",
+        &trends[first..]
+    );
     i64::try_from(first).ok()
 }
 
 #[test]
 fn a_group_that_commits_regularly_never_lags() {
     for interval in [1, 5, 15, 20, 30, 60] {
-        let trends = trends_by_second(|second| (second >= interval).then_some(second / interval * interval * 10));
-        assert!(trends.iter().all(|trend| *trend >= GroupLagTrend::KeepsUp), "every {interval} s: {trends:?}");
+        let trends = trends_by_second(|second| {
+            (second >= interval).then_some(second / interval * interval * 10)
+        });
+        assert!(
+            trends.iter().all(|trend| *trend >= GroupLagTrend::KeepsUp),
+            "every {interval} s: {trends:?}"
+        );
         assert_eq!(trends.last(), Some(&GroupLagTrend::KeepsUp));
     }
 }
@@ -225,8 +273,11 @@ fn a_group_that_commits_regularly_never_lags() {
 fn a_frozen_or_slow_member_is_named_within_three_of_its_intervals() {
     for interval in [5, 20, 60] {
         for records_per_s in [0, 2] {
-            let processed = |second: i64| second.min(180) * 10 + (second - 180).max(0) * records_per_s;
-            let first = first_alarm(&trends_by_second(|second| Some(processed(second / interval * interval))));
+            let processed =
+                |second: i64| second.min(180) * 10 + (second - 180).max(0) * records_per_s;
+            let first = first_alarm(&trends_by_second(|second| {
+                Some(processed(second / interval * interval))
+            }));
             assert!(
                 first > Some(180) && first <= Some(180 + 3 * interval),
                 "{interval} s, {records_per_s}/s: {first:?}"
@@ -282,15 +333,26 @@ fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
             offsets.values_mut().for_each(|one| one.offset = committed);
             groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
             let row = &groups.view(&request(), &context).rows[0];
-            assert!(!commits || row.lag == Measured::Current(0), "its lag is that of its last report: {:?}", row.lag);
+            assert!(
+                !commits || row.lag == Measured::Current(0),
+                "its lag is that of its last report: {:?}",
+                row.lag
+            );
             stuck_seconds.extend(row.is_stuck.then_some(second));
             context.end += 10;
         }
         stuck_seconds
     };
-    assert_eq!(stuck_seconds(true, |second| !(5..=40).contains(&second)), [0_u64; 0], "it commits all the time");
+    assert_eq!(
+        stuck_seconds(true, |second| !(5..=40).contains(&second)),
+        [0_u64; 0],
+        "it commits all the time"
+    );
     let stuck = stuck_seconds(false, |second| second < 30);
-    assert!(stuck.len() > 10 && stuck.last() == Some(&39), "after ten seconds it is unknown: {stuck:?}");
+    assert!(
+        stuck.len() > 10 && stuck.last() == Some(&39),
+        "after ten seconds it is unknown: {stuck:?}"
+    );
 }
 
 #[test]
@@ -304,10 +366,16 @@ fn a_gap_in_polling_does_not_count_as_a_stall() {
         let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
         let offsets = snapshot.offsets.values_mut().next().expect("it has committed");
         offsets.retain(|partition, _| *partition == 0);
-        offsets.values_mut().for_each(|one| one.offset = 90 + i64::try_from(reported_s).expect("small") / 5 * 50);
+        offsets
+            .values_mut()
+            .for_each(|one| one.offset = 90 + i64::try_from(reported_s).expect("small") / 5 * 50);
         groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
         let detail = groups.view(&request(), &context).detail.expect("the first one");
-        assert!(detail.partitions[0].stalled_ms < STUCK_AFTER_MS, "in second {second}: {:?}", detail.partitions[0]);
+        assert!(
+            detail.partitions[0].stalled_ms < STUCK_AFTER_MS,
+            "in second {second}: {:?}",
+            detail.partitions[0]
+        );
         context.end += 10;
     }
 }
@@ -328,7 +396,11 @@ fn a_group_outlives_its_coordinator_until_another_reports_it() {
     assert_eq!(detail.rebalances[0].cause, "coordinator moved 1 → 2");
     assert_eq!(detail.rebalances[0].effect.and_then(|effect| effect.took_ms), Some(1_000));
     groups.apply_snapshots(BrokerId(2), 3_000, &[], None, &context);
-    assert_eq!(groups.view(&request(), &context).total, 0, "its current coordinator no longer reports it");
+    assert_eq!(
+        groups.view(&request(), &context).total,
+        0,
+        "its current coordinator no longer reports it"
+    );
 }
 
 #[test]
@@ -339,12 +411,25 @@ fn a_group_without_members_is_idle_after_ten_minutes() {
         for second in 0..=seconds {
             let at_ms = second.unsigned_abs() * 1_000;
             let context = GrowingOffsetSource(first_end + second * 50);
-            groups.apply_snapshots(BrokerId(1), at_ms, &[group("a", Classic::Empty, &[])], None, &context);
+            groups.apply_snapshots(
+                BrokerId(1),
+                at_ms,
+                &[group("a", Classic::Empty, &[])],
+                None,
+                &context,
+            );
         }
         groups.summaries(1, seconds.unsigned_abs() * 1_000, &GrowingOffsetSource(0)).rows[0].trend
     };
-    assert_eq!([trend_after(20, 100), trend_after(500, 100), trend_after(610, 100)], [Grows, Grows, Idle]);
-    assert_eq!(trend_after(20, 1_000_000), Idle, "its lag was hours old when it was first observed");
+    assert_eq!(
+        [trend_after(20, 100), trend_after(500, 100), trend_after(610, 100)],
+        [Grows, Grows, Idle]
+    );
+    assert_eq!(
+        trend_after(20, 1_000_000),
+        Idle,
+        "its lag was hours old when it was first observed"
+    );
 }
 
 #[test]
@@ -353,7 +438,13 @@ fn a_rate_below_one_record_a_second_is_not_zero() {
     for sample in 0..20_i64 {
         let at_ms = sample.unsigned_abs() * PARTITION_SAMPLE_MS;
         let context = GrowingOffsetSource(100 + sample);
-        groups.apply_snapshots(BrokerId(1), at_ms, &[group("a", Classic::Empty, &[])], None, &context);
+        groups.apply_snapshots(
+            BrokerId(1),
+            at_ms,
+            &[group("a", Classic::Empty, &[])],
+            None,
+            &context,
+        );
     }
     let trend = &groups.lag_trends("a")[0];
     assert_eq!((trend.written_per_min, trend.lag, trend.behind_ms), (30, 29, Some(58_000)));

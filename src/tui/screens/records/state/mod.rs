@@ -118,7 +118,11 @@ impl RecordsScreen {
 
     /// The newest records of a topic, followed.
     pub fn newest_of(topic: &str) -> RecordsScreen {
-        RecordsScreen::new(TopicTailRequest { topic: topic.to_owned(), from: TailStart::Last(1), ..Default::default() })
+        RecordsScreen::new(TopicTailRequest {
+            topic: topic.to_owned(),
+            from: TailStart::Last(1),
+            ..Default::default()
+        })
     }
 
     /// Drops all records, and reads them again from the start of the query.
@@ -169,15 +173,18 @@ impl RecordsScreen {
 
     /// How many records the tail in a direction may deliver now.
     pub(crate) fn remaining_capacity(&self, direction: TailDirection) -> usize {
-        let has_more = direction == Forward || self.reads_older || self.window.edge(Backward).has_evicted;
+        let has_more =
+            direction == Forward || self.reads_older || self.window.edge(Backward).has_evicted;
         let is_wanted = has_more && !self.is_stopped;
-        let is_near = || self.window.weight_beyond(self.window_index(), direction) < self.lookahead();
+        let is_near =
+            || self.window.weight_beyond(self.window_index(), direction) < self.lookahead();
         if is_wanted && is_near() { MAX_BATCH } else { 0 }
     }
 
     /// The commands that open the tails that are needed, and close those that are outdated.
     pub(super) fn tail_commands(&mut self) -> Vec<Cmd> {
-        let first = if self.origin == TailStart::End && self.reads_older { Backward } else { Forward };
+        let first =
+            if self.origin == TailStart::End && self.reads_older { Backward } else { Forward };
         let has_begun = self.window.edge(first).left.is_some();
 
         let mut cmds = Vec::new();
@@ -188,8 +195,8 @@ impl RecordsScreen {
                 cmds.push(Cmd::StopReading(direction));
             }
 
-            let may_open =
-                self.window.edge(direction).reader == EdgeReader::Closed && (has_begun || direction == first);
+            let may_open = self.window.edge(direction).reader == EdgeReader::Closed
+                && (has_begun || direction == first);
             if may_open && self.remaining_capacity(direction) > 0 {
                 let edge = self.window.edge_mut(direction);
                 edge.reader = EdgeReader::Open;
@@ -215,7 +222,9 @@ impl RecordsScreen {
     /// Adds the records of a tail.
     pub fn add_batch(&mut self, batch: TailUpdate) {
         let direction = batch.direction;
-        if self.window.edge(direction).reader == EdgeReader::Outdated || self.track_topic(batch.topic) {
+        if self.window.edge(direction).reader == EdgeReader::Outdated
+            || self.track_topic(batch.topic)
+        {
             return;
         }
 
@@ -225,7 +234,8 @@ impl RecordsScreen {
         self.window.add(batch, self.query.request.hides_aborted);
 
         // A search has to see every record.
-        let is_far_behind = self.window.edge(Forward).left.is_some_and(|left| left > FOLLOW_LAG_MAX);
+        let is_far_behind =
+            self.window.edge(Forward).left.is_some_and(|left| left > FOLLOW_LAG_MAX);
         if self.is_following() && is_far_behind && !self.is_filtered() {
             return self.restart_at(TailStart::End, true);
         }
@@ -239,10 +249,13 @@ impl RecordsScreen {
     /// Notes whether the topic exists. Returns whether it is another one now, so that the list begins again.
     fn track_topic(&mut self, state: TailTopicState) -> bool {
         match (self.topic_state, state) {
-            (TailTopicState::Exists(_), TailTopicState::Missing) => self.topic_change = Some(TopicChange::Deleted),
-            (known @ (TailTopicState::Exists(_) | TailTopicState::Missing), TailTopicState::Exists(_))
-                if known != state =>
-            {
+            (TailTopicState::Exists(_), TailTopicState::Missing) => {
+                self.topic_change = Some(TopicChange::Deleted)
+            }
+            (
+                known @ (TailTopicState::Exists(_) | TailTopicState::Missing),
+                TailTopicState::Exists(_),
+            ) if known != state => {
                 if self.topic_change.is_some() || known != TailTopicState::Missing {
                     self.topic_change = Some(TopicChange::Replaced);
                 }
@@ -281,8 +294,12 @@ impl RecordsScreen {
 
     /// Whether a search through the existing records is in progress.
     pub(super) fn is_searching(&self) -> bool {
-        let has_work = |direction| self.window.edge(direction).left > Some(0) && self.remaining_capacity(direction) > 0;
-        self.is_filtered() && !self.is_following_at_end() && TailDirection::BOTH.into_iter().any(has_work)
+        let has_work = |direction| {
+            self.window.edge(direction).left > Some(0) && self.remaining_capacity(direction) > 0
+        };
+        self.is_filtered()
+            && !self.is_following_at_end()
+            && TailDirection::BOTH.into_iter().any(has_work)
     }
 
     /// Whether all older records were read, and only new ones arrive.
@@ -292,21 +309,27 @@ impl RecordsScreen {
 
     /// How much of the existing records was read, in percent.
     pub(super) fn percent_read(&self) -> u64 {
-        let left: u64 = TailDirection::BOTH.into_iter().filter_map(|direction| self.window.edge(direction).left).sum();
+        let left: u64 = TailDirection::BOTH
+            .into_iter()
+            .filter_map(|direction| self.window.edge(direction).left)
+            .sum();
         self.read.saturating_mul(100) / (self.read + left).max(1)
     }
 
     /// Whether the first tail has not delivered its first page yet.
     pub(super) fn is_loading(&self) -> bool {
-        let is_awaited =
-            |direction| self.remaining_capacity(direction) > 0 && self.window.edge(direction).left != Some(0);
+        let is_awaited = |direction| {
+            self.remaining_capacity(direction) > 0 && self.window.edge(direction).left != Some(0)
+        };
         TailDirection::BOTH.into_iter().any(is_awaited)
     }
 
     /// The records in the order of the list. In the past these are the older ones of those that were read.
     pub fn iter_in_list_order(&self) -> Box<dyn Iterator<Item = (RecordId, &DisplayRecord)> + '_> {
         let records = self.window.records().iter().map(|(id, record)| (*id, record));
-        let listed = records.filter(|(_, record)| self.until_ms.is_none_or(|until_ms| record.timestamp_ms <= until_ms));
+        let listed = records.filter(|(_, record)| {
+            self.until_ms.is_none_or(|until_ms| record.timestamp_ms <= until_ms)
+        });
         if self.is_newest_first() { Box::new(listed.rev()) } else { Box::new(listed) }
     }
 
@@ -329,7 +352,10 @@ impl RecordsScreen {
 
         // A move beyond the oldest record asks for the records before the start.
         self.reads_older |= index == oldest && index == self.selected_index();
-        let follows = index == newest && self.is_newest_first() && self.origin == TailStart::End && self.is_near_end();
+        let follows = index == newest
+            && self.is_newest_first()
+            && self.origin == TailStart::End
+            && self.is_near_end();
         let id = self.iter_in_list_order().nth(index).map(|(id, _)| id);
         self.list.selected = id.filter(|_| !follows);
         self.list.index = index;
@@ -347,12 +373,17 @@ impl RecordsScreen {
         let older = self.window.edge(Backward).left;
         let may_read = self.until_ms.is_none() && !self.is_stopped;
 
-        if may_read && is_newest && self.window.edge(Forward).left > Some(0) && !self.is_following() {
+        if may_read && is_newest && self.window.edge(Forward).left > Some(0) && !self.is_following()
+        {
             let reads_older = self.reads_older || self.origin != TailStart::End || !self.is_empty();
             self.restart_at(TailStart::End, reads_older);
         } else if may_read && !is_newest && self.reads_older && older != Some(0) {
             self.restart_at(TailStart::Start, true);
-        } else if may_read && !is_newest && !self.reads_older && self.window.edge(Backward).has_evicted {
+        } else if may_read
+            && !is_newest
+            && !self.reads_older
+            && self.window.edge(Backward).has_evicted
+        {
             self.restart();
         } else {
             let reads_older = self.reads_older;
@@ -384,8 +415,11 @@ impl RecordsScreen {
         };
 
         // "New records only" began at the end of that time.
-        let offsets =
-            if from == TailStart::End { self.window.edge(Backward).offsets.clone() } else { Default::default() };
+        let offsets = if from == TailStart::End {
+            self.window.edge(Backward).offsets.clone()
+        } else {
+            Default::default()
+        };
         TopicTailRequest { from, offsets, direction: Forward, ..self.query.request.clone() }
     }
 }

@@ -19,7 +19,8 @@ struct PagedTopic {
 impl PagedTopic {
     fn open(from: TailStart, end: i64, value_bytes: usize) -> PagedTopic {
         let screen = RecordsScreen::new(TopicTailRequest { from, ..TopicTailRequest::default() });
-        let mut topic = PagedTopic { screen, end, value: "v".repeat(value_bytes), tails: BTreeMap::new() };
+        let mut topic =
+            PagedTopic { screen, end, value: "v".repeat(value_bytes), tails: BTreeMap::new() };
         topic.settle();
         topic
     }
@@ -45,8 +46,10 @@ impl PagedTopic {
                 }
             }
 
-            let delivered: usize =
-                TailDirection::BOTH.map(|direction| self.poll(direction, &start_offsets)).iter().sum();
+            let delivered: usize = TailDirection::BOTH
+                .map(|direction| self.poll(direction, &start_offsets))
+                .iter()
+                .sum();
             if delivered == 0 && cmds.is_empty() {
                 return;
             }
@@ -61,11 +64,15 @@ impl PagedTopic {
             Forward => (*position..self.end).take(limit).collect(),
             Backward => (0..*position).rev().take(limit).collect(),
         };
-        *position += if direction == Forward { offsets.len() as i64 } else { -(offsets.len() as i64) };
+        *position +=
+            if direction == Forward { offsets.len() as i64 } else { -(offsets.len() as i64) };
 
         let left = if direction == Forward { self.end - *position } else { *position };
-        let record =
-            |offset: &i64| DisplayRecord { offset: *offset, value: Some(self.value.clone()), ..Default::default() };
+        let record = |offset: &i64| DisplayRecord {
+            offset: *offset,
+            value: Some(self.value.clone()),
+            ..Default::default()
+        };
         let records = offsets.iter().map(record).collect();
         let start_offsets = start_offsets.to_vec();
         self.screen.add_batch(TailUpdate {
@@ -139,7 +146,8 @@ fn a_marker_decides_only_the_records_of_its_own_transaction() {
         transaction: RecordTransaction::Open { producer_id },
         ..DisplayRecord::default()
     };
-    let marker = |offset, is_commit| TransactionMarker { partition: 0, offset, producer_id: 7, is_commit };
+    let marker =
+        |offset, is_commit| TransactionMarker { partition: 0, offset, producer_id: 7, is_commit };
     let mut screen = RecordsScreen::newest_of("payments");
 
     screen.add_batch(TailUpdate { markers: vec![marker(6, true)], ..TailUpdate::default() });
@@ -152,12 +160,19 @@ fn a_marker_decides_only_the_records_of_its_own_transaction() {
     });
 
     let states = Vec::from_iter(screen.iter_in_list_order().map(|(_, record)| record.transaction));
-    assert_eq!(states, [RecordTransaction::Committed, open(4, 8).transaction, RecordTransaction::Aborted]);
+    assert_eq!(
+        states,
+        [RecordTransaction::Committed, open(4, 8).transaction, RecordTransaction::Aborted]
+    );
 }
 
 #[test]
 fn the_records_of_a_replaced_topic_are_dropped() {
-    let batch = |topic| TailUpdate { topic, records: vec![DisplayRecord::default()], ..TailUpdate::default() };
+    let batch = |topic| TailUpdate {
+        topic,
+        records: vec![DisplayRecord::default()],
+        ..TailUpdate::default()
+    };
     let mut screen = RecordsScreen::newest_of("orders");
     screen.add_batch(batch(TailTopicState::Exists(1)));
 
@@ -176,11 +191,19 @@ fn the_prompts_set_the_start() {
     let apply = |query: &RecordsQuery, field, text: &str| {
         RecordsQueryFieldEdit { field, input: Input::new(text.to_owned()) }.apply(query, &view)
     };
-    let start = |field, text| apply(&newest, field, text).ok().map(|query| (query.start, query.request.partitions));
+    let start = |field, text| {
+        apply(&newest, field, text).ok().map(|query| (query.start, query.request.partitions))
+    };
 
-    assert_eq!(start(Offset, "12,840"), Some((RecordsStart::At(TailStart::Offset(12_840)), vec![])));
+    assert_eq!(
+        start(Offset, "12,840"),
+        Some((RecordsStart::At(TailStart::Offset(12_840)), vec![]))
+    );
     assert_eq!(start(Offset, "3:7"), Some((RecordsStart::At(TailStart::Offset(7)), vec![3])));
-    assert_eq!(start(Time, "10m ago"), Some((RecordsStart::At(TailStart::Time(42_871_520)), vec![])));
+    assert_eq!(
+        start(Time, "10m ago"),
+        Some((RecordsStart::At(TailStart::Time(42_871_520)), vec![]))
+    );
     for (field, text) in [(Offset, "x:7"), (Offset, "-1"), (Time, "later"), (Where, "price > 1")] {
         assert_eq!(start(field, text), None, "{text}");
     }

@@ -5,7 +5,9 @@
 
 use super::advance_until;
 use super::query::newest_image;
-use crate::clients::{SimClient, SimClientId, SimClientRole, SimOneShotProducer, SimTopicCreator, SimWorkloadClient};
+use crate::clients::{
+    SimClient, SimClientId, SimClientRole, SimOneShotProducer, SimTopicCreator, SimWorkloadClient,
+};
 use crate::run::timeline::SimTimeline;
 use crate::world::{World, wall_time};
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
@@ -27,8 +29,8 @@ use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::demo::{self, DemoScope};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
-    COMMAND_TIMEOUT, DEMO, LoadRecordSource, OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply,
-    to_display_record, to_start_offset,
+    COMMAND_TIMEOUT, DEMO, LoadRecordSource, OneShotConsumer, OneShotProduceSpec, OneShotProducer,
+    records_reply, to_display_record, to_start_offset,
 };
 use std::time::Duration;
 
@@ -52,8 +54,12 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         add_client(world, SimClientRole::TopicCreator(Box::new(creator)));
         for number in 1..=demo::CONSUMER_COUNT {
             let inner = demo::new_consumer(&scope, demo::SESSION_TIMEOUT_MS, !are_there);
-            let consumer = RateLimitedConsumer::new(&demo::consumer_name(number), scope.group, inner, now);
-            add_client(world, SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(consumer))));
+            let consumer =
+                RateLimitedConsumer::new(&demo::consumer_name(number), scope.group, inner, now);
+            add_client(
+                world,
+                SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(consumer))),
+            );
         }
         start_load_with_reader(self.0, DEMO, LoadRecordSource::Demo(scope));
         true
@@ -74,7 +80,9 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     /// Without a name, the producers of a seed's run end too.
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String> {
         let now = self.0.now();
-        let is_selected = |load: &LoadProducer| load.status.is_running && name.is_none_or(|name| name == load.name);
+        let is_selected = |load: &LoadProducer| {
+            load.status.is_running && name.is_none_or(|name| name == load.name)
+        };
         let selected: Vec<(SimClientId, String)> = all_loads(self.0.world())
             .filter(|(_, load)| is_selected(load))
             .map(|(id, load)| (id, load.name.clone()))
@@ -85,14 +93,14 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         }
         let mut names: Vec<String> = selected.into_iter().map(|(_, name)| name).collect();
         if names.iter().any(|name| name == DEMO) {
-            let readers: Vec<String> = (1..=demo::CONSUMER_COUNT).map(demo::consumer_name).collect();
+            let readers: Vec<String> =
+                (1..=demo::CONSUMER_COUNT).map(demo::consumer_name).collect();
             make_consumers_leave(world, |consumer| readers.contains(&consumer.name), now);
         }
         if name.is_none() {
-            let own = world
-                .clients
-                .values_mut()
-                .filter(|client| client.as_workload().is_none() && !client.has_stopped_writing(now));
+            let own = world.clients.values_mut().filter(|client| {
+                client.as_workload().is_none() && !client.has_stopped_writing(now)
+            });
             let own: Vec<_> = own.map(|client| client.stop_new_work(now)).collect();
             if !own.is_empty() {
                 names.push(format!("{} producers of the seed", own.len()));
@@ -102,10 +110,13 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     }
 
     fn control_load(&mut self, name: &str, action: LoadControlAction) -> bool {
-        let found = all_loads(self.0.world()).find(|(_, load)| load.status.is_running && load.name == name);
+        let found =
+            all_loads(self.0.world()).find(|(_, load)| load.status.is_running && load.name == name);
         let Some((id, _)) = found else { return false };
         let client = self.0.run_mut().world.clients.get_mut(&id);
-        if let Some(SimWorkloadClient::Load(load)) = client.and_then(|client| client.as_workload_mut()) {
+        if let Some(SimWorkloadClient::Load(load)) =
+            client.and_then(|client| client.as_workload_mut())
+        {
             load.control(action);
         }
 
@@ -116,7 +127,9 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     }
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
-        let writer = SimOneShotProducer::new(OneShotProducer::new(OneShotProduceSpec::from_command(produce)));
+        let writer = SimOneShotProducer::new(OneShotProducer::new(
+            OneShotProduceSpec::from_command(produce),
+        ));
         let id = add_client(
             &mut self.0.run_mut().world,
             SimClientRole::Command(SimWorkloadClient::Writer(Box::new(writer))),
@@ -124,7 +137,8 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let topic = &produce.topic;
         let timeout_ms = produce.within.and_then(|within| u64::try_from(within.as_millis()).ok());
         let timeout_ms = timeout_ms.unwrap_or(ONE_SHOT_TIMEOUT_MS).min(ONE_SHOT_TIMEOUT_MS);
-        let Some(SimWorkloadClient::Writer(writer)) = run_until_client_done(self.0, id, timeout_ms) else {
+        let Some(SimWorkloadClient::Writer(writer)) = run_until_client_done(self.0, id, timeout_ms)
+        else {
             return unacknowledged_reply(produce, None);
         };
         match (writer.outcome.clone(), writer.client().summary()) {
@@ -133,7 +147,10 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
             _ if produce.within.is_some() => {
                 unacknowledged_reply(produce, writer.client().last_error().map(ErrorCode::name))
             }
-            _ => Reply::timed_out(format!("{topic}: not acknowledged in {} s", COMMAND_TIMEOUT.as_secs())),
+            _ => Reply::timed_out(format!(
+                "{topic}: not acknowledged in {} s",
+                COMMAND_TIMEOUT.as_secs()
+            )),
         }
     }
 
@@ -145,8 +162,11 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let now = self.0.now();
         let world = &mut self.0.run_mut().world;
         let ConsumeOptions { read_committed, rack, .. } = &join.consume;
-        let options =
-            ConsumerOptions { read_committed: *read_committed, rack: rack.clone(), ..ConsumerOptions::default() };
+        let options = ConsumerOptions {
+            read_committed: *read_committed,
+            rack: rack.clone(),
+            ..ConsumerOptions::default()
+        };
         let inner = AnyConsumer::new(&join.consume, options, || world.rng().uuid().to_string());
         let reader = RateLimitedConsumer::from_command(join, inner, now);
         add_client(world, SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(reader))));
@@ -155,12 +175,17 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
 
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
         let now = self.0.now();
-        let is_selected = |consumer: &RateLimitedConsumer| name.is_none_or(|name| name == consumer.name);
+        let is_selected =
+            |consumer: &RateLimitedConsumer| name.is_none_or(|name| name == consumer.name);
         let names: Vec<String> = group_members(self.0.world())
             .filter(|(_, consumer)| is_selected(consumer))
             .map(|(_, consumer)| consumer.name.clone())
             .collect();
-        make_consumers_leave(&mut self.0.run_mut().world, |consumer| names.contains(&consumer.name), now);
+        make_consumers_leave(
+            &mut self.0.run_mut().world,
+            |consumer| names.contains(&consumer.name),
+            now,
+        );
         names
     }
 
@@ -171,7 +196,9 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     }
 
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
-        let found = group_members(self.0.world()).find(|(_, consumer)| consumer.name == *name).map(|(id, _)| id);
+        let found = group_members(self.0.world())
+            .find(|(_, consumer)| consumer.name == *name)
+            .map(|(id, _)| id);
         let Some(id) = found else { return false };
         let world = &mut self.0.run_mut().world;
         match action {
@@ -183,7 +210,9 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
                 }
             }
             ConsumerControlAction::Kill => drop(world.remove_client(id)),
-            ConsumerControlAction::Acknowledge(with) => return set_acknowledgement(world, id, with),
+            ConsumerControlAction::Acknowledge(with) => {
+                return set_acknowledgement(world, id, with);
+            }
         }
         true
     }
@@ -204,13 +233,19 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let reader = OneShotConsumer::new(inner, consume.clone(), now, wall_time(now).0);
         let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader)));
         let id = add_client_with_first_broker(world, role, current_broker);
-        let Some(SimWorkloadClient::Reader(reader)) = run_until_client_done(self.0, id, ONE_SHOT_TIMEOUT_MS) else {
+        let Some(SimWorkloadClient::Reader(reader)) =
+            run_until_client_done(self.0, id, ONE_SHOT_TIMEOUT_MS)
+        else {
             return Reply::failed("the reader ended without a result");
         };
         match reader.outcome() {
             Some(Ok(records)) => {
                 let records: Vec<_> = records.iter().map(to_display_record).collect();
-                audit_printed_records(&mut self.0.run_mut().world.command_ledger, consume, &records);
+                audit_printed_records(
+                    &mut self.0.run_mut().world.command_ledger,
+                    consume,
+                    &records,
+                );
                 records_reply(&consume.topic, &records)
             }
             Some(Err(error)) => error.to_reply(&consume.topic),
@@ -238,11 +273,15 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     fn on_topic_deleted(&mut self, topic: &str) {
         let world = self.0.world();
         let now = world.now;
-        let loads: Vec<SimClientId> =
-            all_loads(world).filter(|(_, load)| load.writes_only_to(topic)).map(|(id, _)| id).collect();
+        let loads: Vec<SimClientId> = all_loads(world)
+            .filter(|(_, load)| load.writes_only_to(topic))
+            .map(|(id, _)| id)
+            .collect();
         let reads_it = |command_client: &SimWorkloadClient| matches!(command_client, SimWorkloadClient::LedgerReader(following) if following.topics == [topic]);
-        let readers: Vec<SimClientId> =
-            workload_clients(world).filter(|(_, command_client)| reads_it(command_client)).map(|(id, _)| id).collect();
+        let readers: Vec<SimClientId> = workload_clients(world)
+            .filter(|(_, command_client)| reads_it(command_client))
+            .map(|(id, _)| id)
+            .collect();
         let world = &mut self.0.run_mut().world;
         loads.into_iter().for_each(|id| end_load(world, id, now));
         readers.into_iter().for_each(|id| _ = world.remove_client(id));
@@ -257,11 +296,16 @@ impl SimTimeline {
         let world = self.world();
         let loads = all_loads(world).map(|(_, load)| load).filter(|load| load.status.is_running);
         let workload = WorkloadInventory {
-            producers: loads.filter_map(|load| Some((load.command()?.clone(), load.status.acked))).collect(),
-            consumers: group_members(world).filter_map(|(_, consumer)| consumer.command.clone()).collect(),
+            producers: loads
+                .filter_map(|load| Some((load.command()?.clone(), load.status.acked)))
+                .collect(),
+            consumers: group_members(world)
+                .filter_map(|(_, consumer)| consumer.command.clone())
+                .collect(),
             audit,
         };
-        let faults = world.faults.list(&world.links, world.now).into_iter().flat_map(|fault| fault.ids);
+        let faults =
+            world.faults.list(&world.links, world.now).into_iter().flat_map(|fault| fault.ids);
         ClusterInventory::collect(world, workload, faults.collect())
     }
 }
@@ -272,7 +316,11 @@ fn add_client(world: &mut World, role: SimClientRole) -> SimClientId {
 }
 
 /// Adds a client that asks this broker first for metadata, or else the one with the lowest id.
-fn add_client_with_first_broker(world: &mut World, role: SimClientRole, first: Option<BrokerId>) -> SimClientId {
+fn add_client_with_first_broker(
+    world: &mut World,
+    role: SimClientRole,
+    first: Option<BrokerId>,
+) -> SimClientId {
     let mut brokers: Vec<BrokerId> = world.broker_ids();
     brokers.sort_by_key(|broker| Some(*broker) != first);
 
@@ -300,7 +348,8 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
     let count = match &source {
         // It creates its topics first.
         LoadRecordSource::Demo(scope) => {
-            let topics = DEMO_TOPICS.iter().filter(|(name, _)| scope.topics.iter().any(|own| own == name));
+            let topics =
+                DEMO_TOPICS.iter().filter(|(name, _)| scope.topics.iter().any(|own| own == name));
             topics.map(|(_, partitions)| usize::try_from(*partitions).expect("a few")).sum()
         }
         LoadRecordSource::Command(_) => count,
@@ -316,7 +365,11 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
 /// How many partitions a reader will read: all of the topics, or `named` at most if that is not 0.
 fn count_partitions_to_read(world: &World, topics: &[String], named: usize) -> usize {
     let Some(image) = newest_image(world) else { return 0 };
-    let count = topics.iter().filter_map(|topic| image.topic_by_name(topic)).map(|topic| topic.partitions.len()).sum();
+    let count = topics
+        .iter()
+        .filter_map(|topic| image.topic_by_name(topic))
+        .map(|topic| topic.partitions.len())
+        .sum();
     if named > 0 { named.min(count) } else { count }
 }
 
@@ -331,7 +384,8 @@ fn is_load_running(world: &World, name: &str) -> bool {
 }
 
 fn end_load(world: &mut World, id: SimClientId, now: Instant) {
-    if let Some(SimWorkloadClient::Load(load)) = world.clients.get_mut(&id).and_then(|client| client.as_workload_mut())
+    if let Some(SimWorkloadClient::Load(load)) =
+        world.clients.get_mut(&id).and_then(|client| client.as_workload_mut())
     {
         load.stop(now);
     }
@@ -339,7 +393,11 @@ fn end_load(world: &mut World, id: SimClientId, now: Instant) {
 }
 
 /// Makes the selected consumers leave their groups.
-fn make_consumers_leave(world: &mut World, is_selected: impl Fn(&RateLimitedConsumer) -> bool, now: Instant) {
+fn make_consumers_leave(
+    world: &mut World,
+    is_selected: impl Fn(&RateLimitedConsumer) -> bool,
+    now: Instant,
+) {
     let selected = workload_clients(world)
         .filter(|(_, command_client)| matches!(command_client, SimWorkloadClient::GroupMember(consumer) if is_selected(consumer)));
     let selected: Vec<SimClientId> = selected.map(|(id, _)| id).collect();
@@ -356,29 +414,39 @@ fn make_consumers_leave(world: &mut World, is_selected: impl Fn(&RateLimitedCons
 }
 
 /// Sets how a consumer acknowledges records. Returns false if it is in no share group.
-fn set_acknowledgement(world: &mut World, id: SimClientId, acknowledgement: AcknowledgeTypeArg) -> bool {
+fn set_acknowledgement(
+    world: &mut World,
+    id: SimClientId,
+    acknowledgement: AcknowledgeTypeArg,
+) -> bool {
     match world.clients.get_mut(&id).and_then(|client| client.as_workload_mut()) {
-        Some(SimWorkloadClient::GroupMember(consumer)) => consumer.set_acknowledgement(acknowledgement),
+        Some(SimWorkloadClient::GroupMember(consumer)) => {
+            consumer.set_acknowledgement(acknowledgement)
+        }
         _ => false,
     }
 }
 
 /// The background consumers that have not left their groups.
 fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimitedConsumer)> {
-    let consumer = workload_clients(world).filter_map(|(id, command_client)| match command_client {
-        SimWorkloadClient::GroupMember(consumer) => Some((id, &**consumer)),
-        _ => None,
-    });
+    let consumer =
+        workload_clients(world).filter_map(|(id, command_client)| match command_client {
+            SimWorkloadClient::GroupMember(consumer) => Some((id, &**consumer)),
+            _ => None,
+        });
     consumer.filter(|(_, consumer)| consumer.is_running())
 }
 
 /// Advances virtual time until a client is done or the time is over, and removes the client.
-fn run_until_client_done(timeline: &mut SimTimeline, id: SimClientId, timeout_ms: u64) -> Option<SimWorkloadClient> {
+fn run_until_client_done(
+    timeline: &mut SimTimeline,
+    id: SimClientId,
+    timeout_ms: u64,
+) -> Option<SimWorkloadClient> {
     let is_done = |world: &World| {
-        world
-            .clients
-            .get(&id)
-            .is_none_or(|client| client.is_done(world.now) && !client.connections.has_calls_awaiting_versions())
+        world.clients.get(&id).is_none_or(|client| {
+            client.is_done(world.now) && !client.connections.has_calls_awaiting_versions()
+        })
     };
     advance_until(timeline, timeout_ms, is_done);
     match timeline.run_mut().world.remove_client(id)?.role {

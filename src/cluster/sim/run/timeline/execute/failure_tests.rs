@@ -110,13 +110,17 @@ fn a_follower_copies_over_a_link_whose_delay_exceeds_every_timeout() {
 #[test]
 fn a_forwarded_request_waits_for_the_link_to_the_controller() {
     let mut timeline = run_script(DEDICATED, Timing::Kafka, "topic create t\nlink cut 1 101");
-    let topic =
-        CreatableTopic::default().with_name(to_topic_name("late")).with_num_partitions(1).with_replication_factor(2);
+    let topic = CreatableTopic::default()
+        .with_name(to_topic_name("late"))
+        .with_num_partitions(1)
+        .with_replication_factor(2);
     let request = Request::CreateTopics(CreateTopicsRequest::default().with_topics(vec![topic]));
     let id = timeline.run_mut().world.send_admin_request(BrokerId(1), request);
 
     run_script_in(&mut timeline, "pass 67s\nlink heal 1 101\npass 2s");
-    let Some(Some(Response::CreateTopics(response))) = timeline.run_mut().world.take_admin_response(id) else {
+    let Some(Some(Response::CreateTopics(response))) =
+        timeline.run_mut().world.take_admin_response(id)
+    else {
         panic!("no response");
     };
     assert_eq!(response.topics[0].error_code, 0);
@@ -135,9 +139,13 @@ fn a_rolling_restart_waits_for_the_isrs_and_begins_with_brokers_that_are_down() 
         expect isr t-0 = 1,2,3";
     let mut timeline = run_script(DEDICATED, Timing::Lab, script);
     let events = timeline.observer().events_after(0).events;
-    let shrinks =
-        Vec::from_iter(events.iter().map(|event| event.json.to_string()).filter(|json| json.contains("t-0 ISR")));
-    assert!(!shrinks.is_empty() && shrinks.iter().all(|json| !json.contains("→ 3\"")), "{shrinks:?}");
+    let shrinks = Vec::from_iter(
+        events.iter().map(|event| event.json.to_string()).filter(|json| json.contains("t-0 ISR")),
+    );
+    assert!(
+        !shrinks.is_empty() && shrinks.iter().all(|json| !json.contains("→ 3\"")),
+        "{shrinks:?}"
+    );
     assert_eq!(reply_data(&mut timeline, "restart 101")["out_of_sync"], json!([]));
 }
 
@@ -183,14 +191,16 @@ fn the_coordinator_of_a_transactional_id_is_the_one_that_describes_it() {
     let mut timeline = run_script(DEDICATED, Timing::Lab, "topic create t\nproduce t --value one");
     let resources = UserResources::with_prefix("user");
     let world: &mut dyn UserTransport = &mut timeline.run_mut().world;
-    let mut user = User { transport: world, bootstrap: BrokerId(1), resources: &resources, attempts: 20 };
+    let mut user =
+        User { transport: world, bootstrap: BrokerId(1), resources: &resources, attempts: 20 };
     assert_eq!(user.run(UserAction::JoinGroup), Ok(()));
     // The coordinators of groups leave two brokers, so that they differ from those of transactions.
     run_script_in(&mut timeline, "restart 1 2");
 
     for id in ["pay-1", "pay-2", "pay-3"] {
         run_script_in(&mut timeline, &format!("produce t --value two --open-transaction {id}"));
-        let coordinator = reply_data(&mut timeline, &format!("transaction describe {id}"))["coordinator"].clone();
+        let coordinator =
+            reply_data(&mut timeline, &format!("transaction describe {id}"))["coordinator"].clone();
         let suspended = reply_data(&mut timeline, &format!("suspend coordinator of {id}"));
         assert_eq!(suspended["brokers"], json!([coordinator]), "{id}");
         run_script_in(&mut timeline, "heal");
@@ -201,7 +211,9 @@ fn the_coordinator_of_a_transactional_id_is_the_one_that_describes_it() {
 #[ignore = "slow"]
 fn chaos_in_an_idle_cluster_raises_no_false_alarm_and_leaves_no_fault() {
     for seed in 1..=10 {
-        let script = format!("topic create t --partitions 3\nchaos --seed {seed} --for 1m\nexpect faults = 0");
+        let script = format!(
+            "topic create t --partitions 3\nchaos --seed {seed} --for 1m\nexpect faults = 0"
+        );
         run_script(COMBINED, Timing::Lab, &script);
     }
 }
@@ -220,10 +232,15 @@ fn start_reports_the_missing_voters_after_the_time_that_it_names() {
 
 #[test]
 fn a_new_topic_that_cannot_lose_a_broker_says_so() {
-    let mut timeline = run_script(COMBINED, Timing::Lab, "topic create two --replicas 2 => min.insync.replicas=2");
+    let mut timeline =
+        run_script(COMBINED, Timing::Lab, "topic create two --replicas 2 => min.insync.replicas=2");
     for options in ["--replicas 3", "--replicas 1", "--replicas 2 --set min.insync.replicas=1"] {
-        let reply = timeline.execute(parse_line(&format!("topic create t {options}")).expect("a command"));
-        assert!(matches!(&reply, Reply::Done { text, .. } if !text.contains("refuses")), "{reply:?}");
+        let reply =
+            timeline.execute(parse_line(&format!("topic create t {options}")).expect("a command"));
+        assert!(
+            matches!(&reply, Reply::Done { text, .. } if !text.contains("refuses")),
+            "{reply:?}"
+        );
         run_script_in(&mut timeline, "topic delete t");
     }
 }
@@ -246,12 +263,32 @@ fn xray_and_the_counters_show_an_unclean_election() {
     let replicas = reply_data(&mut timeline, "xray t-0 --offset 1")["replicas"].clone();
     let summary = |replica: &Value| {
         let batches = replica["batches"].as_array().expect("batches");
-        json!([replica["state"], batches.len(), batches[0]["base_offset"], batches[0]["leader_epoch"]])
+        json!([
+            replica["state"],
+            batches.len(),
+            batches[0]["base_offset"],
+            batches[0]["leader_epoch"]
+        ])
     };
-    assert_eq!([summary(&replicas[0]), summary(&replicas[1])], [json!(["down", 1, 1, 0]), json!(["leader", 1, 1, 2])]);
+    assert_eq!(
+        [summary(&replicas[0]), summary(&replicas[1])],
+        [json!(["down", 1, 1, 0]), json!(["leader", 1, 1, 2])]
+    );
 
     run_script_in(&mut timeline, "start 1\nwait isr t-0 = 1,2\nelect preferred t-0");
-    let counts = timeline.observer().cluster_report(&ClusterReportScope::BROKERS).failovers.expect("they are known");
-    assert_eq!(counts, FailoverCounts { isr_shrinks: 2, isr_expansions: 2, clean_elections: 1, unclean_elections: 1 });
+    let counts = timeline
+        .observer()
+        .cluster_report(&ClusterReportScope::BROKERS)
+        .failovers
+        .expect("they are known");
+    assert_eq!(
+        counts,
+        FailoverCounts {
+            isr_shrinks: 2,
+            isr_expansions: 2,
+            clean_elections: 1,
+            unclean_elections: 1
+        }
+    );
     run_script_in(&mut timeline, "wipe 2\nxray t-0 => broker 2 · down · it has no log");
 }

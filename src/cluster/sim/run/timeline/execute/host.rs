@@ -3,7 +3,9 @@
 use super::clients::SimWorkloadControl;
 use super::query::{self, build_pipeline_graph, newest_image, serving_leader};
 use super::tail::SimTailReader;
-use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers};
+use super::{
+    COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers,
+};
 use crate::run::SimPhase;
 use crate::run::timeline::SimTimeline;
 use crate::world::{SimBroker, SimProcessState, World};
@@ -14,7 +16,9 @@ use kafkarium_cluster::execute::{
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
-use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, DisplayRecord, ElectCommand, Reply};
+use kafkarium_command::{
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, ElectCommand, Reply,
+};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io::LogReader;
@@ -24,7 +28,8 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::ClusterReportScope;
 use kafkarium_view::{
-    BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate, TopicTailRequest, ViewTimeMode,
+    BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate,
+    TopicTailRequest, ViewTimeMode,
 };
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::sync::Arc;
@@ -50,7 +55,8 @@ fn corrupt_disk(node: &mut SimBroker, partition: Option<PartitionId>, offset: Op
         return true;
     }
     let disk = &mut node.disk;
-    let data = disk.log_summaries().into_iter().filter(|log| log.partition != PartitionId::METADATA);
+    let data =
+        disk.log_summaries().into_iter().filter(|log| log.partition != PartitionId::METADATA);
     let largest = data.max_by_key(|log| log.end_offset - log.start_offset).map(|log| log.partition);
     partition.or(largest).is_some_and(|partition| disk.corrupt_batch(partition, offset))
 }
@@ -64,20 +70,24 @@ fn broker_state(timeline: &SimTimeline, id: BrokerId) -> BrokerState {
 impl ClusterCommandHost for SimTimeline {
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
-            Command::Message(command) => {
-                self.run_mut().world.apply_message_command(command).map_or_else(Reply::failed, Reply::success)
-            }
+            Command::Message(command) => self
+                .run_mut()
+                .world
+                .apply_message_command(command)
+                .map_or_else(Reply::failed, Reply::success),
             Command::Plant { bug } => {
                 self.run_mut().world.plant_mutant(bug.0);
                 Reply::success(match bug.0 {
-                    Some(mutant) => format!("Brokers that start from now on have it: {}.", mutant.info().breaks),
+                    Some(mutant) => {
+                        format!("Brokers that start from now on have it: {}.", mutant.info().breaks)
+                    }
                     None => "Brokers that start from now on keep to the rules.".to_owned(),
                 })
             }
             Command::Elect(ElectCommand::Align) => align_election_timers(self),
-            command if command.is_for_sim_viewer() => {
-                Reply::unavailable(format!("`{command}` works only in the console of a simulated cluster"))
-            }
+            command if command.is_for_sim_viewer() => Reply::unavailable(format!(
+                "`{command}` works only in the console of a simulated cluster"
+            )),
             _ => return None,
         })
     }
@@ -115,8 +125,13 @@ impl ClusterCommandHost for SimTimeline {
     }
 
     /// Reads records without a trace in the run, and without virtual time.
-    fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
-        let TailUpdate { records, problem: error, .. } = SimTailReader::new(request).poll(self.world(), max);
+    fn read_records(
+        &mut self,
+        request: &TopicTailRequest,
+        max: usize,
+    ) -> Result<Vec<DisplayRecord>, String> {
+        let TailUpdate { records, problem: error, .. } =
+            SimTailReader::new(request).poll(self.world(), max);
         if records.is_empty() && !error.is_empty() { Err(error) } else { Ok(records) }
     }
 
@@ -152,7 +167,14 @@ impl ClusterCommandHost for SimTimeline {
     }
 
     fn quorum_request_timeout_ms(&self) -> u64 {
-        self.world().nodes.values().next().expect("a cluster has nodes").config.cluster.quorum_request_timeout_ms
+        self.world()
+            .nodes
+            .values()
+            .next()
+            .expect("a cluster has nodes")
+            .config
+            .cluster
+            .quorum_request_timeout_ms
     }
 
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {
@@ -160,7 +182,8 @@ impl ClusterCommandHost for SimTimeline {
         let image = newest_image(world);
         let count = |is_counted: &dyn Fn(&PartitionState) -> bool| {
             let states = image.into_iter().flat_map(|image| image.partitions());
-            u32::try_from(states.filter(|(_, _, state)| is_counted(state)).count()).unwrap_or(u32::MAX)
+            u32::try_from(states.filter(|(_, _, state)| is_counted(state)).count())
+                .unwrap_or(u32::MAX)
         };
         let listed = |(id, node): (&BrokerId, &SimBroker)| BrokerListCommandRow {
             id: *id,
@@ -183,7 +206,9 @@ impl ClusterCommandHost for SimTimeline {
                 run.world.resume_broker(id);
                 let outcome = run.world.stop_broker(id);
                 run.check_invariants(&outcome);
-                if !advance_until(self, COMMAND_TIMEOUT_MS, |world| world.nodes[&id].power == SimProcessState::Off) {
+                if !advance_until(self, COMMAND_TIMEOUT_MS, |world| {
+                    world.nodes[&id].power == SimProcessState::Off
+                }) {
                     self.run_mut().world.kill_broker(id);
                 }
             }
@@ -218,16 +243,22 @@ impl ClusterCommandHost for SimTimeline {
     }
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError> {
-        let serves =
-            |world: &World| world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced_or_starting());
+        let serves = |world: &World| {
+            world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced_or_starting())
+        };
         let has_ended = |world: &World| world.nodes[&id].power == SimProcessState::Off;
         let started_at = self.now();
         if !advance_until(self, COMMAND_TIMEOUT_MS, |world| serves(world) || has_ended(world)) {
-            return Err(CommandError::StillFenced { broker: id, after: self.now().duration_since(started_at) });
+            return Err(CommandError::StillFenced {
+                broker: id,
+                after: self.now().duration_since(started_at),
+            });
         }
         match self.exit_state(id) {
             _ if serves(self.world()) => Ok(()),
-            Some(BrokerState::Crashed { message }) => Err(CommandError::CrashedAtStart { broker: id, message }),
+            Some(BrokerState::Crashed { message }) => {
+                Err(CommandError::CrashedAtStart { broker: id, message })
+            }
             _ => Err(CommandError::EndedAtStart(id)),
         }
     }
@@ -240,7 +271,9 @@ impl ClusterCommandHost for SimTimeline {
 
     fn check_removal_allowed(&self) -> Result<(), String> {
         if self.phase() != SimPhase::Interactive {
-            return Err("the brokers of a seed's run stay: its faults are meant for them".to_owned());
+            return Err(
+                "the brokers of a seed's run stay: its faults are meant for them".to_owned()
+            );
         }
         Ok(())
     }
@@ -302,7 +335,9 @@ impl ClusterCommandHost for SimTimeline {
     }
 
     fn sleep_unless_healed(&mut self, time: Duration, _heals: u64) -> bool {
-        advance_until(self, u64::try_from(time.as_millis()).unwrap_or(COMMAND_TIMEOUT_MS), |_| false);
+        advance_until(self, u64::try_from(time.as_millis()).unwrap_or(COMMAND_TIMEOUT_MS), |_| {
+            false
+        });
         true
     }
 

@@ -30,8 +30,8 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::predicate::ClusterPredicateValueSource;
 use kafkarium_command::{
-    BrokerSelector, Command, DiskFaultCommand, ElectCommand, ProduceOrStopCommand, Reply, TopicCommand,
-    resolve_selector,
+    BrokerSelector, Command, DiskFaultCommand, ElectCommand, ProduceOrStopCommand, Reply,
+    TopicCommand, resolve_selector,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -71,8 +71,10 @@ pub(crate) fn execute(timeline: &mut SimTimeline, command: &Command) -> Executed
         advance_until(timeline, left_ms, has_started_up);
     }
     // No topic has an empty name, so these are the brokers' defaults.
-    let is_unclean_by_default =
-        timeline.world().topic_config("").is_some_and(|config| config.unclean_leader_election_enable);
+    let is_unclean_by_default = timeline
+        .world()
+        .topic_config("")
+        .is_some_and(|config| config.unclean_leader_election_enable);
     timeline.run_mut().world.may_lose_records |= is_unclean_by_default || may_lose_records(command);
     execute_undoable(timeline, command)
 }
@@ -83,7 +85,9 @@ fn check_limits(world: &World, command: &Command) -> Result<(), String> {
         return command.check_simulated_time();
     };
     let bytes = world.stored_bytes().saturating_add(produce.immediate_bytes());
-    SIMULATED_BYTES.check(bytes).map_err(|refusal| format!("{refusal}, because its disks are in memory"))
+    SIMULATED_BYTES
+        .check(bytes)
+        .map_err(|refusal| format!("{refusal}, because its disks are in memory"))
 }
 
 /// Whether a command may destroy more than Kafka's contract survives, or allow an election that does.
@@ -92,13 +96,18 @@ fn may_lose_records(command: &Command) -> bool {
         Command::Powerloss { .. } | Command::Wipe { .. } | Command::Plant { .. } => true,
         Command::Disk(disk) => matches!(disk, DiskFaultCommand::Corrupt { .. }),
         Command::Elect(elect) => matches!(elect, ElectCommand::Unclean { .. }),
-        Command::Topic(TopicCommand::Create { config, .. }) => config.iter().any(enables_unclean_elections),
-        _ => command.config_changes().is_some_and(|(_, set, _)| set.iter().any(enables_unclean_elections)),
+        Command::Topic(TopicCommand::Create { config, .. }) => {
+            config.iter().any(enables_unclean_elections)
+        }
+        _ => command
+            .config_changes()
+            .is_some_and(|(_, set, _)| set.iter().any(enables_unclean_elections)),
     }
 }
 
 fn enables_unclean_elections(setting: &KeyValueArg) -> bool {
-    setting.key == "unclean.leader.election.enable" && setting.value.trim().eq_ignore_ascii_case("true")
+    setting.key == "unclean.leader.election.enable"
+        && setting.value.trim().eq_ignore_ascii_case("true")
 }
 
 /// Lets the election timers of all voters but the leader end at the same moment.
@@ -113,12 +122,18 @@ fn align_election_timers(timeline: &mut SimTimeline) -> Reply {
 
 /// Whether every broker in its first run is unfenced: a live cluster is up before it gets commands.
 fn has_started_up(world: &World) -> bool {
-    let first_runs = world.nodes.values().filter(|node| node.incarnation == 1 && node.power == SimProcessState::On);
+    let first_runs = world
+        .nodes
+        .values()
+        .filter(|node| node.incarnation == 1 && node.power == SimProcessState::On);
     first_runs.filter_map(|node| node.broker.as_ref()).all(|broker| !broker.is_fenced())
 }
 
 /// The brokers that `selector` means now.
-pub(crate) fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+pub(crate) fn resolve_brokers(
+    world: &World,
+    selector: &BrokerSelector,
+) -> Result<Vec<BrokerId>, String> {
     let ids = match selector {
         BrokerSelector::Ids(ids) => match ids.iter().find(|id| !world.nodes.contains_key(id)) {
             Some(unknown) => return Err(format!("there is no broker {unknown}")),
@@ -146,7 +161,8 @@ pub(crate) fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Resul
             .map(|(id, _)| *id)
             .collect(),
         BrokerSelector::Suspended => {
-            let suspended = world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Suspended);
+            let suspended =
+                world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Suspended);
             suspended.map(|(id, _)| *id).collect()
         }
         BrokerSelector::Killed => {
@@ -161,7 +177,10 @@ pub(crate) fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Resul
 ///
 /// # Errors
 /// If there is no such broker, or no election in time.
-pub(crate) fn resolve_command_brokers(timeline: &mut SimTimeline, command: &Command) -> Result<Command, String> {
+pub(crate) fn resolve_command_brokers(
+    timeline: &mut SimTimeline,
+    command: &Command,
+) -> Result<Command, String> {
     let now = |timeline: &SimTimeline| {
         resolve_selector(command.clone(), |selector| resolve_brokers(timeline.world(), selector))
     };
@@ -197,7 +216,11 @@ pub(crate) fn awaits_election(world: &World, command: &Command) -> bool {
 }
 
 /// Advances virtual time until `condition` returns true. Returns whether it did.
-fn advance_until(timeline: &mut SimTimeline, milliseconds: u64, condition: impl Fn(&World) -> bool) -> bool {
+fn advance_until(
+    timeline: &mut SimTimeline,
+    milliseconds: u64,
+    condition: impl Fn(&World) -> bool,
+) -> bool {
     let end = timeline.now().plus_millis(milliseconds);
     loop {
         if condition(timeline.world()) {
@@ -217,11 +240,15 @@ fn advance_until(timeline: &mut SimTimeline, milliseconds: u64, condition: impl 
 /// Whether a running broker is fenced by the metadata of another one, and not by its own. It is cut off then, and not merely a moment late.
 fn has_outdated_broker(world: &World) -> bool {
     let running = world.brokers().filter(|(_, node)| node.power == SimProcessState::On);
-    let images: Vec<_> = running.filter_map(|(id, node)| Some((*id, node.broker.as_ref()?.metadata_image()))).collect();
+    let images: Vec<_> = running
+        .filter_map(|(id, node)| Some((*id, node.broker.as_ref()?.metadata_image())))
+        .collect();
 
     images.iter().any(|(id, own)| {
-        let is_fenced = |image: &MetadataImage| image.brokers.get(id).is_some_and(|broker| broker.fenced);
-        !is_fenced(own) && images.iter().any(|(_, other)| other.end_offset > own.end_offset && is_fenced(other))
+        let is_fenced =
+            |image: &MetadataImage| image.brokers.get(id).is_some_and(|broker| broker.fenced);
+        !is_fenced(own)
+            && images.iter().any(|(_, other)| other.end_offset > own.end_offset && is_fenced(other))
     })
 }
 
@@ -257,8 +284,11 @@ impl SimTransport<'_> {
         timeout_ms: u64,
     ) -> Result<Response, ClientRequestError> {
         let world = self.timeline.world();
-        let running: Vec<BrokerId> =
-            world.brokers().filter(|(_, node)| node.power == SimProcessState::On).map(|(id, _)| *id).collect();
+        let running: Vec<BrokerId> = world
+            .brokers()
+            .filter(|(_, node)| node.power == SimProcessState::On)
+            .map(|(id, _)| *id)
+            .collect();
         let broker = match to {
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)
                 if world.broker_ids().contains(&broker) =>
@@ -266,7 +296,9 @@ impl SimTransport<'_> {
                 broker
             }
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
-                return Err(ClientRequestError::connection_failed(format!("there is no broker {broker}")));
+                return Err(ClientRequestError::connection_failed(format!(
+                    "there is no broker {broker}"
+                )));
             }
             DestinationBroker::Any if running.is_empty() => {
                 return Err(ClientRequestError::connection_failed("no broker runs"));
@@ -286,9 +318,13 @@ impl SimTransport<'_> {
                 }
                 None => {}
             }
-            if self.timeline.next_event_at().is_none_or(|at| at > end) || self.timeline.advance().is_none() {
+            if self.timeline.next_event_at().is_none_or(|at| at > end)
+                || self.timeline.advance().is_none()
+            {
                 self.next += 1;
-                return Err(ClientRequestError::connection_failed(format!("broker {broker} does not answer")));
+                return Err(ClientRequestError::connection_failed(format!(
+                    "broker {broker} does not answer"
+                )));
             }
         }
     }
@@ -299,15 +335,27 @@ impl Transport for SimTransport<'_> {
         Some(wall_time(self.timeline.now()).0)
     }
 
-    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         self.send_with_timeout(to, request, REQUEST_TIMEOUT_MS)
     }
 
-    fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
+    fn send_best_effort(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         self.send_with_timeout(to, request, SHORT_TIMEOUT_MS)
     }
 
-    fn send_to_each(&mut self, brokers: &[BrokerId], request: &Request) -> Vec<(BrokerId, Response)> {
+    fn send_to_each(
+        &mut self,
+        brokers: &[BrokerId],
+        request: &Request,
+    ) -> Vec<(BrokerId, Response)> {
         if !has_outdated_broker(self.timeline.world()) {
             return Vec::new();
         }
@@ -316,7 +364,12 @@ impl Transport for SimTransport<'_> {
         let mut copy = self.timeline.clone_without_history();
         let mut transport = SimTransport::new(&mut copy);
         let send = |broker: &BrokerId| {
-            Some((*broker, transport.send_best_effort(DestinationBroker::Broker(*broker), request.clone()).ok()?))
+            Some((
+                *broker,
+                transport
+                    .send_best_effort(DestinationBroker::Broker(*broker), request.clone())
+                    .ok()?,
+            ))
         };
         brokers.iter().filter_map(send).collect()
     }

@@ -7,8 +7,8 @@
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
-    ReplicaListKind,
+    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric,
+    PipelinePredicateDirection, ReplicaListKind,
 };
 use kafkarium_command::{BrokerSelector, CoordinatorLookup, PartitionArg, choose_coordinator};
 use kafkarium_engine::broker::Broker;
@@ -35,7 +35,12 @@ pub(crate) fn newest_image(world: &World) -> Option<&Arc<MetadataImage>> {
 /// Whether a broker runs and serves clients.
 fn is_serving(world: &World, id: BrokerId) -> bool {
     let runs = |node: &&SimBroker| node.power == SimProcessState::On;
-    world.nodes.get(&id).filter(runs).and_then(|node| node.broker.as_ref()).is_some_and(Broker::serves_clients)
+    world
+        .nodes
+        .get(&id)
+        .filter(runs)
+        .and_then(|node| node.broker.as_ref())
+        .is_some_and(Broker::serves_clients)
 }
 
 /// A partition's leader, if it serves clients.
@@ -46,7 +51,11 @@ pub(super) fn serving_leader(world: &World, state: &PartitionState) -> Option<Br
 /// The state of a broker's process. Only an observer knows how a process has ended.
 pub(super) fn broker_state(world: &World, id: BrokerId) -> Option<BrokerState> {
     let node = world.nodes.get(&id)?;
-    let is_fenced = || newest_image(world).and_then(|image| image.brokers.get(&id)).is_none_or(|known| known.fenced);
+    let is_fenced = || {
+        newest_image(world)
+            .and_then(|image| image.brokers.get(&id))
+            .is_none_or(|known| known.fenced)
+    };
     Some(match node.power {
         SimProcessState::Off => BrokerState::Killed,
         SimProcessState::Suspended => BrokerState::Suspended,
@@ -75,7 +84,8 @@ fn look_up_coordinators(world: &World, name: &str) -> [CoordinatorLookup; 2] {
         let Some(state) = partition.and_then(|id| newest_image(world)?.partition(id)) else {
             return CoordinatorLookup::NoTopic;
         };
-        let leader = serving_leader(world, state).and_then(|id| Some((id, world.nodes[&id].broker.as_ref()?)));
+        let leader = serving_leader(world, state)
+            .and_then(|id| Some((id, world.nodes[&id].broker.as_ref()?)));
         match leader {
             Some((id, broker)) if knows(broker) => CoordinatorLookup::Known(id),
             Some((id, _)) => CoordinatorLookup::Unknown(id),
@@ -83,7 +93,10 @@ fn look_up_coordinators(world: &World, name: &str) -> [CoordinatorLookup; 2] {
         }
     };
     let knows_transaction = |broker: &Broker| {
-        broker.transaction_coordinators().shards().any(|shard| shard.latest_states().any(|(id, _)| **id == *name))
+        broker
+            .transaction_coordinators()
+            .shards()
+            .any(|shard| shard.latest_states().any(|(id, _)| **id == *name))
     };
 
     let image = newest_image(world);
@@ -91,7 +104,10 @@ fn look_up_coordinators(world: &World, name: &str) -> [CoordinatorLookup; 2] {
         look_up(image.and_then(|image| group::partition_of(image, name)), &|broker| {
             broker.group_snapshot(name).is_some()
         }),
-        look_up(image.and_then(|image| TransactionCoordinators::partition_of(image, name)), &knows_transaction),
+        look_up(
+            image.and_then(|image| TransactionCoordinators::partition_of(image, name)),
+            &knows_transaction,
+        ),
     ]
 }
 
@@ -103,16 +119,20 @@ pub(super) fn find_coordinator(world: &World, name: &str) -> Result<BrokerId, St
 
 /// Whether that depends on an election.
 pub(super) fn awaits_coordinator(world: &World, name: &str) -> bool {
-    find_coordinator(world, name).is_err() && look_up_coordinators(world, name).contains(&CoordinatorLookup::NoLeader)
+    find_coordinator(world, name).is_err()
+        && look_up_coordinators(world, name).contains(&CoordinatorLookup::NoLeader)
 }
 
 /// What clients do with topics.
 pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
     let Some(image) = newest_image(world) else { return PipelineGraph::default() };
     let mut groups = Vec::new();
-    for (id, broker) in world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?))) {
+    for (id, broker) in
+        world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)))
+    {
         let snapshots = broker.group_coordinators().snapshot(image, &broker.config().cluster);
-        let coordinated = snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
+        let coordinated =
+            snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
         groups.extend(coordinated.map(|group| {
             let mut input = PipelineConsumerGroup::from_snapshot(group, |topic, partition| {
                 world.partition_metric(
@@ -122,13 +142,18 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
                 )
             });
             let shared = share_partition_views(world, &group.group);
-            input.add_share_lags(shared.iter().map(|one| (&one.name.topic, one.available + one.acquired)));
+            input.add_share_lags(
+                shared.iter().map(|one| (&one.name.topic, one.available + one.acquired)),
+            );
             input
         }));
     }
     groups.sort_by(|one, other| one.name.cmp(&other.name));
-    let moment =
-        ClusterTime { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: ViewTimeMode::default() };
+    let moment = ClusterTime {
+        at_ms: world.now.as_millis(),
+        wall_ms: wall_time(world.now).0,
+        clock: ViewTimeMode::default(),
+    };
     build_pipelines(&PipelineGraphInput {
         moment,
         flows: &world.client_traffic(),
@@ -143,12 +168,14 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
 fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> {
     let Some(image) = newest_image(world) else { return Vec::new() };
     let brokers = world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
-    let snapshots =
-        brokers.flat_map(|(id, broker)| broker.share_partition_snapshots(group).into_iter().map(move |one| (id, one)));
+    let snapshots = brokers.flat_map(|(id, broker)| {
+        broker.share_partition_snapshots(group).into_iter().map(move |one| (id, one))
+    });
     let shared = |(id, one): (BrokerId, SharePartitionSnapshot)| {
         let leader = serving_leader(world, image.partition(one.partition)?);
         let topic = image.topics.get(&one.partition.topic).filter(|_| leader == Some(id))?;
-        let partition = PartitionArg { topic: topic.name.clone(), partition: one.partition.partition };
+        let partition =
+            PartitionArg { topic: topic.name.clone(), partition: one.partition.partition };
         let name = PartitionName::new(&partition.topic, partition.partition);
         Some(shares::to_share_partition(
             &one,
@@ -161,19 +188,29 @@ fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> 
 
 impl ClusterPredicateValueSource for World {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(serving_leader(self, newest_image(self)?.partition(resolve_partition_id(self, partition)?)?))
+        Some(serving_leader(
+            self,
+            newest_image(self)?.partition(resolve_partition_id(self, partition)?)?,
+        ))
     }
 
     fn controller(&self) -> Option<Option<BrokerId>> {
-        let active =
-            self.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On).filter_map(|(id, node)| {
+        let active = self
+            .nodes
+            .iter()
+            .filter(|(_, node)| node.power == SimProcessState::On)
+            .filter_map(|(id, node)| {
                 let broker = node.broker.as_ref().filter(|broker| broker.is_active_controller())?;
                 Some((broker.metadata_image().end_offset, *id))
             });
         Some(active.max().map(|(_, id)| id))
     }
 
-    fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
+    fn replica_list(
+        &self,
+        list: ReplicaListKind,
+        partition: &PartitionArg,
+    ) -> Option<Vec<BrokerId>> {
         let state = newest_image(self)?.partition(resolve_partition_id(self, partition)?)?;
         Some(match list {
             ReplicaListKind::Isr => state.isr.clone(),
@@ -182,7 +219,12 @@ impl ClusterPredicateValueSource for World {
         })
     }
 
-    fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
+    fn partition_metric(
+        &self,
+        metric: PartitionMetric,
+        partition: &PartitionArg,
+        on: Option<BrokerId>,
+    ) -> Option<i64> {
         let id = resolve_partition_id(self, partition)?;
         let state = newest_image(self)?.partition(id)?;
         if (metric, on) == (PartitionMetric::LeaderEpoch, None) {
@@ -190,20 +232,33 @@ impl ClusterPredicateValueSource for World {
         }
         let node = self.nodes.get(&on.or(state.leader)?)?;
         let replica = || {
-            let scope = BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
+            let scope = BrokerSnapshotScope {
+                partitions: Some(vec![id]),
+                ..BrokerSnapshotScope::default()
+            };
             node.broker.as_ref()?.replica_manager().snapshot(&scope).into_iter().next()
         };
         match metric {
             PartitionMetric::MinIsr => {
-                let configured = min_insync_replicas(newest_image(self)?, &node.config.cluster, &partition.topic);
+                let configured = min_insync_replicas(
+                    newest_image(self)?,
+                    &node.config.cluster,
+                    &partition.topic,
+                );
                 i64::try_from(state.effective_min_isr(configured)).ok()
             }
-            PartitionMetric::LeaderEpoch => replica().map(|replica| i64::from(replica.leader_epoch)),
+            PartitionMetric::LeaderEpoch => {
+                replica().map(|replica| i64::from(replica.leader_epoch))
+            }
             PartitionMetric::HighWatermark => replica().map(|replica| replica.high_watermark),
             // A replica that was never written to has no log yet.
             _ if !state.replicas.contains(&node.config.broker) => None,
-            PartitionMetric::LogEndOffset => Some(node.disk.partition_log(id).map_or(0, |log| log.end_offset)),
-            PartitionMetric::LogStartOffset => Some(node.disk.partition_log(id).map_or(0, |log| log.start_offset)),
+            PartitionMetric::LogEndOffset => {
+                Some(node.disk.partition_log(id).map_or(0, |log| log.end_offset))
+            }
+            PartitionMetric::LogStartOffset => {
+                Some(node.disk.partition_log(id).map_or(0, |log| log.start_offset))
+            }
         }
     }
 
@@ -212,22 +267,37 @@ impl ClusterPredicateValueSource for World {
         let number = match metric {
             // A live cluster's `start` ends when the broker serves; here time is paused meanwhile, so one that starts counts.
             ClusterMetric::Alive => {
-                let is_alive = |state| matches!(state, Some(BrokerState::Running | BrokerState::Starting));
+                let is_alive =
+                    |state| matches!(state, Some(BrokerState::Running | BrokerState::Starting));
                 self.brokers().filter(|(id, _)| is_alive(broker_state(self, **id))).count()
             }
             ClusterMetric::QuorumEpoch => {
-                let epochs = self.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.quorum().epoch()));
+                let epochs = self
+                    .nodes
+                    .values()
+                    .filter_map(|node| Some(node.broker.as_ref()?.quorum().epoch()));
                 return u64::try_from(epochs.max()?).ok();
             }
-            ClusterMetric::UnderReplicated => states().filter(|(_, _, state)| state.is_under_replicated()).count(),
-            ClusterMetric::Leaderless => states().filter(|(_, _, state)| serving_leader(self, state).is_none()).count(),
+            ClusterMetric::UnderReplicated => {
+                states().filter(|(_, _, state)| state.is_under_replicated()).count()
+            }
+            ClusterMetric::Leaderless => {
+                states().filter(|(_, _, state)| serving_leader(self, state).is_none()).count()
+            }
             ClusterMetric::Faults => self.faults.list(&self.links, self.now).len(),
             ClusterMetric::Acked => return Some(self.ledger_report()?.counts.acked),
             ClusterMetric::Readable => return Some(self.ledger_report()?.counts.readable),
             ClusterMetric::Lost => {
-                return self.ledger_report().iter().chain(self.audited_losses()).map(|report| report.counts.lost).max();
+                return self
+                    .ledger_report()
+                    .iter()
+                    .chain(self.audited_losses())
+                    .map(|report| report.counts.lost)
+                    .max();
             }
-            ClusterMetric::LostWithAcks(acks) => return Some(self.ledger_report()?.lost_with(acks)),
+            ClusterMetric::LostWithAcks(acks) => {
+                return Some(self.ledger_report()?.lost_with(acks));
+            }
             ClusterMetric::Duplicated => return Some(self.ledger_report()?.counts.duplicated),
             ClusterMetric::Reordered => return Some(self.ledger_report()?.counts.reordered),
         };
@@ -264,7 +334,11 @@ impl ClusterPredicateValueSource for World {
         Some(self.request_counts().sum(client, api))
     }
 
-    fn applications_using_topic(&self, access: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(
+        &self,
+        access: PipelinePredicateDirection,
+        topic: &str,
+    ) -> Option<Vec<String>> {
         newest_image(self)?.topic_by_name(topic)?;
         Some(build_pipeline_graph(self).applications_accessing(access, topic))
     }

@@ -50,7 +50,9 @@ impl SimTailReader {
                     ScanItem::Record(read, transaction) => {
                         found.read += 1;
                         let record = DisplayRecord { transaction, ..to_display_record(&read) };
-                        found.records.extend(self.scan.request().matches(&record).then_some(record));
+                        found
+                            .records
+                            .extend(self.scan.request().matches(&record).then_some(record));
                     }
                 }
             }
@@ -58,22 +60,30 @@ impl SimTailReader {
                 break;
             }
         }
-        TailUpdate { records: found.records, markers: found.markers, read: found.read, ..self.scan.take_status() }
+        TailUpdate {
+            records: found.records,
+            markers: found.markers,
+            read: found.read,
+            ..self.scan.take_status()
+        }
     }
 
     /// Gives each partition the batches that it asks for.
     fn fetch(&mut self, world: &World) {
         let name = self.scan.request().topic.clone();
-        let found =
-            newest_image(world).and_then(|image| Some((*image.topic_ids.get(&name)?, image.topic_by_name(&name)?)));
+        let found = newest_image(world)
+            .and_then(|image| Some((*image.topic_ids.get(&name)?, image.topic_by_name(&name)?)));
         let Some((topic_id, topic)) = found else { return self.scan.on_topic_missing() };
         self.scan.on_topic(topic_id.0.as_u128(), topic.partitions.keys().copied());
 
         for partition in self.scan.partitions_mut() {
             let named = PartitionArg { topic: name.clone(), partition: partition.number() };
             let leader = world.leader(&named).flatten().and_then(|leader| world.nodes.get(&leader));
-            let log = leader.and_then(|node| node.disk.partition_log(PartitionId::new(topic_id, named.partition)));
-            let high_watermark = world.partition_metric(PartitionMetric::HighWatermark, &named, None);
+            let log = leader.and_then(|node| {
+                node.disk.partition_log(PartitionId::new(topic_id, named.partition))
+            });
+            let high_watermark =
+                world.partition_metric(PartitionMetric::HighWatermark, &named, None);
 
             partition.is_unavailable = log.is_none() || high_watermark.is_none();
             if let Some((log, high_watermark)) = log.zip(high_watermark) {
@@ -84,13 +94,15 @@ impl SimTailReader {
 }
 
 fn fetch_partition(partition: &mut PartitionScan, log: &SimDiskPartitionLog, high_watermark: i64) {
-    let start = partition.pending_start().map_or(0, |from| find_start_offset(log, high_watermark, from));
+    let start =
+        partition.pending_start().map_or(0, |from| find_start_offset(log, high_watermark, from));
     partition.set_log(log.start_offset..high_watermark, start);
 
     while partition.has_backlog()
         && let Some(ScanRequest::Fetch(offset, _)) = partition.next_request()
     {
-        let batches = log.batches_from(offset).take_while(|batch| batch.header.base_offset < high_watermark);
+        let batches =
+            log.batches_from(offset).take_while(|batch| batch.header.base_offset < high_watermark);
         // Without a stable offset every transaction is open until its marker is read.
         let part = FetchReplyPartition {
             high_watermark,
@@ -108,16 +120,18 @@ fn find_start_offset(log: &SimDiskPartitionLog, high_watermark: i64, from: TailS
         TailStart::Start => log.start_offset,
         TailStart::Offset(offset) => offset,
         TailStart::Last(count) => {
-            let is_visible =
-                |batch: &&Batch| !batch.header.is_control() && batch.header.next_offset() <= high_watermark;
+            let is_visible = |batch: &&Batch| {
+                !batch.header.is_control() && batch.header.next_offset() <= high_watermark
+            };
             let batches = log.batches.iter().rev().filter(is_visible);
-            let mut newest_first =
-                batches.flat_map(|batch| records::decode(batch).unwrap_or_default().into_iter().rev());
+            let mut newest_first = batches
+                .flat_map(|batch| records::decode(batch).unwrap_or_default().into_iter().rev());
             newest_first.nth(count as usize - 1).map_or(log.start_offset, |record| record.offset)
         }
         TailStart::Time(time_ms) => {
             let batch = log.batches.iter().find(|batch| batch.header.max_timestamp >= time_ms);
-            let records = batch.map(|batch| records::decode(batch).unwrap_or_default()).unwrap_or_default();
+            let records =
+                batch.map(|batch| records::decode(batch).unwrap_or_default()).unwrap_or_default();
             let first = records.iter().find(|record| record.timestamp >= time_ms);
             first.map_or(high_watermark, |record| record.offset)
         }

@@ -24,8 +24,10 @@ pub(super) fn run_script_in(timeline: &mut SimTimeline, lines: &str) {
             continue;
         }
         let (input, expected) = line.split_once("=>").unwrap_or((line, ""));
-        let (input, fails) = input.trim().strip_prefix("! ").map_or((input.trim(), false), |input| (input, true));
-        let reply = timeline.execute(parse_line(input).unwrap_or_else(|error| panic!("{input}: {error}")));
+        let (input, fails) =
+            input.trim().strip_prefix("! ").map_or((input.trim(), false), |input| (input, true));
+        let reply =
+            timeline.execute(parse_line(input).unwrap_or_else(|error| panic!("{input}: {error}")));
         assert_eq!(reply.is_success(), !fails, "{input}: {reply:?}");
         let output = format!("{reply:?}");
         assert!(output.contains(expected.trim()), "{input}: {output}");

@@ -31,22 +31,37 @@ pub enum DiskDamageKind {
 
 impl SimDisk {
     /// Damages the disk of a broker that is down; a batch also while it runs. False if there is nothing to damage.
-    pub(crate) fn inject_damage(&mut self, damage: DiskDamageKind, position: u32, is_down: bool) -> bool {
+    pub(crate) fn inject_damage(
+        &mut self,
+        damage: DiskDamageKind,
+        position: u32,
+        is_down: bool,
+    ) -> bool {
         let position = usize::try_from(position).expect("32 bits fit");
-        let with_batches = |log: &StoreLogSummary| self.log(log.log).is_some_and(|log| !log.batches.is_empty());
-        let all: Vec<LogId> = self.log_summaries().iter().filter(|log| with_batches(log)).map(|log| log.log).collect();
+        let with_batches =
+            |log: &StoreLogSummary| self.log(log.log).is_some_and(|log| !log.batches.is_empty());
+        let all: Vec<LogId> = self
+            .log_summaries()
+            .iter()
+            .filter(|log| with_batches(log))
+            .map(|log| log.log)
+            .collect();
         let data: Vec<LogId> = all.iter().copied().filter(|log| *log != LogId::METADATA).collect();
         let mut losses = StoreDataLoss::default();
         match damage {
             DiskDamageKind::Batch => {
                 let logs = if is_down { all } else { data };
-                let Some(id) = logs.get(position % logs.len().max(1)).copied() else { return false };
+                let Some(id) = logs.get(position % logs.len().max(1)).copied() else {
+                    return false;
+                };
                 let batches = &self.log(id).expect("just seen").batches;
                 let offset = batches[position / 7 % batches.len()].header.base_offset;
                 return self.corrupt.insert((id, offset));
             }
             DiskDamageKind::Record => {
-                let Some(id) = data.get(position % data.len().max(1)).copied() else { return false };
+                let Some(id) = data.get(position % data.len().max(1)).copied() else {
+                    return false;
+                };
                 self.sync_surviving_writes();
                 self.truncate_log(id, position / 7, &mut losses);
             }
@@ -70,7 +85,9 @@ impl SimDisk {
                 self.revert_votes(damage, &mut losses);
             }
             DiskDamageKind::Quorum => {
-                let Some(length) = self.log(LogId::METADATA).map(|log| log.batches.len()) else { return false };
+                let Some(length) = self.log(LogId::METADATA).map(|log| log.batches.len()) else {
+                    return false;
+                };
                 self.sync_surviving_writes();
                 if length > 0 {
                     self.truncate_log(
@@ -119,10 +136,15 @@ impl SimDisk {
         let log = self.log(id).expect("a log that exists");
         let partition = log.partition;
         let end = log.end_offset;
-        let from = log.batches[position % log.batches.len()].header.base_offset.max(log.start_offset);
+        let from =
+            log.batches[position % log.batches.len()].header.base_offset.max(log.start_offset);
         self.apply_to_both_images(&StorageOp::Truncate { log: id, end_offset: from });
-        let loss =
-            LostLogRange { from, until: Some(end), is_certain: true, reason: damage_reason(DiskDamageKind::Record) };
+        let loss = LostLogRange {
+            from,
+            until: Some(end),
+            is_certain: true,
+            reason: damage_reason(DiskDamageKind::Record),
+        };
         losses.partitions.insert(partition, loss);
     }
 
@@ -139,7 +161,8 @@ impl SimDisk {
         let index = data.batch_index(offset);
         let before = index.checked_sub(1).and_then(|index| data.batches.get(index));
         let start = before.map_or(data.start_offset, |batch| batch.header.next_offset());
-        let end = data.batches.get(index + 1).map_or(data.end_offset, |batch| batch.header.base_offset);
+        let end =
+            data.batches.get(index + 1).map_or(data.end_offset, |batch| batch.header.base_offset);
         start..end
     }
 }

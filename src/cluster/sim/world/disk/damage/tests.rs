@@ -25,7 +25,10 @@ fn killed_disk() -> SimDisk {
         }
     }
     for value in ["first", "second"] {
-        disk.write(StorageOp::PutMeta { key: QUORUM_STATE_KEY.to_owned(), value: Bytes::from(value) });
+        disk.write(StorageOp::PutMeta {
+            key: QUORUM_STATE_KEY.to_owned(),
+            value: Bytes::from(value),
+        });
     }
     disk.end_step(1);
     disk.persist_up_to(1);
@@ -40,7 +43,10 @@ fn a_damaged_record_costs_its_log_what_follows_and_survives_the_next_loss_of_pow
     disk.on_power_loss(&mut Prng::new(1));
     let losses = StoreDataLoss::read(&disk);
     let (partition, loss) = losses.partitions.iter().next().expect("a note");
-    assert_eq!((*partition, loss.from, loss.until), (disk.log(LOG).expect("a log").partition, 1, Some(4)));
+    assert_eq!(
+        (*partition, loss.from, loss.until),
+        (disk.log(LOG).expect("a log").partition, 1, Some(4))
+    );
     assert_eq!((disk.log(LOG).map(|log| log.end_offset), losses.values), (Some(1), None));
 }
 
@@ -58,7 +64,8 @@ fn a_voter_forgets_the_end_of_the_metadata_log_and_its_last_vote_and_no_data() {
     let mut disk = killed_disk();
     assert!(disk.inject_damage(DiskDamageKind::Quorum, 1, true));
     let losses = StoreDataLoss::read(&disk);
-    let recorded: Vec<(PartitionId, i64)> = losses.partitions.iter().map(|(id, loss)| (*id, loss.from)).collect();
+    let recorded: Vec<(PartitionId, i64)> =
+        losses.partitions.iter().map(|(id, loss)| (*id, loss.from)).collect();
     assert_eq!((recorded, losses.values.is_some()), (vec![(PartitionId::METADATA, 2)], true));
     assert_eq!(disk.log(LOG).map(|log| log.end_offset), Some(4));
     assert_eq!(disk.meta_value(QUORUM_STATE_KEY).as_deref(), Some(&b"first"[..]));
